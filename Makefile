@@ -250,52 +250,37 @@ bench: ## Go benchmarks of all packages, briefly
 	$(GO) test -run '^$$' -bench . -benchtime 200ms -timeout 30m ./...
 	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
-# Comparisons with redis-server and the servers in PEERS. ARGS=--help lists the flags of each.
-COMPARISONS := peer redis88 tls modules tenfold cores scaling locks memory running defrag tails growth save load sync proxy safe rebalance backup
+# The benchmarks of test/bench. ARGS=--help lists the flags of each, and SKEIN=file measures that binary instead of a new build.
+BENCH_NEEDS = $(if $(SKEIN),,build) tools $(BIN)/bench
+RUN_BENCH = PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(BIN)/bench $(1) --skein $(or $(SKEIN),$(BIN)/skein) $(ARGS)
+DIAGNOSTICS := bench-growth bench-running bench-scaling bench-locks
 
+.PHONY: FORCE results bench-part $(DIAGNOSTICS)
 $(BIN)/bench: FORCE
 	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
+$(BIN)/bench-search: FORCE
+	CGO_ENABLED=0 $(GO) build -C test/bench/search -trimpath -o $(CURDIR)/$@ .
 
-.PHONY: FORCE $(COMPARISONS:%=bench-%)
-$(COMPARISONS:%=bench-%): build tools $(BIN)/bench
-	$(BIN)/bench $(@:bench-%=%) $(ARGS)
+results: $(BENCH_NEEDS) $(if $(findstring search,$(or $(ONLY),search)),$(BIN)/bench-search)
+results: ## on an idle machine: measure, and write performance.md and the README's results; needs PEERS=dir; ONLY=cpu,sync selects, TRIAL=1 only tries
+	$(call RUN_BENCH,results) $(if $(ONLY),--only $(ONLY)) $(if $(TRIAL),--quick)
 
-bench-peer: ## CPU per operation beside redis-server and the servers in PEERS; ARGS=--help lists the flags
-bench-redis88: ## the same for the commands of Redis 8.2 to 8.8; needs ARGS="--peer FILE" with that server
-bench-modules: ## JSON, Bloom filters, time series and vector sets; needs ARGS="--peer FILE" with Redis 8.8
-bench-tls: ## the same for a GET over TLS and for a handshake
-bench-tenfold: ## the rows of bench-peer with ten times the keys, value size and members
-bench-cores: ## requests a second with all cores
+bench-part: $(BENCH_NEEDS) $(if $(filter search,$(PART)),$(BIN)/bench-search) ## print one part of the results, such as PART=cpu; ARGS=--help lists its flags
+	$(call RUN_BENCH,$(PART))
+
+$(DIAGNOSTICS): $(BENCH_NEEDS)
+	$(call RUN_BENCH,$(@:bench-%=%))
+bench-growth: ## how CPU time grows with the size of the job
+bench-running: ## full caches, expiry and the defragmenter
 bench-scaling: ## requests a second by the number of cores; for machines with four or more
 bench-locks: ## for how long GET and SET hold locks that all cores share
-bench-memory: ## bytes that a key or an element takes
-bench-running: ## memory and CPU time of full caches and of servers that have run for long
-bench-defrag: ## what the defragmenter adds to the slowest GETs
-bench-tails: ## the slowest GETs while the server has other work
-bench-growth: ## how CPU time grows with the size of the job
-bench-save: ## memory and latency of writes during BGSAVE of 2 GB
-bench-load: ## time to load 5 million keys at the start
-bench-sync: ## writes that are served during a full sync of 1 GB
-bench-proxy: ## CPU per GET at the proxy port, beside nutcracker
-bench-safe: ## what cluster-safe-writes costs
-bench-rebalance: ## time to give a fourth primary its share of 2 GB
-bench-backup: ## time and memory of a backup and a restore of 2 GB
-
-.PHONY: bench-search
-bench-search: build ## search beside Bleve and hnswlib; ARGS="--peer FILE" adds the vector sets of Redis 8.8
-	$(GO) run -C test/bench/search -mod=mod . --server $(CURDIR)/$(BIN)/skein-server $(ARGS)
-
-.PHONY: bench-failover
-bench-failover: build tools ## time from kill -9 of a primary to the next write, beside redis-server and valkey-server in PEERS; ROUNDS=20
-	SKEIN_BIN=$(CURDIR)/$(BIN)/skein PEERS=$(abspath $(PEERS)) $(GO) test -C test -count=1 -run 'TestFailoverTime$$' -v -timeout 2h ./e2e \
-		-failover-rounds $(or $(ROUNDS),20)
 
 # Go's compiler reads cmd/skein/default.pgo. An old one does no harm; it only helps less. A profile names the
 # binary's path, so that runs as a copy.
 .PHONY: pgo
-pgo: build tools $(BIN)/bench ## renew the profile that guides the compiler, from the rows of bench-peer
+pgo: build tools $(BIN)/bench ## renew the profile that guides the compiler, from all rows of the cpu benchmark
 	d=$$(mktemp -d) && trap 'rm -r "$$d"' EXIT && cp $(BIN)/skein $$d && \
-		SKEIN_CPU_PROFILE=$$d/cpu.prof $(BIN)/bench peer --alone --skein $$d/skein --rounds 1 --keys 1000000 --requests 1000000 && \
+		SKEIN_CPU_PROFILE=$$d/cpu.prof $(BIN)/bench cpu --rows . --alone --skein $$d/skein --rounds 1 --keys 1000000 --requests 1000000 && \
 		cp $$d/cpu.prof cmd/skein/default.pgo
 
 .PHONY: release

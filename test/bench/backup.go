@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -12,9 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/skeindb/skein/test/bench/rig"
 )
@@ -22,103 +21,73 @@ import (
 // backup measures skein backup on three shards beside redis-cli --cluster backup on the peers, and
 // skein restore into four shards beside the start of three nodes from their own files.
 func backup(r *rig.Rig) {
-	keys := r.Flags.Int("keys", 4_300_000, "keys in the cluster; the defaults take 2 GB of memory")
+	keys := r.Flags.Int("keys", 1_000_000, "keys in the cluster")
 	size := r.Flags.Int("size", 400, "bytes of a value, which is random hexadecimal text")
-	rounds := r.Flags.Int("rounds", 3, "rounds, of which the median is taken")
 	r.ServerCores, r.ClientCores = "", ""
-	r.Parse("--keys=430000")
-	var t rig.Table
-	t.Header("", "seconds", "CPU s, tool", "CPU s, servers", "peak MB, tool", "p99 ms, before", "p99 ms, during")
-	row := func(name string, jobs []job) {
-		cells := []string{name}
-		for i := range len(job{}) {
-			var values []float64
-			for _, j := range jobs {
-				values = append(values, j[i])
-			}
-			if m := rig.Median(values); m == 0 {
-				cells = append(cells, "")
-			} else {
-				cells = append(cells, fmt.Sprintf("%.3g", m))
-			}
-		}
-		t.Row(cells...)
-	}
-
-	dests := make([]string, len(r.Programs()))
-	var dirs []string // of Skein's nodes
+	r.Parse("--keys=20000")
+	value := randomValues(*size)
+	var backups []job
+	var before, during []float64
+	var ourBackup string
+	var ourDirs []string
 	for i, p := range r.Programs() {
-		nodes := formCluster(r, p, 3)
-		first := nodes[0].Addr()
-		rig.Check(fillCluster(first, *keys, func() string { return randomHex(*size) }))
-		var jobs []job
-		for range *rounds {
-			os.RemoveAll(dests[i])
-			dests[i] = rig.Must(os.MkdirTemp(r.Dir, "backup-"))
-			argv := []string{"redis-cli", "--cluster", "backup", first, dests[i]}
-			if i == 0 {
-				argv = []string{p.Path(), "backup", first, dests[i]}
-			}
-			var j job
-			before := p99During(first, *keys, *size, func() { time.Sleep(time.Second) })
-			during := p99During(first, *keys, *size, func() { j = runTool(nodes, argv...) })
-			j[p99Before], j[p99While] = before, during
-			jobs = append(jobs, j)
+		c, dest := r.StartCluster(p, 3, 0), rig.Must(os.MkdirTemp(r.Dir, "backup-"))
+		c.Fill(*keys, value)
+		argv := []string{"redis-cli", "--cluster", "backup", c.Nodes[0].Addr(), dest}
+		if i == 0 {
+			argv, ourBackup = []string{p.Path(), "backup", c.Nodes[0].Addr(), dest}, dest
 		}
-		row("backup, "+p.Name, jobs)
-		for _, n := range nodes {
-			if i == 0 {
+		syscall.Sync() // the previous server's files must not be written during this measurement
+		before = append(before, p99During(c, *keys, value, func() { time.Sleep(time.Second) }))
+		backups = append(backups, withServerCPU(c.Nodes, func() (j job) {
+			during = append(during, p99During(c, *keys, value, func() { j = runTool(argv...) }))
+			return j
+		}))
+		if i == 0 {
+			ourDirs = make([]string, len(c.Nodes))
+			rig.Together(c.Nodes, func(k int, n *rig.Server) {
 				n.Do("SAVE")
-				dirs = append(dirs, n.Do("CONFIG", "GET", "dir").Elems[1].Text())
-			}
-			n.Kill()
+				ourDirs[k] = n.Do("CONFIG", "GET", "dir").Elems[1].Text()
+			})
 		}
+		c.Kill()
 	}
+	rig.Caption("One backup of three shards with %v values of %v bytes, while a client sends `GET` and `SET`, on all cores. "+
+		"Skein runs `skein backup`, and the peers `redis-cli --cluster backup`.", *keys, *size)
+	r.Comparison("")
+	rig.Lower("Seconds", rig.Each(backups, func(j job) float64 { return j.seconds }))
+	rig.Lower("Total CPU seconds", rig.Each(backups, func(j job) float64 { return j.cpuSeconds }))
+	rig.Lower("Tool's peak MB", rig.Each(backups, func(j job) float64 { return j.toolMB }))
+	rig.Lower("p99 ms before", before)
+	rig.Lower("p99 ms during", during)
 
-	var loads, restores []job
-	for range *rounds {
-		loads = append(loads, loadTogether(r, dirs, *keys))
-		nodes := formCluster(r, r.Skein, 4)
-		restores = append(restores, runTool(nodes, r.Skein.Path(), "restore", "--yes", dests[0], nodes[0].Addr()))
-		countAndKill(nodes, *keys)
-	}
-	row("start of 3 nodes, Skein", loads)
-	row("restore into 4 shards, Skein", restores)
+	start := loadTogether(r, ourDirs, *keys)
+	nodes := r.StartCluster(r.Skein, 4, 0).Nodes
+	restore := runTool(r.Skein.Path(), "restore", "--yes", ourBackup, nodes[0].Addr())
+	countAndKill(nodes, *keys)
+	rig.Caption("`skein restore` into four shards took %.1f s and %.0f MB. Starting the three nodes from their own snapshots took %.1f s.", restore.seconds, restore.toolMB, start.Seconds())
 }
 
-// job has the columns of a row.
-type job [6]float64
+// job is what a run of a tool has cost.
+type job struct{ seconds, cpuSeconds, toolMB float64 }
 
-const (
-	wallSeconds = iota
-	toolSeconds
-	serverSeconds
-	toolMB
-	p99Before
-	p99While
-)
-
-// formCluster starts primaries that send a snapshot without the default delay of five seconds.
-func formCluster(r *rig.Rig, p rig.Program, shards int) (nodes []*rig.Server) {
-	argv := []string{"redis-cli", "--cluster", "create"}
-	for range shards {
-		n := r.StartNode(p, "--repl-diskless-sync-delay", "0")
-		nodes, argv = append(nodes, n), append(argv, n.Addr())
-	}
-	r.Client(append(argv, "--cluster-yes")...)
-	for _, n := range nodes {
-		n.AwaitText("cluster_state:ok", "CLUSTER", "INFO")
-	}
-	return nodes
+// randomValues returns a source of random hexadecimal text. Its pool is larger than the window of the
+// backup's compression, which would otherwise find the repetitions.
+func randomValues(size int) func() string {
+	const span = 64 << 20
+	b := make([]byte, span/2+size)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	pool := hex.EncodeToString(b)
+	return func() string { return pool[rand.IntN(span):][:size] }
 }
 
-func randomHex(size int) string {
-	b := make([]byte, 0, size/2+8)
-	for len(b) <= size/2 {
-		n := rand.Uint64()
-		b = append(b, byte(n), byte(n>>8), byte(n>>16), byte(n>>24), byte(n>>32), byte(n>>40), byte(n>>48), byte(n>>56))
-	}
-	return hex.EncodeToString(b)[:size]
+// withServerCPU adds the CPU time of the nodes to that of a job.
+func withServerCPU(nodes []*rig.Server, run func() job) job {
+	before := cpuSeconds(nodes)
+	j := run()
+	time.Sleep(200 * time.Millisecond) // until Redis has waited for its child
+	j.cpuSeconds += cpuSeconds(nodes) - before
+	return j
 }
 
 // cpuSeconds includes the children that Redis forks.
@@ -131,8 +100,8 @@ func cpuSeconds(nodes []*rig.Server) (sum float64) {
 	return sum
 }
 
-func runTool(nodes []*rig.Server, argv ...string) (j job) {
-	cmd, before, began := exec.Command(argv[0], argv[1:]...), cpuSeconds(nodes), time.Now()
+func runTool(argv ...string) (j job) {
+	cmd, began := exec.Command(argv[0], argv[1:]...), time.Now()
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	rig.Check(cmd.Start())
@@ -149,48 +118,43 @@ func runTool(nodes []*rig.Server, argv ...string) (j job) {
 			_, peak, _ := strings.Cut(string(status), "VmHWM:")
 			var kb float64
 			fmt.Sscan(peak, &kb)
-			j[toolMB] = max(j[toolMB], kb*1024/1e6)
+			j.toolMB = max(j.toolMB, kb*1024/megabyte)
 		}
 	}
-	j[wallSeconds] = time.Since(began).Seconds()
-	j[toolSeconds] = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
-	time.Sleep(200 * time.Millisecond) // until Redis has waited for its child
-	j[serverSeconds] = cpuSeconds(nodes) - before
+	j.seconds = time.Since(began).Seconds()
+	j.cpuSeconds = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
 	return j
 }
 
 // p99During returns the p99 latency in ms of a client that sends GET and SET by turns while work
 // runs, with a pause of a millisecond after each reply.
-func p99During(addr string, keys, size int, work func()) float64 {
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{addr}})
-	defer client.Close()
-	ctx, stop := context.WithCancel(context.Background())
-	defer stop()
+func p99During(c rig.Cluster, keys int, value func() string, work func()) float64 {
 	var latencies []time.Duration
+	var stop atomic.Bool
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		for i := 0; err == nil && ctx.Err() == nil; i++ {
-			args := []any{"GET", fmt.Sprint("key:", rand.IntN(keys))}
+		for i := 0; err == nil && !stop.Load(); i++ {
+			args := []string{"GET", "key:" + itoa(rand.IntN(keys))}
 			if i%2 == 0 {
-				args = []any{"SET", args[1], randomHex(size)}
+				args = []string{"SET", args[1], value()}
 			}
 			began := time.Now()
-			err = client.Do(context.Background(), args...).Err()
+			_, err = c.Primaries[c.Shard(args[1])].Try(args...)
 			latencies = append(latencies, time.Since(began))
 			time.Sleep(time.Millisecond)
 		}
 		done <- err
 	}()
 	work()
-	stop()
+	stop.Store(true)
 	rig.Check(<-done)
 	slices.Sort(latencies)
 	return latencies[len(latencies)*99/100].Seconds() * 1000
 }
 
 // loadTogether starts a node from each folder's dump.rdb at the same time.
-func loadTogether(r *rig.Rig, dirs []string, keys int) (j job) {
+func loadTogether(r *rig.Rig, dirs []string, keys int) time.Duration {
 	var nodes []*rig.Server
 	began := time.Now()
 	for _, dir := range dirs {
@@ -200,9 +164,8 @@ func loadTogether(r *rig.Rig, dirs []string, keys int) (j job) {
 	for _, n := range nodes {
 		n.AwaitStart()
 	}
-	j[wallSeconds], j[serverSeconds] = time.Since(began).Seconds(), cpuSeconds(nodes)
-	countAndKill(nodes, keys)
-	return j
+	defer countAndKill(nodes, keys)
+	return time.Since(began)
 }
 
 func countAndKill(nodes []*rig.Server, keys int) {

@@ -11,13 +11,11 @@ import (
 
 // defrag measures what the defragmenter, at its greatest effort, adds to the slowest GETs of a server with one core.
 func defrag(r *rig.Rig) {
-	keys := r.Flags.Int("keys", 4_000_000, "keys, of which two thirds are deleted")
-	r.Parse()
-	r.PinSelf()
+	const keys = 4_000_000 // two thirds are deleted
 	s := r.Start(r.Skein, "--activedefrag", "no")
-	setKeys(s, "key", *keys, text(100))
+	setKeys(s, "key", keys, text(100))
 	s.Fill(func(send func(...string)) {
-		for i := range *keys {
+		for i := range keys {
 			if i%3 != 0 {
 				send("DEL", fmt.Sprintf("key:%012d", i))
 			}
@@ -46,5 +44,5 @@ func defrag(r *rig.Rig) {
 	if len(on) == 0 {
 		rig.Check(errors.New("the defragmenter has moved nothing"))
 	}
-	fmt.Printf("p99.9 of GET: %.2f ms without the defragmenter, %.2f ms with it (medians of %d and %d rounds)\n", rig.Median(off), rig.Median(on), len(off), len(on))
+	rig.Caption("p99.9 of GET: %.2f ms without the defragmenter, %.2f ms with it (medians of %v and %v rounds)", rig.Median(off), rig.Median(on), len(off), len(on))
 }

@@ -11,61 +11,46 @@ import (
 )
 
 // load measures the time from the start of a process to the first PING that is not answered with
-// LOADING. Every server loads the file that Skein wrote and the one that the first peer wrote.
+// LOADING. Every server loads its own files, because Redis and Valkey cannot read each other's.
 func load(r *rig.Rig) {
-	keys := r.Flags.Int("keys", 5_000_000, "keys")
+	keys := r.Flags.Int("keys", 1_000_000, "keys")
 	size := r.Flags.Int("size", 64, "bytes of a value")
 	data := r.Flags.String("data", "strings", "strings, or mixed: a fifth as many keys, of all types")
-	form := r.Flags.String("form", "rdb", "rdb, or aof: an append-only file with all the commands")
-	rounds := r.Flags.Int("rounds", 5, "rounds, of which the median is taken")
+	rounds := r.Flags.Int("rounds", 3, "rounds, of which the median is taken")
 	r.ServerCores = ""
-	r.Parse("--keys=300000", "--rounds=3")
-	r.NeedPeer()
+	r.Parse("--keys=20000", "--rounds=1")
 	generate := map[string]func(send func(...string), keys int, value func() string, rnd *rand.Rand){"strings": someStrings, "mixed": mixedTypes}[*data]
-	if generate == nil || *form != "rdb" && *form != "aof" {
-		rig.Check(errors.New("--data must be strings or mixed, and --form rdb or aof"))
+	if generate == nil {
+		rig.Check(errors.New("--data must be strings or mixed"))
 	}
 
-	var t rig.Table
-	for _, writer := range r.Programs()[:2] {
-		args := []string{"--dir", rig.Must(os.MkdirTemp(r.Dir, "files-"))}
-		if *form == "aof" {
-			args = append(args, "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
-		}
-		s := r.Start(writer, args...)
-		rnd := rand.New(rand.NewPCG(7, 7))
-		var pool []byte // random text, which compresses as real values do
-		for len(pool) < 32000+*size {
-			pool = fmt.Appendf(pool, "%08x", rnd.Uint32())
-		}
-		s.Fill(func(send func(...string)) {
-			generate(send, *keys, func() string { return string(pool[rnd.IntN(32000):][:*size]) }, rnd)
-		})
-		have := s.Do("DBSIZE").Int
-		if *form == "rdb" {
-			s.Do("SAVE")
-		}
+	type saved struct {
+		program rig.Program
+		dir     string
+		keys    int64
+	}
+	all := make([]saved, len(r.Programs()))
+	rig.Together(r.Programs(), func(i int, p rig.Program) {
+		p = p.With("--auto-aof-rewrite-percentage", "0")
+		dir := rig.Must(os.MkdirTemp(r.Dir, "files-"))
+		s := r.Start(p, "--dir", dir, "--appendonly", "yes")
+		s.Fill(func(send func(...string)) { generate(send, *keys, randomValues(*size), rand.New(rand.NewPCG(7, 7))) })
+		all[i] = saved{p, dir, s.Do("DBSIZE").Int}
+		s.Do("SAVE")
 		s.Shutdown()
-
-		results := make([][3][]float64, len(r.Programs()))
-		for range *rounds {
-			for i, p := range r.Programs() {
-				began := time.Now()
-				s := r.Start(p, args...)
-				for k, v := range []float64{time.Since(began).Seconds(), s.Info("used_memory") / 1e6, s.Resident() / 1e6} {
-					results[i][k] = append(results[i][k], v)
-				}
-				if n := s.Do("DBSIZE").Int; n != have {
-					rig.Check(fmt.Errorf("%s has loaded %d keys of %d", p.Name, n, have))
-				}
-				s.Shutdown()
+	})
+	rig.Caption("Time from the start of a server to its first answer, with %v keys and values of %v bytes in its own files, on all cores; median of %v rounds.", int(all[0].keys), *size, *rounds)
+	r.Comparison("Seconds")
+	for _, form := range []struct{ name, appendOnly string }{{"Snapshot", "no"}, {"Append-only file", "yes"}} {
+		rig.Lower(form.name, rig.ByTurns(*rounds, all, func(files saved) float64 {
+			began := time.Now()
+			s := r.Start(files.program, "--dir", files.dir, "--appendonly", form.appendOnly)
+			defer s.Shutdown()
+			if n := s.Do("DBSIZE").Int; n != files.keys {
+				rig.Check(fmt.Errorf("%s has loaded %d keys of %d", files.program.Name, n, files.keys))
 			}
-		}
-		t.Header(fmt.Sprintf("%d keys, written by %s", have, writer.Name), "seconds", "ratio to "+r.Peers[0].Name, "used MB", "resident MB")
-		for i, name := range r.Names() {
-			median := func(k int) float64 { return rig.Median(results[i][k]) }
-			t.Row(name, fmt.Sprintf("%.3f", median(0)), fmt.Sprintf("%.2f", median(0)/rig.Median(results[1][0])), fmt.Sprintf("%.1f", median(1)), fmt.Sprintf("%.1f", median(2)))
-		}
+			return time.Since(began).Seconds()
+		}))
 	}
 }
 

@@ -17,11 +17,9 @@ import (
 // how long the lock of the change log is held, and its mutex profile which locks are waited for.
 func locks(r *rig.Rig) {
 	requests := r.Flags.Int("requests", 10_000_000, "requests of a pipelined row; the others have a tenth")
-	r.TableFlags("")
 	r.Parse("--requests=1000000")
 	r.ServerCores = "0-1"
-	var t rig.Table
-	t.Header("", "pipeline", "CPU time under the change log's lock", "the locks that were waited for longest")
+	rig.Header("", "pipeline", "CPU time under the change log's lock", "the locks that were waited for longest")
 	for _, command := range []string{"GET key:__rand_int__", "SET key:__rand_int__ " + text(64)} {
 		for _, row := range []struct{ pipeline, requests int }{{1, *requests / 10}, {16, *requests}} {
 			cpu, waits := filepath.Join(r.Dir, "cpu.prof"), filepath.Join(r.Dir, "mutex.prof")
@@ -44,10 +42,9 @@ func locks(r *rig.Rig) {
 			for _, f := range topFunctions(waits, `-hide=^(internal/)?(sync|runtime)\.|\(\*lock\)`, "-nodecount=3") {
 				longest = append(longest, fmt.Sprintf("`%s` %.0f %%", f.name, f.percent))
 			}
-			t.Row(command[:3], itoa(row.pipeline), fmt.Sprintf("%.1f %%", held), strings.Join(longest, ", "))
+			rig.Row(command[:3], itoa(row.pipeline), fmt.Sprintf("%.1f %%", held), strings.Join(longest, ", "))
 		}
 	}
-	r.Save("bench-locks", &t)
 }
 
 // listen opens a connection, sends commands, and discards what comes back.

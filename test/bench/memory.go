@@ -1,59 +1,55 @@
 package main
 
 import (
-	"fmt"
+	"io"
+	"net"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/skeindb/skein/test/bench/rig"
 )
 
 // dataSets are the rows of the memory benchmark.
 var dataSets = []struct {
-	name                 string
-	perKey               int     // elements
-	aimUsed, aimResident float64 // for the ratios to the best peer
+	name   string
+	perKey int // elements
 	// In command, I is the number of the element, K that of its key, and V8, V64 and V1000 are values.
 	command string
 }{
-	{"string of 8 bytes", 1, 1, 1, "SET key:I V8"},
-	{"string of 64 bytes", 1, 0.80, 0.85, "SET key:I V64"},
-	{"string of 1000 bytes", 1, 1, 1, "SET key:I V1000"},
-	{"string of 8 bytes, expires", 1, 1, 1, "SET key:I V8 EX 100000"},
-	{"string of 64 bytes, expires", 1, 1, 1, "SET key:I V64 EX 100000"},
-	{"string of 1000 bytes, expires", 1, 1, 1, "SET key:I V1000 EX 100000"},
-	{"hash, 10 fields", 10, 1, 1, "HSET key:K field:I V8"},
-	{"hash, 100,000 fields", 100000, 1, 1, "HSET key:K field:I V8"},
-	{"set, 100 integers", 100, 1, 1, "SADD key:K I"},
-	{"set, 10 members", 10, 1, 1, "SADD key:K member:I"},
-	{"set, 100,000 members", 100000, 0.75, 0.75, "SADD key:K member:I"},
-	{"sorted set, 10 members", 10, 1, 1, "ZADD key:K I member:I"},
-	{"sorted set, 100,000 members", 100000, 1, 1, "ZADD key:K I member:I"},
-	{"list, 10 elements", 10, 1, 1, "RPUSH key:K V64"},
-	{"list, 100,000 elements", 100000, 0.95, 0.95, "RPUSH key:K V64"},
-	{"stream, 10,000 entries", 10000, 1, 1, "XADD key:K * field V8"},
+	{"8-byte string", 1, "SET key:I V8"},
+	{"64-byte string", 1, "SET key:I V64"},
+	{"1000-byte string", 1, "SET key:I V1000"},
+	{"8-byte string, expires", 1, "SET key:I V8 EX 100000"},
+	{"64-byte string, expires", 1, "SET key:I V64 EX 100000"},
+	{"1000-byte string, expires", 1, "SET key:I V1000 EX 100000"},
+	{"Hash, 10 fields", 10, "HSET key:K field:I V8"},
+	{"Hash, 100,000 fields", 100000, "HSET key:K field:I V8"},
+	{"Set, 100 integers", 100, "SADD key:K I"},
+	{"Set, 10 members", 10, "SADD key:K member:I"},
+	{"Set, 100,000 members", 100000, "SADD key:K member:I"},
+	{"Sorted set, 10 members", 10, "ZADD key:K I member:I"},
+	{"Sorted set, 100,000 members", 100000, "ZADD key:K I member:I"},
+	{"List, 10 elements", 10, "RPUSH key:K V64"},
+	{"List, 100,000 elements", 100000, "RPUSH key:K V64"},
+	{"Stream, 10,000 entries", 10000, "XADD key:K * field V8"},
 }
 
 // memory measures by how much used_memory and the resident memory of a new server grow.
 func memory(r *rig.Rig) {
 	count := r.Flags.Int("count", 1_000_000, "keys, or elements in all of a row's collections")
-	rows := r.Flags.String("rows", ".", "a regular expression for the rows, such as '^(string|set)'")
-	r.TableFlags("")
-	r.Parse()
+	rows := r.Flags.String("rows", "^(64|Hash|Set, 100 |Sorted|List, 100,|Stream)", "a regular expression for the rows; . selects all")
+	r.Parse("--count=20000")
 	wanted := rig.Must(regexp.Compile(*rows))
-	fmt.Printf("%d elements in each row\n", *count)
-
-	var t rig.Table
-	t.Header(slices.Concat([]string{"bytes: used, resident"}, r.Names(), []string{"ratios to the best", "aims"})...)
+	rig.Caption("Growth of a new server's resident memory with %v keys, or elements of collections.", *count)
+	r.Comparison("Bytes each", "Skein's `used_memory`")
 	for _, d := range dataSets {
 		if !wanted.MatchString(d.name) {
 			continue
 		}
-		cells := []string{d.name}
-		var used, resident []float64
-		for _, p := range r.Programs() {
+		used, resident := make([]float64, len(r.Programs())), make([]float64, len(r.Programs()))
+		rig.Together(r.Programs(), func(k int, p rig.Program) {
 			s := r.Start(p)
 			s.Do("MEMORY", "PURGE") // what was freed goes back to the system
 			u, rss := s.Info("used_memory"), s.Resident()
@@ -63,15 +59,50 @@ func memory(r *rig.Rig) {
 				}
 			})
 			s.Do("MEMORY", "PURGE")
-			u, rss = (s.Info("used_memory")-u)/float64(*count), (s.Resident()-rss)/float64(*count)
+			used[k], resident[k] = (s.Info("used_memory")-u)/float64(*count), (s.Resident()-rss)/float64(*count)
 			s.Kill()
-			used, resident = append(used, u), append(resident, rss)
-			cells = append(cells, fmt.Sprintf("%.1f, %.1f", u, rss))
-		}
-		t.Row(append(cells, rig.Ratio(rig.ToLeast(used), d.aimUsed)+", "+rig.Ratio(rig.ToLeast(resident), d.aimResident),
-			fmt.Sprintf("%.2f, %.2f", d.aimUsed, d.aimResident))...)
+		})
+		rig.Lower(d.name, resident, rig.Numbers(used[0])...)
 	}
-	r.Save("bench-memory", &t)
+}
+
+// connections measures by how much the resident memory grows with each connection.
+func connections(r *rig.Rig) {
+	count := r.Flags.Int("count", 10_000, "connections")
+	rest := r.Flags.Duration("rest", 7*time.Second, "how long used connections are idle, so that the peers shrink their buffers")
+	r.ServerCores = ""
+	r.Parse("--count=1000", "--rest=0s")
+	var unused, used []float64
+	for _, p := range r.Programs() {
+		s := r.Start(p, "--maxclients", itoa(*count+100))
+		resident := func(after time.Duration) float64 {
+			time.Sleep(after)
+			return s.Resident()
+		}
+		s.Do("INFO")
+		before := resident(time.Second / 2)
+		var conns []net.Conn
+		for n := 1; n <= *count; n++ {
+			conns = append(conns, rig.Must(net.Dial("tcp", s.Addr())))
+			if n%400 == 0 || n == *count { // within the listen backlog
+				s.AwaitText("connected_clients:"+itoa(n+1)+"\r", "INFO", "clients")
+			}
+		}
+		unused = append(unused, (resident(time.Second/2)-before)/float64(*count))
+		for _, c := range conns {
+			rig.Must(io.WriteString(c, "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n"))
+			rig.Must(io.ReadFull(c, make([]byte, len("$-1\r\n"))))
+		}
+		used = append(used, (resident(*rest)-before)/float64(*count))
+		s.Kill()
+		for _, c := range conns {
+			c.Close()
+		}
+	}
+	rig.Caption("The same with %v connections, on all cores. Used ones have been idle for %v.", *count, *rest)
+	r.Comparison("Bytes each")
+	rig.Lower("Unused connection", unused)
+	rig.Lower("Connection after one GET", used)
 }
 
 func elementCommand(command string, element, key int) []string {

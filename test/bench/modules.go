@@ -18,34 +18,26 @@ import (
 )
 
 // modules measures the types that Redis has as modules. Only vector sets are part of every build of Redis 8,
-// so the other rows are compared with Skein's own strings, or with a fixed number.
+// so the other rows are compared with Skein's own strings.
 func modules(r *rig.Rig) {
 	images := r.Flags.String("images", "/usr/share/datasets/fashion-mnist", "the folder of Debian's package dataset-fashion-mnist")
 	rounds := r.Flags.Int("rounds", 9, "rounds of each measurement of CPU time; vector sets get a third of them")
 	parts := r.Flags.String("parts", ".", "a regular expression for the parts: commands, memory, vectors")
-	r.TableFlags("")
-	r.Parse()
+	count := r.Flags.Int("vectors", 10_000, "images in the vector set")
+	r.Parse("--rounds=1", "--vectors=500")
 	r.PinSelf()
 	wanted := rig.Must(regexp.Compile(*parts))
-	var t rig.Table
-	t.Header("", "Skein", "compared with", "ratio", "aim")
-	row := func(name, format string, ours, theirs float64, other string, aim float64) {
-		t.Row(name, fmt.Sprintf(format, ours), fmt.Sprintf(format, theirs)+", "+other, rig.Ratio(ours/theirs, aim), fmt.Sprintf("%.2f", aim))
-	}
 	if wanted.MatchString("commands") {
-		moduleCommands(r, *rounds, row)
+		moduleCommands(r, *rounds)
 	}
 	if wanted.MatchString("memory") {
-		moduleMemory(r, row)
+		moduleMemory(r)
 	}
 	if wanted.MatchString("vectors") {
 		r.NeedPeer()
-		vectorSets(r, *images, max(*rounds/3, 1), row)
+		vectorSets(r, *images, max(*rounds/3, 1), *count)
 	}
-	r.Save("bench-modules", &t)
 }
-
-type moduleRow func(name, format string, ours, theirs float64, other string, aim float64)
 
 // order returns a JSON document of at least some bytes.
 func order(bytes int) string {
@@ -59,17 +51,17 @@ func order(bytes int) string {
 
 // cpuPerCommand returns the microseconds that a server needs for each of n pipelined commands.
 func cpuPerCommand(s *rig.Server, n int, command func(i int) []string) float64 {
-	before := s.CPU().Nanos
+	before := s.CPUNanos()
 	s.Fill(func(send func(...string)) {
 		for i := range n {
 			send(command(i)...)
 		}
 	})
-	return (s.CPU().Nanos - before) / float64(n) / 1000
+	return (s.CPUNanos() - before) / float64(n) / 1000
 }
 
-func moduleCommands(r *rig.Rig, rounds int, row moduleRow) {
-	const keys, requests = 1000, 50_000
+func moduleCommands(r *rig.Rig, rounds int) {
+	const keys, requests = 1000, 20_000
 	s, document, round := r.Start(r.Skein), order(1000), 0
 	defer s.Kill()
 	on := func(name, prefix string, rest ...string) func(int) []string {
@@ -82,17 +74,16 @@ func moduleCommands(r *rig.Rig, rounds int, row moduleRow) {
 	}
 	commands := []struct {
 		name, base string
-		aim        float64
 		command    func(int) []string
 	}{
-		{"SET of the same text", "", 0, on("SET", "text:", document)},
-		{"GET of the same text", "", 0, on("GET", "text:")},
-		{"SET", "", 0, numbered("SET", "small:")},
-		{"JSON.SET of 1 kB", "SET of the same text", 3, on("JSON.SET", "json:", "$", document)},
-		{"JSON.GET of 1 kB", "GET of the same text", 3, on("JSON.GET", "json:", "$")},
-		{"BF.ADD", "SET", 1.5, numbered("BF.ADD", "filter:")},
-		{"BF.EXISTS", "SET", 1.5, numbered("BF.EXISTS", "filter:")},
-		{"TS.ADD", "SET", 1.5, numbered("TS.ADD", "series:", "21.5")},
+		{"SET of the same text", "", on("SET", "text:", document)},
+		{"GET of the same text", "", on("GET", "text:")},
+		{"SET", "", numbered("SET", "small:")},
+		{"JSON.SET of 1 kB", "SET of the same text", on("JSON.SET", "json:", "$", document)},
+		{"JSON.GET of 1 kB", "GET of the same text", on("JSON.GET", "json:", "$")},
+		{"BF.ADD", "SET", numbered("BF.ADD", "filter:")},
+		{"BF.EXISTS", "SET", numbered("BF.EXISTS", "filter:")},
+		{"TS.ADD", "SET", numbered("TS.ADD", "series:", "21.5")},
 	}
 	for i := range keys {
 		s.Do("BF.RESERVE", "filter:"+itoa(i), "0.01", itoa((rounds+1)*requests/keys))
@@ -105,38 +96,30 @@ func moduleCommands(r *rig.Rig, rounds int, row moduleRow) {
 			}
 		}
 	}
+	rig.Caption("These builds of the peers lack JSON, Bloom filters and time series, so the comparison is with Skein's `SET` or `GET` of a like value. Pipelines of 1,000; median of %v rounds.", rounds)
+	rig.Header("µs", "Command", "String", "Ratio")
 	for _, c := range commands {
 		if c.base != "" {
-			row("µs per "+c.name, "%.2f", rig.Median(micros[c.name]), rig.Median(micros[c.base]), c.base, c.aim)
+			ours, base := rig.Median(micros[c.name]), rig.Median(micros[c.base])
+			rig.Figures(c.name, ours, base, ours/base)
 		}
 	}
 }
 
-func moduleMemory(r *rig.Rig, row moduleRow) {
+func moduleMemory(r *rig.Rig) {
 	s := r.Start(r.Skein)
 	defer s.Kill()
 	usage := func(key string) float64 { return float64(s.Do("MEMORY", "USAGE", key, "SAMPLES", "0").Int) }
-	for _, kB := range []int{1, 10, 1000} {
-		document := order(1000 * kB)
-		s.Do("JSON.SET", "json", "$", document)
-		row(fmt.Sprintf("bytes of a JSON document of %d kB", kB), "%.0f", usage("json"), float64(len(document)), "its text", 1.2)
+	document := order(10_000)
+	s.Do("JSON.SET", "json", "$", document)
+	perSample := func(key string, value func(i int) string) float64 {
+		const samples = 50_000
+		cpuPerCommand(s, samples, func(i int) []string { return []string{"TS.ADD", key, itoa(1_700_000_000_000 + 1000*i), value(i)} })
+		return usage(key) / samples
 	}
-	const samples = 50_000
 	rnd := rand.New(rand.NewPCG(1, 1))
-	for _, series := range []struct {
-		name  string
-		redis float64 // as measured with RedisTimeSeries 8.8.0
-		value func(i int) string
-	}{
-		{"a constant", 0.34, func(int) string { return "1" }},
-		{"a counter", 1.69, itoa},
-		{"random numbers", 7.60, func(int) string { return fmt.Sprint(rnd.Float64()) }},
-	} {
-		cpuPerCommand(s, samples, func(i int) []string {
-			return []string{"TS.ADD", series.name, itoa(1_700_000_000_000 + 1000*i), series.value(i)}
-		})
-		row("bytes per sample of "+series.name, "%.2f", usage(series.name)/samples, series.redis, "Redis 8.8.0", 1)
-	}
+	rig.Caption("A JSON document of %v bytes takes %v. A time series takes %.2f bytes per sample of a counter, and %.2f of random numbers.",
+		len(document), int(usage("json")), perSample("counter", itoa), perSample("random", func(int) string { return fmt.Sprint(rnd.Float64()) }))
 }
 
 const imagePixels = 28 * 28
@@ -176,24 +159,25 @@ func nearestTen(images [][]byte, query []byte) (names []string) {
 	return names
 }
 
-func vectorSets(r *rig.Rig, folder string, rounds int, row moduleRow) {
-	images := readImages(filepath.Join(folder, "train-images-idx3-ubyte.gz"), 10_000)
+func vectorSets(r *rig.Rig, folder string, rounds, count int) {
+	images := readImages(filepath.Join(folder, "train-images-idx3-ubyte.gz"), count)
 	queries := readImages(filepath.Join(folder, "t10k-images-idx3-ubyte.gz"), 100)
 	var truth [][]string
 	for _, query := range queries {
 		truth = append(truth, nearestTen(images, query))
 	}
-	var add, search, bytes, missed [2][]float64
+	var add, search, threaded, bytes, missed [2][]float64
 	for range rounds {
 		for i, p := range r.Programs()[:2] {
 			s := r.Start(p)
-			before := s.Info("used_memory")
 			add[i] = append(add[i], cpuPerCommand(s, len(images), func(k int) []string { return []string{"VADD", "v", "FP32", asFloats(images[k]), itoa(k)} }))
 			bytes[i] = append(bytes[i], float64(s.Do("MEMORY", "USAGE", "v", "SAMPLES", "0").Int)/float64(len(images)))
-			fmt.Printf("%s: used_memory grew by %.0f bytes per element\n", p.Name, (s.Info("used_memory")-before)/float64(len(images)))
-			// Redis searches on a new thread each time, whose CPU time is gone with it. NOTHREAD also spares it that cost.
-			search[i] = append(search[i], cpuPerCommand(s, 20*len(queries), func(k int) []string {
+			// Redis searches on a new thread each time. NOTHREAD spares it that cost.
+			search[i] = append(search[i], cpuPerCommand(s, 10*len(queries), func(k int) []string {
 				return []string{"VSIM", "v", "FP32", asFloats(queries[k%len(queries)]), "NOTHREAD"}
+			}))
+			threaded[i] = append(threaded[i], cpuPerCommand(s, 10*len(queries), func(k int) []string {
+				return []string{"VSIM", "v", "FP32", asFloats(queries[k%len(queries)])}
 			}))
 			misses := 10 * len(queries)
 			for k, query := range queries {
@@ -207,9 +191,11 @@ func vectorSets(r *rig.Rig, folder string, rounds int, row moduleRow) {
 			s.Kill()
 		}
 	}
-	peer := r.Peers[0].Name
-	row("µs per VADD", "%.0f", rig.Median(add[0]), rig.Median(add[1]), peer, 0.7)
-	row("µs per VSIM", "%.0f", rig.Median(search[0]), rig.Median(search[1]), peer, 0.7)
-	row("bytes per element of a vector set", "%.0f", rig.Median(bytes[0]), rig.Median(bytes[1]), peer, 0.7)
-	row("of the 1,000 nearest images, not found by VSIM", "%.0f", rig.Median(missed[0]), rig.Median(missed[1]), peer, 1)
+	rig.Caption("A vector set with default options holds %v images of Fashion-MNIST, and finds the ten nearest to %v others; median of %v rounds.", count, len(queries), rounds)
+	rig.Header("", "Skein", r.Peers[0].Name, "Ratio")
+	rig.Lower("VADD, µs", rig.Each(add[:], rig.Median))
+	rig.Lower("VSIM, µs", rig.Each(threaded[:], rig.Median))
+	rig.Lower("VSIM NOTHREAD, µs", rig.Each(search[:], rig.Median))
+	rig.Lower("Bytes per vector", rig.Each(bytes[:], rig.Median))
+	rig.Lower("Neighbours missed", rig.Each(missed[:], rig.Median))
 }

@@ -13,19 +13,18 @@ import (
 // proxy measures what a GET at the proxy port costs the node that receives it. A forwarded one is compared
 // with nutcracker in front of the same owner, and a local one with the ordinary port.
 func proxy(r *rig.Rig) {
-	rounds := r.Flags.Int("rounds", 7, "rounds, of which the median is taken")
-	requests := r.Flags.Int("requests", 30_000, "GETs of a measurement; with a pipeline, eight times as many")
-	r.TableFlags("")
-	r.Parse()
-	proxyPort, busPort, nutPort := rig.FreePort(), rig.FreePort(), rig.FreePort()
-	front := r.StartNode(r.Skein, "--proxy-port", proxyPort, "--cluster-port", busPort)
+	rounds := r.Flags.Int("rounds", 5, "rounds, of which the median is taken")
+	requests := r.Flags.Int("requests", 10_000, "GETs of a measurement; with a pipeline, eight times as many")
+	r.Parse("--rounds=1", "--requests=2000")
+	proxyPort, nutPort := rig.FreePort(), rig.FreePort()
+	front := r.StartNode(r.Skein, "--proxy-port", proxyPort)
 	frontCores := r.ServerCores
 	r.ServerCores = r.ClientCores
 	owner := r.StartNode(r.Skein)
 	const localKey, remoteKey = "b", "a"
 	front.Do("CLUSTER", "ADDSLOTSRANGE", "0", "8191")
 	owner.Do("CLUSTER", "ADDSLOTSRANGE", "8192", "16383")
-	owner.Do("CLUSTER", "MEET", "127.0.0.1", front.Port, busPort)
+	owner.Meet([]*rig.Server{front})
 	front.AwaitText("OK", "SET", localKey, text(64))
 	owner.AwaitText("OK", "SET", remoteKey, text(64))
 
@@ -37,26 +36,29 @@ func proxy(r *rig.Rig) {
 		return err == nil && conn.Close() == nil
 	})
 
-	var t rig.Table
-	t.Header("µs per GET", "pipeline", "proxy port", "compared with", "ratio")
+	rig.Caption("CPU time of the process that receives the `GET` of 50 connections; median of %v rounds.", *rounds)
 	for _, row := range []struct {
 		name, key, otherName, otherPort string
 		other                           *rig.Process
-	}{{"forwarded", remoteKey, "nutcracker", nutPort, nutcracker}, {"local", localKey, "the ordinary port", front.Port, front.Process}} {
+	}{{"Forwarded", remoteKey, "nutcracker", nutPort, nutcracker}, {"Local", localKey, "Ordinary port", front.Port, front.Process}} {
+		rig.Header("µs", "Proxy port", row.otherName, "Ratio")
 		for _, pipeline := range []int{1, 16} {
 			cost := func(p *rig.Process, port string) float64 {
-				n, before := *requests*min(pipeline, 8), p.CPU().Nanos
+				n, before := *requests*min(pipeline, 8), p.CPUNanos()
 				r.Client("redis-benchmark", "-p", port, "-P", itoa(pipeline), "-n", itoa(n), "-q", "GET", row.key)
-				return (p.CPU().Nanos - before) / float64(n) / 1000
+				return (p.CPUNanos() - before) / float64(n) / 1000
 			}
 			var ours, theirs []float64
 			for range *rounds {
 				ours, theirs = append(ours, cost(front.Process, proxyPort)), append(theirs, cost(row.other, row.otherPort))
 			}
-			a, b := rig.Median(ours), rig.Median(theirs)
-			t.Row(row.name, itoa(pipeline), fmt.Sprintf("%.2f", a), fmt.Sprintf("%.2f, %s", b, row.otherName), fmt.Sprintf("%.2f", a/b))
+			name, a, b := operation{name: row.name + " GET", pipeline: pipeline}.label(), rig.Median(ours), rig.Median(theirs)
+			if row.other == nutcracker {
+				rig.Lower(name, []float64{a, b})
+			} else {
+				rig.Figures(name, a, b, a/b)
+			}
 		}
 	}
-	r.Save("bench-proxy", &t)
 	front.Shutdown() // so that it writes its profile, if SKEIN_CPU_PROFILE asks for one
 }

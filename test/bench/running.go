@@ -12,7 +12,6 @@ import (
 // situation is a row of the benchmark of servers in the states in which they really run.
 type situation struct {
 	name    string
-	format  string
 	args    []string
 	measure func(s *rig.Server) float64
 }
@@ -23,44 +22,37 @@ var (
 )
 
 var situations = []situation{
-	{"resident MB after value sizes shift, 80 MB of data", "%.0f", nil, afterShift},
-	{"resident MB after value sizes shift, `maxmemory 100mb`", "%.0f", lfuCache, cacheAfterShift},
-	{"µs per pipelined SET that evicts", "%.2f", lruCache, evictingSet},
-	{"misses per 100 reads of a Zipf trace at 100 MB resident, LRU", "%.1f", lruCache, zipfMisses},
-	{"misses per 100 reads of a Zipf trace at 100 MB resident, LFU", "%.1f", lfuCache, zipfMisses},
-	{"% of a core while 1,100 keys a second expire", "%.2f", nil, idleExpiry},
-	{"SET under an unreached `maxmemory`, as a multiple of a plain SET", "%.2f", nil, unreachedLimit},
+	{"resident MB after value sizes shift, 80 MB of data", nil, afterShift},
+	{"resident MB after value sizes shift, `maxmemory 100mb`", lfuCache, cacheAfterShift},
+	{"µs per pipelined SET that evicts", lruCache, evictingSet},
+	{"misses per 100 reads of a Zipf trace at 100 MB resident, LRU", lruCache, zipfMisses},
+	{"misses per 100 reads of a Zipf trace at 100 MB resident, LFU", lfuCache, zipfMisses},
+	{"% of a core while 1,100 keys a second expire", nil, idleExpiry},
+	{"SET under an unreached `maxmemory`, as a multiple of a plain SET", nil, unreachedLimit},
 }
 
 func running(r *rig.Rig) {
 	rows := r.Flags.String("rows", ".", "a regular expression for the rows")
-	nodes := r.Flags.Int("nodes", 100, "the size of the idle cluster")
-	r.TableFlags("")
 	r.Parse()
 	r.PinSelf()
 	wanted := rig.Must(regexp.Compile(*rows))
-	var t rig.Table
-	t.Header(append(append([]string{"lower is better"}, r.Names()...), "ratio to the best")...)
+	r.Comparison("Lower is better")
 	for _, row := range situations {
 		if !wanted.MatchString(row.name) {
 			continue
 		}
-		cells, results := []string{row.name}, []float64(nil)
-		for _, p := range r.Programs() {
+		rig.Lower(row.name, rig.Each(r.Programs(), func(p rig.Program) float64 {
 			s := r.Start(p, row.args...)
 			if _, err := s.Try("CONFIG", "SET", "activedefrag", "yes", "active-defrag-ignore-bytes", "8mb"); err != nil {
-				fmt.Printf("%s runs without a defragmenter\n", p.Name)
+				rig.Progress("%s runs without a defragmenter", p.Name)
 			}
-			result := row.measure(s)
-			s.Kill()
-			cells, results = append(cells, fmt.Sprintf(row.format, result)), append(results, result)
-		}
-		t.Row(append(cells, rig.Ratio(rig.ToLeast(results), 1))...)
+			defer s.Kill()
+			return row.measure(s)
+		}))
 	}
-	if wanted.MatchString("idle node in a cluster") {
-		idleClusterRows(r, &t, *nodes)
+	if wanted.MatchString("defragmenter") {
+		defrag(r)
 	}
-	r.Save("bench-running", &t)
 }
 
 const megabyte = 1 << 20
@@ -113,9 +105,9 @@ func cacheAfterShift(s *rig.Server) float64 {
 
 // microsPerSet sends n pipelined SET, and returns the CPU time of each.
 func microsPerSet(s *rig.Server, n, keys int) float64 {
-	before := s.CPU().Nanos
+	before := s.CPUNanos()
 	s.Benchmark("-t", "set", "-n", itoa(n), "-r", itoa(keys), "-d", "200", "-c", "10", "-P", "32", "-q")
-	return (s.CPU().Nanos - before) / float64(n) / 1000
+	return (s.CPUNanos() - before) / float64(n) / 1000
 }
 
 func evictingSet(s *rig.Server) float64 {
@@ -163,7 +155,7 @@ func zipfMisses(s *rig.Server) float64 {
 	hits, misses := s.Info("keyspace_hits"), s.Info("keyspace_misses")
 	play(20)
 	hits, misses = s.Info("keyspace_hits")-hits, s.Info("keyspace_misses")-misses
-	fmt.Printf("%.0f keys in %.1f MB resident\n", float64(s.Do("DBSIZE").Int), s.Resident()/megabyte)
+	rig.Progress("%.0f keys in %.1f MB resident", float64(s.Do("DBSIZE").Int), s.Resident()/megabyte)
 	return 100 * misses / (hits + misses)
 }
 
@@ -175,7 +167,7 @@ func idleExpiry(s *rig.Server) float64 {
 		}
 	})
 	time.Sleep(5 * time.Second)
-	before, began := s.CPU().Nanos, time.Now()
+	before, began := s.CPUNanos(), time.Now()
 	time.Sleep(60 * time.Second)
-	return 100 * (s.CPU().Nanos - before) / float64(time.Since(began))
+	return 100 * (s.CPUNanos() - before) / float64(time.Since(began))
 }

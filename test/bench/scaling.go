@@ -31,8 +31,7 @@ func scaling(r *rig.Rig) {
 	for _, l := range loads {
 		header = append(header, l.name)
 	}
-	var t rig.Table
-	t.Header(header...)
+	rig.Header(header...)
 	for n := 1; n <= half; n *= 2 {
 		r.ServerCores = fmt.Sprintf("0-%d", n-1)
 		cells := []string{itoa(n)}
@@ -44,8 +43,8 @@ func scaling(r *rig.Rig) {
 				rates = append(rates, requestRate(s, clients, half, 8*half, n**requests, l.keys, strings.Fields(l.command)))
 			}
 			s.Kill()
-			cells = append(cells, thousands(int(rig.Median(rates)/1000))+",000")
+			cells = append(cells, rig.Thousands(int(rig.Median(rates)/1000))+",000")
 		}
-		t.Row(cells...)
+		rig.Row(cells...)
 	}
 }

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -14,15 +14,12 @@ import (
 func fullSync(r *rig.Rig) {
 	keys := r.Flags.Int("keys", 1_000_000, "keys, with values of 1,000 bytes of random text")
 	rate := r.Flags.Int("rate", 60_000, "SETs that are offered each second")
-	limit := r.Flags.Duration("limit", 90*time.Second, "when to give up")
-	r.TableFlags("")
+	limit := r.Flags.Duration("limit", 30*time.Second, "when to give up")
 	r.ServerCores, r.ClientCores = "", ""
-	r.Parse()
+	r.Parse("--keys=20000", "--rate=2000", "--limit=3s")
 	const size, step, maxLate = 1000, 5 * time.Millisecond, 250 * time.Millisecond
-	pool := randomHex(1<<20 + size)
-	value := func() string { return pool[rand.IntN(1<<20):][:size] }
-	var t rig.Table
-	t.Header("", "writes served", "full syncs", "caught up after", "peak MB of the primary's buffers")
+	value := randomValues(size)
+	var shares, syncs, times, buffers []float64
 	for _, p := range r.Programs() {
 		primary, replica := r.Start(p, "--repl-diskless-sync-delay", "0"), r.Start(p)
 		primary.Fill(func(send func(...string)) {
@@ -66,13 +63,19 @@ func fullSync(r *rig.Rig) {
 		}
 		seconds := time.Since(began).Seconds()
 		close(over)
-		took := fmt.Sprintf("%.0f s", seconds)
+		shares = append(shares, min(100, 100*float64(served)/seconds/float64(*rate)))
 		if !caughtUp {
-			took = "not within " + took
+			seconds = math.Inf(1)
 		}
-		t.Row(p.Name, fmt.Sprintf("%.0f %%", 100*float64(served)/seconds/float64(*rate)), fmt.Sprint(primary.Info("sync_full")), took, fmt.Sprintf("%.0f", peak/megabyte))
+		syncs, times, buffers = append(syncs, primary.Info("sync_full")), append(times, seconds), append(buffers, peak/megabyte)
 		replica.Kill()
 		primary.Shutdown()
 	}
-	r.Save("bench-sync", &t)
+	rig.Caption("A replica joins a primary with %v values of %v bytes, which is offered %v `SET` a second; writes that are %v late are dropped. "+
+		"All share the cores. The single run ends when the replica has caught up, or after %v.", *keys, size, *rate, maxLate, *limit)
+	r.Comparison("")
+	rig.Higher("% of writes served ↑", shares)
+	rig.Lower("Full syncs begun", syncs)
+	rig.Lower("Seconds to catch up", times)
+	rig.Lower("Primary's buffers, peak MB", buffers)
 }

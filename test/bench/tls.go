@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
-	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -16,54 +15,42 @@ import (
 
 // overTLS measures the CPU time of a GET over TLS, and of a new connection with one GET.
 func overTLS(r *rig.Rig) {
-	rounds := r.Flags.Int("rounds", 5, "rounds, of which the median is taken")
-	requests := r.Flags.Int("requests", 60_000, "GETs of a measurement; that of connections has a fiftieth")
-	r.TableFlags("also show where Skein's time goes")
-	r.Parse()
+	rounds := r.Flags.Int("rounds", 3, "rounds, of which the median is taken")
+	requests := r.Flags.Int("requests", 20_000, "GETs of a measurement; that of connections has a fiftieth")
+	r.ProfileFlag("also show where Skein's time goes")
+	r.Parse("--rounds=1", "--requests=2500")
 	cert, key := writeCertificate(r.Dir)
 	var servers []*rig.Server
-	var ports []string
+	ports := map[*rig.Server]string{}
 	for _, p := range r.Programs() {
 		port := rig.FreePort()
 		s := r.Start(p, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no")
 		s.Do("SET", "key", text(64))
-		servers, ports = append(servers, s), append(ports, port)
+		servers, ports[s] = append(servers, s), port
 	}
 	rows := []struct {
 		name, keepAlive string
 		n               int
-	}{{"GET without a pipeline", "1", *requests}, {"a handshake and a GET", "0", *requests / 50}}
-	run := func(server, row int) float64 {
-		s, n := servers[server], rows[row].n
-		before := s.CPU().Nanos
+	}{{"TLS GET, unpipelined", "1", *requests}, {"TLS handshake and GET", "0", *requests / 50}}
+	run := func(s *rig.Server, row int) float64 {
+		n := rows[row].n
+		before := s.CPUNanos()
 		// The client chooses the key exchange. Without a configuration file, OpenSSL offers the same everywhere.
-		r.Client("env", "OPENSSL_CONF=/dev/null", "redis-benchmark", "-p", ports[server], "--tls", "--insecure", "-k", rows[row].keepAlive, "-n", itoa(n), "-q", "GET", "key")
-		return (s.CPU().Nanos - before) / float64(n) / 1000
+		r.Client("env", "OPENSSL_CONF=/dev/null", "redis-benchmark", "-p", ports[s], "--tls", "--insecure", "-c", "10", "-k", rows[row].keepAlive, "-n", itoa(n), "-q", "GET", "key")
+		return (s.CPUNanos() - before) / float64(n) / 1000
 	}
-	var t rig.Table
-	t.Header(append(append([]string{""}, r.Names()...), "ratio to the best")...)
+	rig.Caption("With TLS and a P-256 certificate, on ten connections; median of %v rounds.", *rounds)
+	r.Comparison("µs")
 	for j, row := range rows {
-		times := make([][]float64, len(servers))
-		for range *rounds {
-			for i := range servers {
-				times[i] = append(times[i], run(i, j))
-			}
-		}
-		cells, medians := []string{row.name}, []float64(nil)
-		for _, micros := range times {
-			medians = append(medians, rig.Median(micros))
-			cells = append(cells, fmt.Sprintf("%.1f", rig.Median(micros)))
-		}
-		t.Row(append(cells, rig.Ratio(rig.ToLeast(medians), 1))...)
+		rig.Lower(row.name, rig.ByTurns(*rounds, servers, func(s *rig.Server) float64 { return run(s, j) }))
 	}
 	if r.Profile {
-		t.Header(ownColumns(rig.SharesHeader)...)
+		rig.Header(ownColumns(rig.SharesHeader)...)
 		for j, row := range rows {
 			pid := servers[0].PID
-			t.Row(ownColumns(rig.Shares(row.name, pid, r.Record(func() { run(0, j) }, "-p", itoa(pid))))...)
+			rig.Row(ownColumns(rig.Shares(row.name, pid, r.Record(func() { run(servers[0], j) }, "-p", itoa(pid))))...)
 		}
 	}
-	r.Save("bench-tls", &t)
 }
 
 // writeCertificate writes a self-signed certificate and its P-256 key, and returns their paths.

@@ -35,7 +35,7 @@ const refusedMedian = 1200 * time.Millisecond
 // The time from kill -9 of a primary to the first acknowledged write on its
 // successor. The long form (-failover-rounds) kills in turn, round by round, a
 // primary of each contender, at a random phase of its timers, and compares
-// medians; make bench-failover runs it. The short form is a round of Skein's
+// medians. The short form is a round of Skein's
 // three ways.
 func TestFailoverTime(t *testing.T) {
 	refused := []string{"--cluster-crash-detection", "refused"}

@@ -131,23 +131,3 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 		t.Errorf("the alerts are %v, but %s has runbooks for %v", alerts, page, runbooks)
 	}
 }
-
-// The benchmark scripts write their tables into the contributor's page. The user's page has the
-// same rows, without the last columns.
-func TestPerformanceAgreesWithBenchmarks(t *testing.T) {
-	t.Parallel()
-	const page, source = "docs/reference/performance.md", "docs/dev/benchmarks.md"
-	benchmarks := strings.ReplaceAll(readFile(t, root+"/"+source), "**", "")
-	tables := strings.Split(readFile(t, root+"/"+page), "<!-- copied from "+source+" -->\n")[1:]
-	if len(tables) == 0 {
-		t.Errorf("%s has no table from %s", page, source)
-	}
-	for _, table := range tables {
-		table, _, _ = strings.Cut(table, "\n\n")
-		for _, row := range strings.Split(table, "\n")[2:] {
-			if !strings.Contains(benchmarks, "\n"+row) {
-				t.Errorf("%s has a row that %s lacks: %s", page, source, row)
-			}
-		}
-	}
-}

@@ -3,6 +3,7 @@
 package rig
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -28,8 +29,8 @@ type Rig struct {
 	Peers []Program
 	// ServerCores and ClientCores are lists of CPUs for taskset; "" means all.
 	ServerCores, ClientCores string
-	// Quick, Profile and Write are the flags of these names.
-	Quick, Profile, Write bool
+	// Quick and Profile are the flags of these names.
+	Quick, Profile bool
 	// Dir is a temporary folder, which is removed at the end.
 	Dir string
 
@@ -55,10 +56,19 @@ func (p Program) Under(wrapper ...string) Program {
 	return p
 }
 
+// With returns p to be started with more directives.
+func (p Program) With(args ...string) Program {
+	p.argv = slices.Concat(p.argv, args)
+	return p
+}
+
+// Is reports whether the program's name begins with a text, such as "Valkey" or "Redis 8".
+func (p Program) Is(prefix string) bool { return strings.HasPrefix(p.Name, prefix) }
+
 // failure is the panic with which a benchmark gives up.
 type failure struct{ error }
 
-// Check ends the benchmark if err is not nil. Only the benchmark's main goroutine may call it.
+// Check ends the benchmark if err is not nil. Only the benchmark's main goroutine and those of Together may call it.
 func Check(err error) {
 	if err != nil {
 		panic(failure{err})
@@ -69,6 +79,29 @@ func Check(err error) {
 func Must[T any](v T, err error) T {
 	Check(err)
 	return v
+}
+
+// Together calls f for all items at the same time, and waits for the calls.
+func Together[T any](items []T, f func(i int, item T)) {
+	panics := make(chan any, len(items))
+	for i, item := range items {
+		go func() {
+			defer func() { panics <- recover() }()
+			f(i, item)
+		}()
+	}
+	for range items {
+		if p := <-panics; p != nil {
+			panic(p)
+		}
+	}
+}
+
+var started = time.Now()
+
+// Progress prints a line that is not a result.
+func Progress(format string, args ...any) {
+	fmt.Fprintf(os.Stderr, "[%3.0f s] %s\n", time.Since(started).Seconds(), fmt.Sprintf(format, args...))
 }
 
 // Main runs a benchmark and returns the exit code. It ends all processes that the benchmark has
@@ -103,7 +136,7 @@ func (r *Rig) Parse(quick ...string) {
 	fs := r.Flags
 	skein := fs.String("skein", "bin/skein", "Skein's binary")
 	var peers []string
-	fs.Func("peer", "another server's binary; may be given again, and may be an older skein-server (default: redis-server, and the servers in $PEERS)",
+	fs.Func("peer", "another server's binary; may be given again, and may be an older skein-server (default: Redis 8.8 and Valkey in $PEERS, or else redis-server)",
 		func(path string) error {
 			peers = append(peers, path)
 			return nil
@@ -132,13 +165,10 @@ func (r *Rig) Parse(quick ...string) {
 	r.Skein = Program{Name: "Skein", Version: output(path, "version"), argv: []string{path, "server"}}
 	if peers == nil && !*alone {
 		peers = []string{"redis-server"}
-		for _, name := range []string{"valkey-server", "redis-server"} {
-			if p := filepath.Join(os.Getenv("PEERS"), name); os.Getenv("PEERS") != "" && exists(p) {
-				peers = append(peers, p)
-			}
+		if dir := os.Getenv("PEERS"); dir != "" {
+			peers = []string{filepath.Join(dir, "redis-server-8.8"), filepath.Join(dir, "valkey-server")}
 		}
 	}
-	fmt.Println("Skein:", r.Skein.Version)
 	for _, p := range peers {
 		version := output(p, "--version")
 		name := regexp.MustCompile(`^(\w+) server v=([0-9.]+).*`).ReplaceAllString(version, "$1 $2")
@@ -146,19 +176,24 @@ func (r *Rig) Parse(quick ...string) {
 			name = "other Skein"
 		}
 		r.Peers = append(r.Peers, Program{Name: name, Version: version, argv: []string{p}})
-		fmt.Printf("%s: %s\n", name, version)
 	}
-	model := regexp.MustCompile(`model name\s*: (.*)|\z`).FindStringSubmatch(readFile("/proc/cpuinfo"))[1]
-	fmt.Printf("Machine: %s, %d cores, load %s, Linux %s\n", model, runtime.NumCPU(), strings.Fields(readFile("/proc/loadavg"))[0],
-		strings.TrimSpace(readFile("/proc/sys/kernel/osrelease")))
+	Progress("%s with %s; load %s", fs.Name(), strings.Join(r.Names(), ", "), strings.Fields(readFile("/proc/loadavg"))[0])
 }
 
-// TableFlags adds --write and, if profile is not "", --profile with that description.
-func (r *Rig) TableFlags(profile string) {
-	r.Flags.BoolVar(&r.Write, "write", false, "put the tables into "+page)
-	if profile != "" {
-		r.Flags.BoolVar(&r.Profile, "profile", false, profile+"; needs perf")
+// Machine describes the hardware and the kernel.
+func Machine() string {
+	cpus, kind := readFile("/proc/cpuinfo"), "machine"
+	if strings.Contains(cpus, " hypervisor") {
+		kind = "virtual machine"
 	}
+	model := regexp.MustCompile(`model name\s*: (.*)|\z`).FindStringSubmatch(cpus)[1]
+	return fmt.Sprintf("a %s with %d cores (%s), %.0f GB and Linux %s", kind, runtime.NumCPU(), cmp.Or(model, runtime.GOARCH),
+		NumberAfter(readFile("/proc/meminfo"), "MemTotal:")/(1<<20), regexp.MustCompile(`^\d+\.\d+`).FindString(readFile("/proc/sys/kernel/osrelease")))
+}
+
+// ProfileFlag adds --profile.
+func (r *Rig) ProfileFlag(usage string) {
+	r.Flags.BoolVar(&r.Profile, "profile", false, usage+"; needs perf")
 }
 
 // NeedPeer ends a benchmark that has nothing to say without a peer, if there is none.
@@ -207,26 +242,28 @@ func output(argv ...string) string {
 
 func readFile(path string) string { return string(Must(os.ReadFile(path))) }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
-
 // Process is a program that runs in the background.
 type Process struct {
 	PID  int
 	cmd  *exec.Cmd
 	done chan struct{}
+	err  error // set before done is closed
 }
 
 // Spawn starts a program, whose output goes to a file, or nowhere if log is "".
 func (r *Rig) Spawn(log string, argv ...string) *Process {
-	p := &Process{cmd: exec.Command(argv[0], argv[1:]...), done: make(chan struct{})}
+	cmd := exec.Command(argv[0], argv[1:]...)
 	if log != "" {
 		f := Must(os.Create(log))
 		defer f.Close()
-		p.cmd.Stdout, p.cmd.Stderr = f, f
+		cmd.Stdout, cmd.Stderr = f, f
 	}
+	return r.SpawnCommand(cmd)
+}
+
+// SpawnCommand starts a command. If that has its own process group, the group ends with it.
+func (r *Rig) SpawnCommand(cmd *exec.Cmd) *Process {
+	p := &Process{cmd: cmd, done: make(chan struct{})}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.ended {
@@ -235,10 +272,19 @@ func (r *Rig) Spawn(log string, argv ...string) *Process {
 	Check(p.cmd.Start())
 	p.PID, r.procs = p.cmd.Process.Pid, append(r.procs, p)
 	go func() {
-		p.cmd.Wait()
+		p.err = cmd.Wait()
+		if cmd.SysProcAttr != nil && cmd.SysProcAttr.Setpgid {
+			syscall.Kill(-p.PID, syscall.SIGKILL)
+		}
 		close(p.done)
 	}()
 	return p
+}
+
+// Wait returns how the process has ended.
+func (p *Process) Wait() error {
+	<-p.done
+	return p.err
 }
 
 // Signal sends a signal and waits for the process to end.
@@ -260,9 +306,9 @@ func (r *Rig) close() {
 	os.RemoveAll(r.Dir)
 }
 
-// Await polls until a condition holds, and gives up after ten minutes.
+// Await polls until a condition holds, and gives up after two minutes.
 func Await(what string, done func() bool) {
-	for end := time.Now().Add(10 * time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			Check(errors.New("waited in vain until " + what))
 		}

@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"math"
 	"slices"
 	"testing"
 )
@@ -18,21 +19,28 @@ func TestShares(t *testing.T) {
 	}
 }
 
-func TestReplaceMarked(t *testing.T) {
-	got, err := replaceMarked("a\n<!-- x -->\nold\n<!-- end of x -->\nb\n", "x", "new\n")
-	if want := "a\n<!-- x -->\n\nnew\n\n<!-- end of x -->\nb\n"; got != want || err != nil {
-		t.Errorf("replaceMarked = %q, %v, want %q", got, err, want)
-	}
-	if _, err := replaceMarked("a\n", "x", "new\n"); err == nil {
-		t.Error("replaceMarked accepts a page without the marks")
-	}
-}
-
 func TestMedianAndRatio(t *testing.T) {
 	if odd, even := Median([]float64{9, 1, 2}), Median([]float64{9, 1, 2, 4}); odd != 2 || even != 3 {
 		t.Errorf("medians %v and %v, want 2 and 3", odd, even)
 	}
-	if met, missed := Ratio(0.604, 0.6), Ratio(0.606, 0.6); met != "0.60" || missed != "**0.61**" {
-		t.Errorf("ratios %s and %s, want 0.60 and **0.61**", met, missed)
+	never := math.Inf(1)
+	for _, tt := range []struct {
+		results      []float64
+		moreIsBetter bool
+		want         string
+	}{
+		{[]float64{1, 4, 2}, false, "0.50"},
+		{[]float64{3, 4, 2}, false, "**1.50**"},
+		{[]float64{3, 4, 2}, true, "**0.75**"},
+		{[]float64{8, 4, 2}, true, "2.00"},
+		{[]float64{0.999, 1}, false, "**1.00**"},
+		{[]float64{9, never}, false, "n/a"},
+		{[]float64{never, 9}, false, "**n/a**"},
+		{[]float64{never, never}, false, "**n/a**"},
+		{[]float64{1}, false, ""},
+	} {
+		if got := ratio(tt.results, tt.moreIsBetter); got != tt.want {
+			t.Errorf("ratio(%v, %v) = %q, want %q", tt.results, tt.moreIsBetter, got, tt.want)
+		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -18,6 +20,7 @@ import (
 type Server struct {
 	*Process
 	Port      string
+	busPort   string
 	rig       *Rig
 	name, log string
 	conn      net.Conn
@@ -59,11 +62,6 @@ func (s *Server) AwaitStart() {
 		reply, err := s.Try("PING")
 		return err == nil && reply.Text() == "PONG"
 	})
-}
-
-// StartNode is Start for a node of a cluster.
-func (r *Rig) StartNode(p Program, args ...string) *Server {
-	return r.Start(p, append([]string{"--cluster-enabled", "yes", "--cluster-port", FreePort()}, args...)...)
 }
 
 // FreePort returns a port on which nobody listens. It is below the range that the kernel gives to
@@ -155,20 +153,12 @@ func NumberAfter(text, label string) float64 {
 	return Must(strconv.ParseFloat(strings.Fields(rest)[0], 64))
 }
 
-// CPU is the time that a process has run: in all, and split by the kernel's coarser ticks.
-type CPU struct{ Nanos, UserTicks, KernelTicks float64 }
-
-// CPU returns the time that the process has run so far.
-func (p *Process) CPU() (c CPU) {
-	for _, path := range Must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.PID))) {
-		if text, err := os.ReadFile(path); err == nil { // or the thread has just ended
-			c.Nanos += NumberAfter(string(text), "")
-		}
-	}
-	stat := readFile(fmt.Sprintf("/proc/%d/stat", p.PID))
-	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:]) // from field 3 of proc_pid_stat(5)
-	c.UserTicks, c.KernelTicks = NumberAfter(fields[14-3], ""), NumberAfter(fields[15-3], "")
-	return c
+// CPUNanos returns the time that the process has run so far, with its ended threads but without its
+// children. Source: clock_getcpuclockid(3).
+func (p *Process) CPUNanos() float64 {
+	var t unix.Timespec
+	Check(unix.ClockGettime(int32(^p.PID<<3|2), &t))
+	return float64(t.Nano())
 }
 
 // Benchmark runs redis-benchmark against the server and returns its output.

@@ -3,49 +3,95 @@ package rig
 import (
 	"fmt"
 	"math"
-	"os"
 	"slices"
+	"strconv"
 	"strings"
 )
 
-// page is the document into which --write puts tables.
-const page = "docs/dev/benchmarks.md"
+// A benchmark prints its results as Markdown on standard output, and everything else on standard error.
 
-// Table is a Markdown table that is printed as it grows.
-type Table struct{ text strings.Builder }
-
-// Header begins a table. A second call begins another one below it.
-func (t *Table) Header(cells ...string) {
-	if t.text.Len() > 0 {
-		t.line("")
+// Caption prints a paragraph that says what the next table measures. Integers get thousands separators,
+// so their verb is %v.
+func Caption(format string, args ...any) {
+	shown := slices.Clone(args)
+	for i, a := range shown {
+		if n, ok := a.(int); ok {
+			shown[i] = Thousands(n)
+		}
 	}
-	t.Row(cells...)
-	t.line(strings.Repeat("|---", len(cells)) + "|")
+	fmt.Printf("\n"+format+"\n", shown...)
 }
 
-// Row adds a row.
-func (t *Table) Row(cells ...string) { t.line("| " + strings.Join(cells, " | ") + " |") }
-
-func (t *Table) line(s string) {
-	fmt.Println(s)
-	t.text.WriteString(s + "\n")
+// Header begins a table.
+func Header(cells ...string) {
+	fmt.Println()
+	Row(cells...)
+	fmt.Println(strings.Repeat("|---", len(cells)) + "|")
 }
 
-// Save puts a table between its marks in the page, if --write was given.
-func (r *Rig) Save(mark string, t *Table) {
-	if r.Write {
-		Check(os.WriteFile(page, []byte(Must(replaceMarked(readFile(page), mark, t.text.String()))), 0o644))
-	}
+// Row prints a row.
+func Row(cells ...string) { fmt.Println("| " + strings.Join(cells, " | ") + " |") }
+
+// Figures prints a row that has no peer.
+func Figures(name string, results ...float64) { Row(append([]string{name}, Numbers(results...)...)...) }
+
+// Comparison begins a table for Lower and Higher, with a column for each of Programs.
+func (r *Rig) Comparison(title string, more ...string) {
+	Header(slices.Concat([]string{title}, r.Names(), []string{"Ratio"}, more)...)
 }
 
-func replaceMarked(text, mark, with string) (string, error) {
-	begin, end := "<!-- "+mark+" -->", "<!-- end of "+mark+" -->"
-	before, rest, _ := strings.Cut(text, begin)
-	_, after, ok := strings.Cut(rest, end)
-	if !ok {
-		return "", fmt.Errorf("%s has no marks for %s", page, mark)
+// Lower prints a row in which less is better. Skein's result is the first.
+func Lower(name string, results []float64, more ...string) {
+	Row(slices.Concat([]string{name}, Numbers(results...), []string{ratio(results, false)}, more)...)
+}
+
+// Higher is Lower for a row in which more is better.
+func Higher(name string, results []float64) {
+	Row(slices.Concat([]string{name}, Numbers(results...), []string{ratio(results, true)})...)
+}
+
+// ratio divides the first result by the best of the others. It is bold unless the first one leads.
+func ratio(results []float64, moreIsBetter bool) string {
+	if len(results) < 2 {
+		return ""
 	}
-	return before + begin + "\n\n" + with + "\n" + end + after, nil
+	best := slices.Min(results[1:])
+	if moreIsBetter {
+		best = slices.Max(results[1:])
+	}
+	ours, text := results[0], "n/a"
+	if q := ours / best; q > 0 && best > 0 && !math.IsInf(q, 0) {
+		text = fmt.Sprintf("%.2f", q)
+	}
+	if text == "1.00" || ours == best || ours > best != moreIsBetter {
+		return "**" + text + "**"
+	}
+	return text
+}
+
+// Numbers formats results with about three significant digits. Infinity stands for a job that did not end.
+func Numbers(results ...float64) (cells []string) {
+	for _, v := range results {
+		switch {
+		case math.IsInf(v, 0):
+			cells = append(cells, "unfinished")
+		case v >= 100 || v == math.Trunc(v):
+			cells = append(cells, Thousands(int(math.Round(v))))
+		case v >= 10:
+			cells = append(cells, fmt.Sprintf("%.1f", v))
+		default:
+			cells = append(cells, fmt.Sprintf("%.2f", v))
+		}
+	}
+	return cells
+}
+
+// Thousands formats a number with commas.
+func Thousands(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", Thousands(n/1000), n%1000)
 }
 
 // Median returns the median of some numbers.
@@ -54,22 +100,22 @@ func Median(v []float64) float64 {
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
-// ToLeast returns the ratio of the first number, Skein's, to the least of the others, or NaN if there
-// are no others.
-func ToLeast(v []float64) float64 {
-	if len(v) < 2 {
-		return math.NaN()
+// Each returns the result of f for each item.
+func Each[T any](items []T, f func(T) float64) (results []float64) {
+	for _, item := range items {
+		results = append(results, f(item))
 	}
-	return v[0] / slices.Min(v[1:])
+	return results
 }
 
-// Ratio formats a ratio, in bold if it is above its aim. Without a peer there is none.
-func Ratio(ratio, aim float64) string {
-	if math.IsNaN(ratio) {
-		return ""
+// ByTurns returns the median result of each contestant. They take turns, so that a slow moment of the
+// machine affects them alike.
+func ByTurns[T any](rounds int, contestants []T, measure func(T) float64) []float64 {
+	all := make([][]float64, len(contestants))
+	for range rounds {
+		for i, c := range contestants {
+			all[i] = append(all[i], measure(c))
+		}
 	}
-	if math.Round(ratio*100) > math.Round(aim*100) {
-		return fmt.Sprintf("**%.2f**", ratio)
-	}
-	return fmt.Sprintf("%.2f", ratio)
+	return Each(all, Median)
 }

@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,34 +19,46 @@ import (
 
 // bench is the benchmark's settings, and the server that is being measured.
 type bench struct {
-	keys, size, conns, saves int
-	quiet                    time.Duration
-	server                   *rig.Server
+	keys, size, conns int
+	quiet             time.Duration
+	server            *rig.Server
 }
 
 // Run runs the benchmark on one server after the other.
 func Run(r *rig.Rig) {
 	var b bench
-	r.Flags.IntVar(&b.keys, "keys", 4_300_000, "keys; the defaults take 2 GB of memory")
+	r.Flags.IntVar(&b.keys, "keys", 1_000_000, "keys")
 	r.Flags.IntVar(&b.size, "size", 400, "bytes of a value")
 	r.Flags.IntVar(&b.conns, "conns", 50, "connections that write")
-	r.Flags.DurationVar(&b.quiet, "quiet", 10*time.Second, "how long to measure without a save")
-	r.Flags.IntVar(&b.saves, "saves", 1, "saves to measure")
+	r.Flags.DurationVar(&b.quiet, "quiet", 2*time.Second, "how long to measure without a save")
 	dir := r.Flags.String("dir", "", "the folder in which the files are written (default: a temporary one)")
-	r.Parse("--keys=430000", "--quiet=3s")
+	r.Parse("--keys=20000", "--quiet=200ms")
 	r.PinSelf()
-	var t rig.Table
-	t.Header("", "SET/s", "while saving", "p99.9 ms", "while saving", "ratio", "p99 while saving", "longest", "resident MB", "peak", "ratio", "seconds")
+	var all []result
 	for _, p := range r.Programs() {
 		files := rig.Must(os.MkdirTemp(cmp.Or(*dir, r.Dir), "bench-save-"))
 		defer os.RemoveAll(files)
 		b.server = r.Start(p, "--dir", files)
-		b.measure(&t, p.Name)
+		all = append(all, b.measure())
 		b.server.Kill()
 	}
+	rig.Caption("%v connections overwrite %v values of %v bytes, before and during one `BGSAVE`. Peak memory includes the pages copied for a forked child.", b.conns, b.keys, b.size)
+	r.Comparison("")
+	rig.Higher("SET/s before ↑", rig.Each(all, func(x result) float64 { return x.before.rate() }))
+	rig.Higher("SET/s during ↑", rig.Each(all, func(x result) float64 { return x.during.rate() }))
+	rig.Lower("p99.9 ms during", rig.Each(all, func(x result) float64 { return ms(x.during.at(0.999)) }))
+	rig.Lower("Resident MB before", rig.Each(all, func(x result) float64 { return x.resident / (1 << 20) }))
+	rig.Lower("Peak resident MB", rig.Each(all, func(x result) float64 { return x.peak / (1 << 20) }))
+	rig.Lower("Seconds", rig.Each(all, func(x result) float64 { return x.during.took.Seconds() }))
 }
 
-func (b *bench) measure(t *rig.Table, name string) {
+// result is what one server has shown.
+type result struct {
+	before, during *stats
+	resident, peak float64 // bytes
+}
+
+func (b *bench) measure() result {
 	s := b.server
 	s.Fill(func(send func(...string)) {
 		rnd := rand.New(rand.NewPCG(1, 2))
@@ -62,23 +73,19 @@ func (b *bench) measure(t *rig.Table, name string) {
 		load.wg.Add(1)
 		go load.writer(rig.Must(net.Dial("tcp", s.Addr())), uint64(i))
 	}
-	time.Sleep(2 * time.Second) // until buffers and caches have their sizes
+	time.Sleep(b.quiet / 2) // until buffers and caches have their sizes
 	before := load.measure(b.quiet, nil)
-	for range b.saves {
-		resident, peak := s.Resident(), 0.0
-		s.Do("BGSAVE")
-		during := load.measure(0, func() bool {
-			// The pages that a forked child has made the kernel copy are not in the parent's count.
-			peak = max(peak, s.Resident()+max(s.Info("current_cow_size"), s.Info("rdb_last_cow_size")))
-			return s.Info("rdb_bgsave_in_progress") == 0
-		})
-		t.Row(append([]string{name}, strings.Fields(fmt.Sprintf("%.0f %.0f %.2f %.2f %.2f %.2f %.1f %.0f %.0f %.3f %.1f", before.rate(), during.rate(),
-			ms(before.at(0.999)), ms(during.at(0.999)), ms(during.at(0.999))/ms(before.at(0.999)), ms(during.at(0.99)), ms(during.worst),
-			resident/(1<<20), peak/(1<<20), peak/resident, during.took.Seconds()))...)...)
-	}
+	resident, peak := s.Resident(), 0.0
+	s.Do("BGSAVE")
+	during := load.measure(0, func() bool {
+		// The pages that a forked child has made the kernel copy are not in the parent's count.
+		peak = max(peak, s.Resident()+max(s.Info("current_cow_size"), s.Info("rdb_last_cow_size")))
+		return s.Info("rdb_bgsave_in_progress") == 0
+	})
 	load.stop.Store(true)
 	load.wg.Wait()
 	rig.Check(load.err)
+	return result{before, during, resident, peak}
 }
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

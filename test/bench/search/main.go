@@ -1,17 +1,15 @@
 // Command search measures Skein's search beside Bleve, hnswlib and the vector sets of Redis, and prints
 // tables in Markdown. It is a module of its own so that nothing else compiles Bleve.
-// docs/reference/performance.md says what it needs.
+// docs/dev/benchmarks.md says what it needs.
 package main
 
 import (
 	"compress/gzip"
-	"flag"
 	"fmt"
 	"io"
 	"os"
 	"runtime"
 	"runtime/pprof"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -19,54 +17,49 @@ import (
 	"github.com/skeindb/skein/internal/search/index"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
+	"github.com/skeindb/skein/test/bench/rig"
 )
 
-var (
-	parts      = flag.String("parts", "text,vectors,growth,writes", "what to measure")
-	dictionary = flag.String("dictionary", "/usr/share/dictd/gcide.dict.dz", "from Debian's package dict-gcide")
-	images     = flag.String("images", "/usr/share/datasets/fashion-mnist", "the folder of Debian's package dataset-fashion-mnist")
-	neighbours = flag.String("neighbours", "", "a file with the true neighbours, in lines of: l2 or cosine, a query's number, ten images' numbers; computed if not given")
-	python     = flag.String("python", "/usr/bin/python3", "a Python that has hnswlib")
-	skein      = flag.String("server", "", "skein-server; without it only the library is measured")
-	peer       = flag.String("peer", "", "redis-server 8.8")
-)
+// bench is the rig and the flags.
+type bench struct {
+	*rig.Rig
+	dictionary, images, neighbours, python, metric string
+	stride, vectors, documents, rounds             int
+}
 
-func main() {
-	profile := flag.String("cpuprofile", "", "write a CPU profile to this file")
-	if flag.Parse(); *profile != "" {
-		check(pprof.StartCPUProfile(must(os.Create(*profile))))
+func main() { os.Exit(rig.Main("search", os.Args[1:], run)) }
+
+func run(r *rig.Rig) {
+	b, fs := bench{Rig: r}, r.Flags
+	parts := fs.String("parts", "text,vectors,growth,writes", "what to measure")
+	profile := fs.String("cpuprofile", "", "write a CPU profile to this file")
+	fs.StringVar(&b.dictionary, "dictionary", "/usr/share/dictd/gcide.dict.dz", "from Debian's package dict-gcide")
+	fs.StringVar(&b.images, "images", "/usr/share/datasets/fashion-mnist", "the folder of Debian's package dataset-fashion-mnist")
+	fs.StringVar(&b.neighbours, "neighbours", "", "a file with the true neighbours, in lines of: l2 or cosine, a query's number, ten images' numbers; computed if not given")
+	fs.StringVar(&b.python, "python", "/usr/bin/python3", "a Python that has hnswlib")
+	fs.StringVar(&b.metric, "metric", "COSINE", "COSINE or L2")
+	fs.IntVar(&b.stride, "stride", 5, "take one of this many entries of the dictionary")
+	fs.IntVar(&b.vectors, "vectors", 5000, "images in each vector index")
+	fs.IntVar(&b.documents, "documents", 200_000, "documents with a TAG and a NUMERIC field")
+	fs.IntVar(&b.rounds, "rounds", 5, "rounds of queries, of which the median is taken")
+	r.Parse("--stride=100", "--vectors=300", "--documents=5000", "--rounds=1")
+	if *profile != "" {
+		rig.Check(pprof.StartCPUProfile(rig.Must(os.Create(*profile))))
 		defer pprof.StopCPUProfile()
 	}
 	for part := range strings.SplitSeq(*parts, ",") {
-		measure := map[string]func(){"text": measureText, "vectors": measureVectors, "growth": measureGrowth, "writes": measureWrites}[part]
+		measure := map[string]func(bench){"text": measureText, "vectors": measureVectors, "growth": measureGrowth, "writes": measureWrites}[part]
 		if measure == nil {
-			fmt.Fprintf(os.Stderr, "no part is called %q\n", part)
-			os.Exit(2)
+			rig.Check(fmt.Errorf("no part is called %q", part))
 		}
-		measure()
+		measure(b)
 	}
-}
-
-// check panics, so that deferred calls stop the servers.
-func check(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func must[T any](v T, err error) T {
-	check(err)
-	return v
-}
-
-func table(columns ...string) {
-	fmt.Printf("\n| %s |\n|%s\n", strings.Join(columns, " | "), strings.Repeat("---|", len(columns)))
 }
 
 func readGzip(path string) []byte {
-	f := must(os.Open(path))
+	f := rig.Must(os.Open(path))
 	defer f.Close()
-	return must(io.ReadAll(must(gzip.NewReader(f))))
+	return rig.Must(io.ReadAll(rig.Must(gzip.NewReader(f))))
 }
 
 // A clock returns the CPU seconds that a process has used.
@@ -74,7 +67,7 @@ type clock func() float64
 
 func ownCPU() float64 {
 	var u syscall.Rusage
-	check(syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	rig.Check(syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
 }
 
@@ -98,20 +91,8 @@ func calls(now clock, n int, f func(i int)) round {
 	}
 }
 
-// medians lets the contestants take turns, so that other load on the machine affects them alike.
-func medians(contestants ...round) (micros []float64) {
-	const rounds = 9
-	all := make([][]float64, len(contestants))
-	for range rounds {
-		for i, measure := range contestants {
-			all[i] = append(all[i], measure())
-		}
-	}
-	for _, times := range all {
-		slices.Sort(times)
-		micros = append(micros, times[rounds/2])
-	}
-	return micros
+func (b bench) medians(contestants ...round) []float64 {
+	return rig.ByTurns(b.rounds, contestants, func(measure round) float64 { return measure() })
 }
 
 // A library is an index of Skein in this process.
@@ -121,8 +102,8 @@ type library struct {
 }
 
 func newLibrary(fields string) library {
-	def := must(schema.Parse(schema.Bytes(strings.Fields("idx SCHEMA " + fields)...)))
-	return library{index.New(def, must(mem.New(mem.Options{Reserve: 2 << 30, HugePages: true}))), def}
+	def := rig.Must(schema.Parse(schema.Bytes(strings.Fields("idx SCHEMA " + fields)...)))
+	return library{index.New(def, rig.Must(mem.New(mem.Options{Reserve: 2 << 30, HugePages: true}))), def}
 }
 
 func (l library) put(key int, values ...string) {
@@ -130,34 +111,34 @@ func (l library) put(key int, values ...string) {
 	for _, v := range values {
 		d.Fields = append(d.Fields, index.Value{Present: true, Strings: schema.Bytes(v)})
 	}
-	check(b.Put(&d))
-	must(b.Commit())
+	rig.Check(b.Put(&d))
+	rig.Must(b.Commit())
 }
 
 func (l library) search(q string, params map[string]string) index.Result {
-	r := &index.Request{Query: must(query.Parse(l.def, q, query.Options{Dialect: 2, Params: params})), Limit: 10}
+	r := &index.Request{Query: rig.Must(query.Parse(l.def, q, query.Options{Dialect: 2, Params: params})), Limit: 10}
 	r.MaxExpansions = 10000
-	return index.Merge(r, must(l.Search(r)))
+	return index.Merge(r, rig.Must(l.Search(r)))
 }
 
 // measureGrowth asks for ten documents that lie far apart, and for others each time.
-func measureGrowth() {
-	table("Documents", "TAG query", "NUMERIC query")
+func measureGrowth(b bench) {
 	var rounds []round
-	for _, n := range []int{100_000, 1_000_000} {
+	for _, n := range []int{b.documents / 10, b.documents} {
 		l := newLibrary("t TAG n NUMERIC")
 		for i := range n {
 			l.put(i, fmt.Sprint("t", i%(n/10)), fmt.Sprint(i%(n/10)))
 		}
 		defer l.Close()
 		for _, q := range []string{"@t:{t%d}", "@n:[%d %[1]d]"} {
-			rounds = append(rounds, calls(ownCPU, 20_000, func(i int) {
+			rounds = append(rounds, calls(ownCPU, 4000, func(i int) {
 				if l.search(fmt.Sprintf(q, i*7919%(n/10)), nil).Total != 10 {
 					panic("a query did not match ten documents")
 				}
 			}))
 		}
 	}
-	m := medians(rounds...)
-	fmt.Printf("| 100,000 | %.1f µs | %.1f µs |\n| 1,000,000 | %.1f µs | %.1f µs |\n", m[0], m[1], m[2], m[3])
+	m := b.medians(rounds...)
+	rig.Caption("A TAG query with ten matches takes %.1f µs among %v documents, and %.1f µs among %v. A NUMERIC query takes %.1f and %.1f µs.",
+		m[0], b.documents/10, m[2], b.documents, m[1], m[3])
 }

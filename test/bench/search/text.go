@@ -7,24 +7,32 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 
 	"github.com/blevesearch/bleve/v2"
 	"github.com/blevesearch/bleve/v2/analysis/lang/en"
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	"github.com/blevesearch/bleve/v2/search/query"
+
+	"github.com/skeindb/skein/test/bench/rig"
 )
 
-// readEntries returns the entries of the dictionary. Each begins with a paragraph that is not indented.
-func readEntries() (entries []string) {
-	all := strings.ToValidUTF8(strings.ReplaceAll(string(readGzip(*dictionary)), `\`, " "), " ")
+// readEntries returns a sample of the entries of the dictionary. Each begins with a paragraph that is not indented.
+func (b bench) readEntries() (sample []string) {
+	var entries []string
+	all := strings.ToValidUTF8(strings.ReplaceAll(string(readGzip(b.dictionary)), `\`, " "), " ")
 	for paragraph := range strings.SplitSeq(all, "\n\n") {
 		if len(entries) == 0 || !strings.HasPrefix(paragraph, " ") {
 			entries = append(entries, "")
 		}
 		entries[len(entries)-1] += strings.Join(strings.Fields(paragraph), " ") + " "
 	}
-	return entries
+	for i := 0; i < len(entries); i += b.stride {
+		sample = append(sample, entries[i])
+	}
+	return sample
 }
 
 func goHeap() float64 {
@@ -41,20 +49,19 @@ func newBleve(dir string, entries []string) bleve.Index {
 	m.DefaultAnalyzer, m.DefaultField, m.ScoringModel = en.AnalyzerName, "body", "bm25"
 	f.Store, f.DocValues, f.IncludeInAll = false, false, false
 	m.DefaultMapping.AddFieldMappingsAt("body", f)
-	b := must(bleve.New(dir, m))
+	b := rig.Must(bleve.New(dir, m))
 	batch := b.NewBatch()
 	for i, entry := range entries {
-		if check(batch.Index(fmt.Sprint(i), map[string]string{"body": entry})); batch.Size() == 5000 || i == len(entries)-1 {
-			check(b.Batch(batch))
+		if rig.Check(batch.Index(fmt.Sprint(i), map[string]string{"body": entry})); batch.Size() == 5000 || i == len(entries)-1 {
+			rig.Check(b.Batch(batch))
 			batch = b.NewBatch()
 		}
 	}
 	return b
 }
 
-func measureText() {
-	entries, dir := readEntries(), must(os.MkdirTemp("", "bleve"))
-	defer os.RemoveAll(dir)
+func measureText(run bench) {
+	entries, dir := run.readEntries(), rig.Must(os.MkdirTemp(run.Dir, "bleve"))
 	l := newLibrary("body TEXT")
 	defer l.Close()
 	var b bleve.Index
@@ -68,16 +75,14 @@ func measureText() {
 	between := goHeap()
 	theirs := seconds(ownCPU, func() { b = newBleve(dir, entries) })
 	defer b.Close()
-	segments := must(b.Advanced()).(*scorch.Scorch)
-	check(segments.ForceMerge(context.Background(), nil)) // makes it smallest and fastest; not counted
+	segments := rig.Must(b.Advanced()).(*scorch.Scorch)
+	rig.Check(segments.ForceMerge(context.Background(), nil)) // makes it smallest and fastest; not counted
 	mapped := float64(segments.StatsMap()["num_bytes_used_disk_by_root"].(uint64))
 
-	table(fmt.Sprint(len(entries), " entries"), "Skein", "Bleve", "Ratio", "Mean matches, Skein and Bleve")
-	row := func(name, unit string, ours, theirs float64, note string) {
-		fmt.Printf("| %s | %.1f %s | %.1f %s | %.2f | %s |\n", name, ours, unit, theirs, unit, ours/theirs, note)
-	}
-	row("indexing", "s", ours, theirs, "")
-	row("memory", "MB", (float64(l.Info().Bytes)+between-before)/1e6, (mapped+goHeap()-between)/1e6, "")
+	rig.Caption("Skein's index and Bleve run as libraries on %v dictionary entries, and return the best ten by BM25. Query times are medians of %v rounds.", len(entries), run.rounds)
+	rig.Header("", "Skein", "Bleve "+bleveVersion(), "Ratio")
+	rig.Lower("Indexing, seconds", []float64{ours, theirs})
+	rig.Lower("Index, MB", []float64{(float64(l.Info().Bytes) + between - before) / (1 << 20), (mapped + goHeap() - between) / (1 << 20)})
 
 	pairs := samplePairs(entries, 200)
 	match := bleve.NewMatchQuery
@@ -85,12 +90,12 @@ func measureText() {
 		name, ours string
 		theirs     func(a, b string) query.Query
 	}{
-		{"one word", "%[1]s", func(a, _ string) query.Query { return match(a) }},
-		{"both of two words", "%s %s", func(a, b string) query.Query { return bleve.NewConjunctionQuery(match(a), match(b)) }},
-		{"either of two words", "%s|%s", func(a, b string) query.Query { return match(a + " " + b) }},
-		{"phrase", `"%s %s"`, func(a, b string) query.Query { return bleve.NewMatchPhraseQuery(a + " " + b) }},
-		{"prefix of four letters", "%.4[1]s*", func(a, _ string) query.Query { return bleve.NewPrefixQuery(a[:4]) }},
-		{"fuzzy, one edit", "%%%[1]s%%", func(a, _ string) query.Query { return bleve.NewFuzzyQuery(a) }},
+		{"One word", "%[1]s", func(a, _ string) query.Query { return match(a) }},
+		{"Both words", "%s %s", func(a, b string) query.Query { return bleve.NewConjunctionQuery(match(a), match(b)) }},
+		{"Either word", "%s|%s", func(a, b string) query.Query { return match(a + " " + b) }},
+		{"Phrase", `"%s %s"`, func(a, b string) query.Query { return bleve.NewMatchPhraseQuery(a + " " + b) }},
+		{"Prefix", "%.4[1]s*", func(a, _ string) query.Query { return bleve.NewPrefixQuery(a[:4]) }},
+		{"Fuzzy", "%%%[1]s%%", func(a, _ string) query.Query { return bleve.NewFuzzyQuery(a) }},
 	} {
 		var asked, ourMatches, theirMatches int
 		ours := calls(ownCPU, len(pairs), func(i int) {
@@ -98,11 +103,17 @@ func measureText() {
 			asked++
 		})
 		theirs := calls(ownCPU, len(pairs), func(i int) {
-			theirMatches += int(must(b.Search(bleve.NewSearchRequest(kind.theirs(pairs[i][0], pairs[i][1])))).Total)
+			theirMatches += int(rig.Must(b.Search(bleve.NewSearchRequest(kind.theirs(pairs[i][0], pairs[i][1])))).Total)
 		})
-		m := medians(ours, theirs)
-		row(kind.name, "µs", m[0], m[1], fmt.Sprint(ourMatches/asked, " and ", theirMatches/asked))
+		rig.Lower(kind.name+", µs", run.medians(ours, theirs))
+		rig.Progress("mean matches: %d and %d", ourMatches/asked, theirMatches/asked)
 	}
+}
+
+func bleveVersion() string {
+	info, _ := debug.ReadBuildInfo()
+	i := slices.IndexFunc(info.Deps, func(m *debug.Module) bool { return m.Path == "github.com/blevesearch/bleve/v2" })
+	return strings.TrimPrefix(info.Deps[i].Version, "v")
 }
 
 // samplePairs returns adjacent words from random entries. None is a stop word for Bleve, which has more of them.

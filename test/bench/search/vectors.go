@@ -11,15 +11,17 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+
+	"github.com/skeindb/skein/test/bench/rig"
 )
 
-const pixels, documents, queries, wantedRecall = 784, 10_000, 100, 0.97
+const pixels, queries, wantedRecall = 784, 100, 0.97
 
 //go:embed hnsw.py
 var hnswlibScript string
 
-func readImages(name string, n int) (raw [][]byte, blobs []string) {
-	for image := range slices.Chunk(readGzip(*images + "/" + name + "-images-idx3-ubyte.gz")[16:][:n*pixels], pixels) {
+func (b bench) readImages(name string, n int) (raw [][]byte, blobs []string) {
+	for image := range slices.Chunk(readGzip(b.images + "/" + name + "-images-idx3-ubyte.gz")[16:][:n*pixels], pixels) {
 		var blob []byte
 		for _, p := range image {
 			blob = binary.LittleEndian.AppendUint32(blob, math.Float32bits(float32(p)))
@@ -49,16 +51,16 @@ func trueNeighbours(all [][]byte, q []byte, metric string) (keys []string) {
 }
 
 // readNeighbours returns the ten nearest images for each query, from the file of the flag.
-func readNeighbours(metric string) [][]string {
+func (b bench) readNeighbours() [][]string {
 	byQuery, all := map[string][]string{}, make([][]string, queries)
-	for line := range strings.Lines(string(must(os.ReadFile(*neighbours)))) {
-		if words := strings.Fields(line); len(words) > 2 && strings.EqualFold(words[0], metric) {
+	for line := range strings.Lines(string(rig.Must(os.ReadFile(b.neighbours)))) {
+		if words := strings.Fields(line); len(words) > 2 && strings.EqualFold(words[0], b.metric) {
 			byQuery[words[1]] = words[2:]
 		}
 	}
 	for q := range all {
 		if all[q] = byQuery[fmt.Sprint(q)]; len(all[q]) != 10 {
-			check(fmt.Errorf("%s does not have ten neighbours for query %d and the metric %s", *neighbours, q, metric))
+			rig.Check(fmt.Errorf("%s does not have ten neighbours for query %d and the metric %s", b.neighbours, q, b.metric))
 		}
 	}
 	return all
@@ -78,11 +80,11 @@ func trials(now clock, ask func(q, effort int) []string) func(int) trial {
 }
 
 type contest struct {
-	metric     string
+	bench
 	docs, asks []string
 	truth      [][]string
-	labels     []string
-	rounds     []round
+	recalls    []string
+	entrants   []round
 	stops      []func()
 }
 
@@ -92,45 +94,40 @@ func vectorField(metric string) string {
 
 func knn(effort int) string { return fmt.Sprintf("*=>[KNN 10 @v $v EF_RUNTIME %d]", effort) }
 
-func measureVectors() {
-	rawDocs, docs := readImages("train", documents)
-	rawAsks, asks := readImages("t10k", queries)
-	table("Metric", "Index", "EF", "Recall", "CPU per query")
-	for _, metric := range []string{"L2", "COSINE"} {
-		c := contest{metric: metric, docs: docs, asks: asks}
-		if *neighbours != "" {
-			c.truth = readNeighbours(metric)
-		} else {
-			for _, q := range rawAsks {
-				c.truth = append(c.truth, trueNeighbours(rawDocs, q, metric))
-			}
+func measureVectors(b bench) {
+	rawDocs, docs := b.readImages("train", b.vectors)
+	rawAsks, asks := b.readImages("t10k", queries)
+	c := contest{bench: b, docs: docs, asks: asks}
+	if b.neighbours != "" {
+		c.truth = b.readNeighbours()
+	} else {
+		for _, q := range rawAsks {
+			c.truth = append(c.truth, trueNeighbours(rawDocs, q, b.metric))
 		}
-		c.run()
+	}
+	rig.Caption("Each index finds the ten nearest of %v images by %s, with the lowest EF tried that gives a recall of %v. Redis's vectors are not quantized.", b.vectors, b.metric, wantedRecall)
+	rig.Header("µs per query", "Skein", "Other", "Ratio", "Recalls")
+	c.inProcess()
+	c.hnswlib()
+	c.finish("Library against hnswlib")
+	if len(b.Peers) > 0 && b.Peers[0].Is("Redis 8") && b.metric == "COSINE" {
+		c.server()
+		c.vectorSet()
+		c.finish("FT.SEARCH against Redis's VSIM NOTHREAD")
 	}
 }
 
-func (c *contest) run() {
-	defer func() {
-		for _, stop := range c.stops {
-			stop()
-		}
-	}()
-	c.inProcess()
-	c.hnswlib()
-	if *skein != "" {
-		c.server()
+// finish prints the row of the contestants that have entered, and stops them.
+func (c *contest) finish(name string) {
+	rig.Lower(name, c.medians(c.entrants...), strings.Join(c.recalls, ", "))
+	for _, stop := range c.stops {
+		stop()
 	}
-	if *peer != "" && c.metric == "COSINE" {
-		c.vectorSet("NOQUANT")
-		c.vectorSet("Q8")
-	}
-	for i, micros := range medians(c.rounds...) {
-		fmt.Printf("| %s | %s | %.0f µs |\n", c.metric, c.labels[i], micros)
-	}
+	c.entrants, c.recalls, c.stops = nil, nil, nil
 }
 
 // enter adds a contestant with the least effort that reaches the wanted recall.
-func (c *contest) enter(name string, try func(effort int) trial) {
+func (c *contest) enter(try func(effort int) trial) {
 	for effort := 10; ; effort += max(2, (effort-10)/2) {
 		t, right := try(effort), 0.0
 		for q, found := range t.Found {
@@ -141,8 +138,8 @@ func (c *contest) enter(name string, try func(effort int) trial) {
 			}
 		}
 		if recall := right / (10 * queries); recall >= wantedRecall || effort > 200 {
-			c.labels = append(c.labels, fmt.Sprintf("%s | %d | %.3f", name, effort, recall))
-			c.rounds = append(c.rounds, func() float64 { return try(effort).Micros })
+			c.recalls = append(c.recalls, fmt.Sprintf("%.3f", recall))
+			c.entrants = append(c.entrants, func() float64 { return try(effort).Micros })
 			return
 		}
 	}
@@ -154,7 +151,7 @@ func (c *contest) inProcess() {
 	for i, v := range c.docs {
 		l.put(i, v)
 	}
-	c.enter("Skein, as a library", trials(ownCPU, func(q, effort int) (keys []string) {
+	c.enter(trials(ownCPU, func(q, effort int) (keys []string) {
 		for _, h := range l.search(knn(effort), map[string]string{"v": c.asks[q]}).Hits {
 			keys = append(keys, h.Key)
 		}
@@ -163,38 +160,36 @@ func (c *contest) inProcess() {
 }
 
 func (c *contest) hnswlib() {
-	cmd := exec.Command(*python, "-c", hnswlibScript, *images, c.metric, fmt.Sprint(documents), fmt.Sprint(queries))
+	cmd := exec.Command(c.python, "-c", hnswlibScript, c.images, c.metric, fmt.Sprint(c.vectors), fmt.Sprint(queries))
 	cmd.Stderr = os.Stderr
-	in, out := must(cmd.StdinPipe()), json.NewDecoder(must(cmd.StdoutPipe()))
-	check(cmd.Start())
+	in, out := rig.Must(cmd.StdinPipe()), json.NewDecoder(rig.Must(cmd.StdoutPipe()))
+	rig.Check(cmd.Start())
 	c.stops = append(c.stops, func() {
 		in.Close()
 		cmd.Wait()
 	})
-	c.enter("hnswlib", func(effort int) (t trial) {
+	c.enter(func(effort int) (t trial) {
 		fmt.Fprintln(in, effort)
-		check(out.Decode(&t))
+		rig.Check(out.Decode(&t))
 		return t
 	})
 }
 
 func (c *contest) server() {
-	s := startServer(*skein)
-	c.stops = append(c.stops, s.close)
+	s := server{c.Start(c.Skein)}
+	c.stops = append(c.stops, s.Kill)
 	s.createIndex(vectorField(c.metric))
-	s.load(documents, func(i int) []any { return []any{"HSET", i, "v", c.docs[i]} })
-	c.enter("Skein, FT.SEARCH", trials(s.cpu, func(q, effort int) []string {
+	s.load(c.vectors, func(i int) []any { return []any{"HSET", i, "v", c.docs[i]} })
+	c.enter(trials(s.cpu, func(q, effort int) []string {
 		return s.strings("FT.SEARCH", "idx", knn(effort), "NOCONTENT", "PARAMS", 2, "v", c.asks[q], "DIALECT", 2)[1:]
 	}))
 }
 
-func (c *contest) vectorSet(quantization string) {
-	s := startServer(*peer)
-	c.stops = append(c.stops, s.close)
-	s.load(documents, func(i int) []any { return []any{"VADD", "set", "FP32", c.docs[i], i, quantization} })
-	for _, options := range [][]any{nil, {"NOTHREAD"}} {
-		c.enter(strings.TrimSpace("Redis, "+quantization+", VSIM "+fmt.Sprint(options...)), trials(s.cpu, func(q, effort int) []string {
-			return s.strings(append([]any{"VSIM", "set", "FP32", c.asks[q], "COUNT", 10, "EF", effort}, options...)...)
-		}))
-	}
+func (c *contest) vectorSet() {
+	s := server{c.Start(c.Peers[0])}
+	c.stops = append(c.stops, s.Kill)
+	s.load(c.vectors, func(i int) []any { return []any{"VADD", "set", "FP32", c.docs[i], i, "NOQUANT"} })
+	c.enter(trials(s.cpu, func(q, effort int) []string {
+		return s.strings("VSIM", "set", "FP32", c.asks[q], "COUNT", 10, "EF", effort, "NOTHREAD")
+	}))
 }

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -36,14 +37,14 @@ type work struct {
 }
 
 var works = []work{
-	{"nothing else", nil, 0},
-	{"a client that writes values of 1 MB", func(c *conn) error { return c.ask("SET", "big", million) }, 10 * time.Millisecond},
-	{"a client that reads lists of 10,000", func(c *conn) error { return c.ask("LRANGE", "list", "0", "-1") }, 10 * time.Millisecond},
-	{"a client that deletes and makes sets of 10,000", remake, 20 * time.Millisecond},
-	{"connections that come and go", visit, 2 * time.Millisecond},
-	{"scripts that leave garbage to collect", func(c *conn) error { return c.ask("EVAL", litter, "1", "litter") }, 2 * time.Millisecond},
+	{"No other work", nil, 0},
+	{"Writes of 1 MB", func(c *conn) error { return c.ask("SET", "big", million) }, 10 * time.Millisecond},
+	{"Reads of long lists", func(c *conn) error { return c.ask("LRANGE", "list", "0", "-1") }, 10 * time.Millisecond},
+	{"Replacing large sets", remake, 20 * time.Millisecond},
+	{"New connections", visit, 2 * time.Millisecond},
+	{"Scripts that leave garbage", func(c *conn) error { return c.ask("EVAL", litter, "1", "litter") }, 2 * time.Millisecond},
 	{"BGREWRITEAOF", func(c *conn) error { return c.ask("BGREWRITEAOF") }, 0},
-	{"a replica that takes all data", follow, 0},
+	{"Full sync", follow, 0},
 }
 
 var million = strings.Repeat("x", 1_000_000)
@@ -54,15 +55,17 @@ const litter = "local t = {} for i = 1, 500 do t[i] = {'item' .. i} end return #
 func Run(r *rig.Rig) {
 	r.Flags.IntVar(keys, "keys", 1_000_000, "keys")
 	r.Flags.IntVar(conns, "conns", 10, "connections that send GET")
-	r.Flags.DurationVar(length, "time", 2*time.Second, "length of one measurement")
+	r.Flags.DurationVar(length, "time", time.Second, "length of one measurement")
 	rounds := r.Flags.Int("rounds", 5, "rounds, of which the median is taken")
-	only := r.Flags.String("only", "", "the rows that contain this text")
-	r.TableFlags("also show what the core does during Skein's slowest GETs, which slows all servers a little")
-	r.Parse("--keys=100000", "--rounds=3", "--time=1s")
+	rows := r.Flags.String("rows", "No other|REWRITE|sync", "a regular expression for the rows; . selects all")
+	r.ProfileFlag("also show what the core does during Skein's slowest GETs, which slows all servers a little")
+	r.Parse("--keys=20000", "--rounds=1", "--time=300ms")
+	wanted := rig.Must(regexp.Compile(*rows))
 
+	stalled := "left out"
 	var err error
 	if *core, err = strconv.Atoi(r.ServerCores); err != nil || exec.Command("chrt", "--fifo", "1", "true").Run() != nil {
-		fmt.Println("Without real-time priority and a single server core, the times include those in which the machine stood still.")
+		stalled = "included"
 		*core = -1
 	}
 	var servers []*rig.Server
@@ -80,15 +83,16 @@ func Run(r *rig.Rig) {
 		rig.Check(cmp.Or(fill(s.Addr()), settle(s.Addr())))
 	}
 
-	var t rig.Table
 	var profiles [][]string
-	t.Header(slices.Concat([]string{"GET beside"}, r.Names(), []string{"ratio to the best"})...)
+	rig.Caption("Up to %v `GET` a second go to a server with %v keys and an append-only file; median of %v rounds of %v. Moments when the whole machine stalled are %s.",
+		1000**conns, *keys, *rounds, *length, stalled)
+	r.Comparison("p99.9 ms")
 	for _, w := range works {
-		if !strings.Contains(w.name, *only) {
+		if !wanted.MatchString(w.name) {
 			continue
 		}
 		var slowest [][2]float64
-		row := func() { slowest = compare(&t, servers, w, *rounds) }
+		row := func() { slowest = compare(servers, w, *rounds) }
 		if !r.Profile {
 			row()
 			continue
@@ -99,17 +103,16 @@ func Run(r *rig.Rig) {
 		profiles = append(profiles, rig.Shares(w.name, servers[0].PID, samples))
 	}
 	if r.Profile {
-		t.Header(rig.SharesHeader...)
+		rig.Header(rig.SharesHeader...)
 		for _, row := range profiles {
-			t.Row(row...)
+			rig.Row(row...)
 		}
 	}
-	r.Save("bench-tails", &t)
 }
 
 // compare adds the row for one kind of work. It returns when the slowest GETs of the first server began
 // and ended, by perf's clock.
-func compare(t *rig.Table, servers []*rig.Server, w work, rounds int) (slowest [][2]float64) {
+func compare(servers []*rig.Server, w work, rounds int) (slowest [][2]float64) {
 	results := make([][]float64, len(servers))
 	for range rounds {
 		for i, s := range servers {
@@ -125,12 +128,7 @@ func compare(t *rig.Table, servers []*rig.Server, w work, rounds int) (slowest [
 			}
 		}
 	}
-	cells, medians := []string{w.name}, []float64{}
-	for _, ms := range results {
-		medians = append(medians, rig.Median(ms))
-		cells = append(cells, fmt.Sprintf("%.2f", rig.Median(ms)))
-	}
-	t.Row(append(cells, fmt.Sprintf("%.2f", rig.ToLeast(medians)))...)
+	rig.Lower(w.name, rig.Each(results, rig.Median))
 	return slowest
 }
 
@@ -244,7 +242,7 @@ func follow(c *conn) error {
 			return err
 		}
 	}
-	d.SetReadDeadline(time.Now().Add(*length / 2))
+	d.SetReadDeadline(time.Now().Add(*length))
 	_, err = io.Copy(io.Discard, d.r)
 	if e, ok := err.(net.Error); ok && e.Timeout() {
 		return nil
