@@ -36,11 +36,12 @@ func (r *Rig) StartCluster(p Program, shards, replicasEach int, args ...string) 
 	for i, n := range c.Replicas {
 		n.AwaitText("OK", "CLUSTER", "REPLICATE", c.Primaries[i%shards].ID())
 	}
-	for i, n := range c.Nodes {
-		n.Meet(c.Nodes[:i]) // after the roles are set, so that the handshakes carry them
-	}
 	for _, n := range c.Replicas {
 		n.AwaitText("master_link_status:up", "INFO", "replication")
+		n.AwaitText("PONG", "PING") // a node that loads refuses MEET
+	}
+	for i, n := range c.Nodes {
+		n.Meet(c.Nodes[:i]) // after the roles are set, so that the handshakes carry them
 	}
 	c.AwaitLinks()
 	return c
