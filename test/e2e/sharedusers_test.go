@@ -110,7 +110,12 @@ func TestFunctionCommandsSentToEachPrimary(t *testing.T) {
 			}
 			return ""
 		})
+		before := b.Text("ACL", "SYNC", "no checksum")
 		b.Must(args...)
+		// As a change of its own, the repetition could win over the next change at the first primary.
+		if after := b.Text("ACL", "SYNC", "no checksum", "cluster 0"); after != before {
+			t.Errorf("the repeated FUNCTION %s has changed the shared table from\n%s\nto\n%s", args[1], before, after)
+		}
 		if _, err := b.Do(args...); err == nil || !strings.Contains(err.Error(), again) {
 			t.Errorf("FUNCTION %s once more: %v, want %q", args[1], err, again)
 		}

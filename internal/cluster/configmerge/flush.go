@@ -8,6 +8,9 @@ import (
 // Unflushed reports whether Flush has anything to do. It is cheap enough for every batch of commands.
 func (k *Keeper) Unflushed() bool { return k.flushed.Load() < k.awaited.Load() }
 
+// MarkUnflushed makes the next Flush pass the table on, although nothing has changed here.
+func (k *Keeper) MarkUnflushed() { k.awaited.Add(1) }
+
 // Flush saves the changes made here so far, and gives them to the peers that want chooses. A node
 // that has a change in its data but not in its table would undo it when it next leads. Flush asks
 // each peer once. Failures are logged, and the change then spreads as any other does.

@@ -88,6 +88,7 @@ func New(ctx context.Context, o Options) *configmerge.Keeper {
 		Changed: func(name string, source []byte) {
 			s.keeper.Changed(functions, name, configmerge.Entry{Text: string(source), Gone: source == nil})
 		},
+		Repeated:   s.keeper.MarkUnflushed,
 		Replicated: func(name string, source []byte) { s.keeper.Adopt(functions, name, string(source)) },
 		Pending:    s.keeper.Pending,
 	}

@@ -100,7 +100,7 @@ func (l *Libraries) load(c *command.Ctx) {
 	if early {
 		c.Propagate(c.Arg(0), c.Arg(1), []byte("REPLACE"), lib.Source)
 	}
-	l.changed(c, lib.Name, lib.Source)
+	l.loaded(c, early, lib)
 	c.Dirty++
 	c.BulkString(lib.Name)
 }
@@ -111,11 +111,13 @@ func (l *Libraries) delete(c *command.Ctx) {
 	name := string(c.Arg(2))
 	if err := l.remove(name); err == nil {
 		c.Dirty++
-	} else if !l.deletedEarly(name) {
+		l.changed(c, name, nil)
+	} else if l.deletedEarly(name) {
+		l.repeated(name)
+	} else {
 		replyError(c, err)
 		return
 	}
-	l.changed(c, name, nil)
 	c.OK()
 }
 
@@ -192,9 +194,7 @@ func (l *Libraries) restore(c *command.Ctx) {
 	if early {
 		c.Propagate(c.Arg(0), c.Arg(1), c.Arg(2), []byte("REPLACE"))
 	}
-	for _, lib := range libs {
-		l.changed(c, lib.Name, lib.Source)
-	}
+	l.loaded(c, early, libs...)
 	c.Dirty++
 	c.OK()
 }

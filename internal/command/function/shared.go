@@ -13,6 +13,8 @@ import (
 type Sharing struct {
 	// Changed is called when a client has loaded a library, or deleted it: source is nil then.
 	Changed func(name string, source []byte)
+	// Repeated is called when a client has repeated a change that came from another primary.
+	Repeated func()
 	// Replicated is called when the primary of this replica has loaded a library.
 	Replicated func(name string, source []byte)
 	// Pending reports whether a change that Changed has reported may be newer than what Take
@@ -69,7 +71,8 @@ func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
 
 // Cluster clients send FUNCTION LOAD, DELETE and RESTORE to every primary. The change may arrive
 // from the first primary before the client's command does, and that command must succeed all the
-// same. A second one fails as usual.
+// same. It is not shared again, because it could then undo the client's next change at the first
+// primary. A second one fails as usual.
 
 // loadedEarly reports whether some of libs exist, and each of those only because Take has
 // applied the same source.
@@ -91,6 +94,23 @@ func (l *Libraries) loadedEarly(libs ...*Library) (early bool) {
 func (l *Libraries) deletedEarly(name string) bool {
 	lib, ok := l.taken[name]
 	return ok && lib == nil
+}
+
+// loaded is called after a command has loaded libs. early is the result of loadedEarly.
+func (l *Libraries) loaded(c *command.Ctx, early bool, libs ...*Library) {
+	for _, lib := range libs {
+		if taken := l.taken[lib.Name]; early && taken != nil && string(taken.Source) == string(lib.Source) {
+			l.repeated(lib.Name)
+		} else {
+			l.changed(c, lib.Name, lib.Source)
+		}
+	}
+}
+
+// repeated is called after a command whose change Take had applied already.
+func (l *Libraries) repeated(name string) {
+	delete(l.taken, name)
+	l.Sharing.Repeated()
 }
 
 // changed is called after a command has loaded a library, or deleted it: source is nil then.
