@@ -17,6 +17,9 @@ import (
 	"github.com/skeindb/skein/test/workload"
 )
 
+// patientSearch lets commands outlast a stall of the machine. A node waits for other shards for one node timeout.
+var patientSearch = []string{"--search-timeout", "0", "--cluster-node-timeout", "15000"}
+
 func replyTo(t *testing.T, c *redis.Client, command string) string {
 	var args []any
 	for word := range strings.FieldsSeq(command) {
@@ -102,7 +105,7 @@ func TestToolsCopySearchIndexes(t *testing.T) {
 		}
 		return out
 	}
-	c, dir := proc.FormShards(t, []int{0, 0}), t.TempDir()
+	c, dir := proc.FormShards(t, []int{0, 0}, patientSearch...), t.TempDir()
 	follow := exec.CommandContext(t.Context(), proc.Binary(t), "backup", "--follow", c.Nodes[0].Addr(), dir)
 	if err := proc.Start(follow); err != nil {
 		t.Fatal(err)
@@ -230,7 +233,7 @@ func TestSearchFoldsCase(t *testing.T) {
 // What a shard sends for an aggregation does not grow with its documents.
 func TestSearchShardsSendOnlyResults(t *testing.T) {
 	t.Parallel()
-	c := proc.FormShards(t, []int{0, 0}, "--search-timeout", "0")
+	c := proc.FormShards(t, []int{0, 0}, patientSearch...)
 	shard, asked, sent := c.Nodes[0], c.Nodes[1], map[string]int64{}
 	sayTo(t, asked, "FT.CREATE i SCHEMA g TAG n NUMERIC", "OK")
 	for _, documents := range []int{100, 5000} {

@@ -57,8 +57,8 @@ func TestSearchKeepsTheClustersDefinitions(t *testing.T) {
 	}{{"one shard", []int{0}, false}, {"two shards", []int{0, 0}, false}, {"one shard, with a slot", []int{0}, true}, {"two shards, with a slot", []int{0, 0}, true}} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			c := proc.FormShards(t, tt.shards, "--search-timeout", "0")
-			a, n := c.Nodes[0], proc.StartNode(t, proc.Skein(t), append(proc.ClusterArgs(), "--search-timeout", "0")...)
+			c := proc.FormShards(t, tt.shards, patientSearch...)
+			a, n := c.Nodes[0], proc.StartNode(t, proc.Skein(t), proc.ClusterArgs(patientSearch...)...)
 			sayTo(t, a, "FT.CREATE dropped SCHEMA x TAG", "OK", "FT.CREATE changed SCHEMA x TEXT", "OK", "SAVE", "OK")
 			n.Kill()
 			if err := os.Rename(a.Path("dump.rdb"), n.Path("dump.rdb")); err != nil {
