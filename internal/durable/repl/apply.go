@@ -131,7 +131,8 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		r.log.Adopt(id, off, min(db, r.e.Store.DBs()-1), s.BacklogSize)
 		r.e.AddDirty(int64(max(stats.Keys, 1))) // none of this is on disk
 		f.full = false
-		if len(rest) > 0 { // from a primary that does not wait for the acknowledgement
+		r.ahead.catchingUp.Store(l.streamOnDisk) // before the end of the load allows an election
+		if len(rest) > 0 {                       // from a primary that does not wait for the acknowledgement
 			l.br = newStreamReader(rest, heard{l})
 		}
 	} else {
@@ -311,6 +312,26 @@ const maxUnit = 4 << 30
 
 // stream applies what the primary sends until the link ends.
 func (l *link) stream() error {
+	for {
+		if err := l.streamSession(); err != errKilledEarly {
+			return err
+		}
+	}
+}
+
+// errKilledEarly says that CLIENT KILL has ended the primary's session while the replica was catching up.
+var errKilledEarly = errors.New("repl: the primary's session was killed before its writes were applied")
+
+// abandoned returns a channel that is closed when writes that have been received are no longer to be applied.
+func (l *link) abandoned() <-chan struct{} {
+	if l.r.CatchingUp() {
+		return l.f.ctx.Done()
+	}
+	return l.down
+}
+
+// streamSession applies the stream in one session. After errKilledEarly, l.br has what is still to be applied.
+func (l *link) streamSession() error {
 	r := l.r
 	_, _, db, _ := r.log.State()
 	s := r.e.OpenPrimary(l.f.host+":"+strconv.Itoa(l.f.port), l.hangUp)
@@ -334,7 +355,7 @@ func (l *link) stream() error {
 		if hold := r.hold.Load(); hold != nil {
 			select {
 			case <-*hold:
-			case <-l.down:
+			case <-l.abandoned():
 				return errClosed
 			}
 		}
@@ -362,6 +383,10 @@ func (l *link) stream() error {
 			}
 		}
 		if s.Closing() {
+			if s.Killed() && r.CatchingUp() && l.f.ctx.Err() == nil {
+				l.br = newStreamReader(buf, l.br)
+				return errKilledEarly
+			}
 			return errClosed
 		}
 		l.speak()
@@ -385,7 +410,7 @@ func (l *link) awaitRoom() bool {
 	defer t.Stop()
 	for l.r.e.Store.Full() {
 		select {
-		case <-l.down:
+		case <-l.abandoned():
 			return false
 		case <-t.C:
 		}
@@ -403,7 +428,7 @@ func (l *link) awaitUnpaused() bool {
 	defer t.Stop()
 	for l.r.e.PausedFor("client") {
 		select {
-		case <-l.down:
+		case <-l.abandoned():
 			return false
 		case <-t.C:
 			l.f.lastIO.Set(l.r.clock.Now()) // the silence is ours, not the primary's

@@ -171,7 +171,8 @@ type link struct {
 	conn io.ReadWriteCloser
 	br   *bufio.Reader
 
-	loggedIn bool // by Options.Dial
+	loggedIn     bool // by Options.Dial
+	streamOnDisk bool // the writes that follow this link's snapshot are kept in an overflow
 
 	wmu  sync.Mutex // held while writing
 	word []byte     // memory for acknowledgements, under wmu

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func withOverflow(s *Settings) {
@@ -73,6 +74,12 @@ func (f slowFile) ReadAt(b []byte, at int64) (int, error) {
 // Until a replica has applied what it kept, it is not in sync. It applies all of it, even without its primary.
 func TestReplicaAppliesItsDiskWithoutThePrimary(t *testing.T) {
 	t.Parallel()
+	for _, loss := range []string{"after the load", "during the load", "while paused", "by CLIENT KILL"} {
+		t.Run(loss, func(t *testing.T) { loseThePrimary(t, loss) })
+	}
+}
+
+func loseThePrimary(t *testing.T, loss string) {
 	p, r := newNode(t, withOverflow), newNode(t, withOverflow)
 	open, create := make(chan struct{}), r.repl.o.NewSpool
 	letRead := sync.OnceFunc(func() { close(open) })
@@ -96,14 +103,32 @@ func TestReplicaAppliesItsDiskWithoutThePrimary(t *testing.T) {
 	}
 	c.do("SET padding " + strings.Repeat("x", 200_000))
 	eventually(t, "the stream on the replica's disk", func() bool { return r.repl.ahead.onDisk.Load() > 1_100_000 }, r.infoText)
+	letLoad := holdKeys(&r.repl.data.LoadDelay)
+	defer letLoad()
 	release()
+	if loss == "during the load" {
+		r.awaitLine("Loading DB in memory")
+		r.links.cut(true)
+		r.awaitLine("will still be applied")
+	}
+	letLoad()
 	r.awaitLine("Starting to stream replication buffer")
 	if got := r.info("master_link_status") + r.info("master_sync_in_progress") + r.info("slave_priority"); got != "down10" {
 		t.Errorf("with writes on its disk, the replica reports:\n%s", r.infoText())
 	}
 	r.links.cut(true)
+	switch loss {
+	case "while paused":
+		r.client().want("CLIENT PAUSE 60000 WRITE", "+OK")
+	case "by CLIENT KILL":
+		r.client().want("CLIENT KILL TYPE master", ":1")
+	}
 	r.repl.safe.live.Load().hangUp()
 	letRead()
+	if loss == "while paused" {
+		time.Sleep(2 * tickEvery) // time for the replica to give up
+		r.client().want("CLIENT UNPAUSE", "+OK")
+	}
 	eventually(t, "the end of the link", func() bool { return !r.repl.CatchingUp() }, r.infoText)
 	r.client().want("STRLEN long", ":1000000")
 }

@@ -35,12 +35,15 @@ func (l *link) syncBeside(call *fullResyncReply, s *Settings) error {
 		r.slog.Info(fmt.Sprintf(r.e.Env.Say("Replication buffer limit has been reached (%d bytes): the primary keeps the rest",
 			"Replication buffer limit reached (%d bytes), stopping buffering"), limit))
 	})
-	ahead.disk = disk
+	ahead.disk, side.streamOnDisk = disk, disk.limit > 0
 	var loaded atomic.Bool
 	l.helpers.Go(func() {
 		<-l.down
 		side.hangUp()
-		if r.CatchingUp() { // the primary may be gone, and these writes exist nowhere else
+		if side.streamOnDisk { // the primary may be gone, and these writes exist nowhere else
+			if l.f.ctx.Err() == nil && r.e.Gate(engine.GateLoading) {
+				r.slog.Warn("The link to the primary broke while its snapshot was loading. The writes received so far will still be applied")
+			}
 			select {
 			case <-l.over:
 			case <-l.f.ctx.Done():
@@ -82,10 +85,11 @@ func (l *link) syncBeside(call *fullResyncReply, s *Settings) error {
 	}
 	select {
 	case <-l.down:
-		return fmt.Errorf("repl: the stream was cut while its snapshot was loaded: %w", errClosed)
+		if !side.streamOnDisk {
+			return fmt.Errorf("repl: the stream was cut while its snapshot was loaded: %w", errClosed)
+		}
 	default:
 	}
-	r.ahead.catchingUp.Store(disk.limit > 0)
 	loaded.Store(true)
 	l.f.lastIO.Set(r.clock.Now())
 	l.aside.Store(false)
