@@ -43,15 +43,10 @@ func (l *Libraries) Slow(now, millis int64, keyless bool) bool {
 }
 
 // askOldest has f called in the goroutine of the script, or function, that has been running longest,
-// and reports whether f was called. It skips a script that waits for a lock: the lock's holder may be
-// the caller's own transaction, or the endless script that the caller wants to end.
+// and reports whether f was called. It skips a script that has just ended, or waits for a lock: the lock's
+// holder may be the caller's own transaction, or the endless script that the caller wants to end.
 func (l *Libraries) askOldest(function bool, f func(*runner)) bool {
-	for _, in := range l.invocations(function) {
-		if called, blocked := in.ask(f); !blocked {
-			return called
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.invocations(function), func(in invocation) bool { return in.ask(f) })
 }
 
 const (
@@ -61,7 +56,7 @@ const (
 
 // ask has f called in the script's goroutine, unless the script ends first or is blocked. f is never
 // called after ask has returned.
-func (in invocation) ask(f func(*runner)) (called, blocked bool) {
+func (in invocation) ask(f func(*runner)) (called bool) {
 	r, done := in.r, make(chan struct{})
 	var decided atomic.Bool
 	question := func() {
@@ -76,7 +71,7 @@ func (in invocation) ask(f func(*runner)) (called, blocked bool) {
 		r.st.Interrupt(question) // each time, because another client's question replaces this one
 		select {
 		case <-done:
-			return true, false
+			return true
 		case <-again.C:
 			again.Reset(askAgain)
 		}
@@ -85,7 +80,7 @@ func (in invocation) ask(f func(*runner)) (called, blocked bool) {
 		}
 		ended := r.began.Load() == 0 || r.serial.Load() != in.serial
 		if (ended || waits >= blockedChecks) && decided.CompareAndSwap(false, true) {
-			return false, !ended
+			return false
 		}
 	}
 }
