@@ -532,6 +532,7 @@ func (x *exporter) obey() bool {
 			if x.channels != nil {
 				x.sendTranslated(a.Msg)
 			} else if x.conn != nil {
+				x.conn.SetWriteDeadline(time.Now().Add(lastWords)) // if the job has ended, step's deadline may have passed
 				x.write(a.Msg.Append(nil))
 			}
 		case ActFreeze:
