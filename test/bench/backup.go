@@ -27,7 +27,7 @@ func backup(r *rig.Rig) {
 	r.Parse("--keys=20000")
 	value := randomValues(*size)
 	var backups []job
-	var before, during []float64
+	var during []float64
 	var ourBackup string
 	var ourDirs []string
 	for i, p := range r.Programs() {
@@ -38,7 +38,7 @@ func backup(r *rig.Rig) {
 			argv, ourBackup = []string{p.Path(), "backup", c.Nodes[0].Addr(), dest}, dest
 		}
 		syscall.Sync() // the previous server's files must not be written during this measurement
-		before = append(before, p99During(c, *keys, value, func() { time.Sleep(time.Second) }))
+		time.Sleep(time.Second)
 		backups = append(backups, withServerCPU(c.Nodes, func() (j job) {
 			during = append(during, p99During(c, *keys, value, func() { j = runTool(argv...) }))
 			return j
@@ -53,12 +53,11 @@ func backup(r *rig.Rig) {
 		c.Kill()
 	}
 	rig.Caption("One backup of three shards with %v values of %v bytes, while a client sends `GET` and `SET`, on all cores. "+
-		"Skein runs `skein backup`, and the peers `redis-cli --cluster backup`.", *keys, *size)
+		"`skein backup` saves the shards at once. The peers get `redis-cli --cluster backup`, which saves them in turn.", *keys, *size)
 	r.Comparison("")
 	rig.Lower("Seconds", rig.Each(backups, func(j job) float64 { return j.seconds }))
 	rig.Lower("Total CPU seconds", rig.Each(backups, func(j job) float64 { return j.cpuSeconds }))
 	rig.Lower("Tool's peak MB", rig.Each(backups, func(j job) float64 { return j.toolMB }))
-	rig.Lower("p99 ms before", before)
 	rig.Lower("p99 ms during", during)
 
 	start := loadTogether(r, ourDirs, *keys)

@@ -42,7 +42,7 @@ func memory(r *rig.Rig) {
 	rows := r.Flags.String("rows", "^(64|Hash|Set, 100 |Sorted|List, 100,|Stream)", "a regular expression for the rows; . selects all")
 	r.Parse("--count=20000")
 	wanted := rig.Must(regexp.Compile(*rows))
-	rig.Caption("Growth of a new server's resident memory with %v keys, or elements of collections.", *count)
+	rig.Caption("Growth of a new server's resident memory with %v keys, or elements of collections, after `MEMORY PURGE`.", *count)
 	r.Comparison("Bytes each", "Skein's `used_memory`")
 	for _, d := range dataSets {
 		if !wanted.MatchString(d.name) {

@@ -96,7 +96,7 @@ func moduleCommands(r *rig.Rig, rounds int) {
 			}
 		}
 	}
-	rig.Caption("These builds of the peers lack JSON, Bloom filters and time series, so the comparison is with Skein's `SET` or `GET` of a like value. Pipelines of 1,000; median of %v rounds.", rounds)
+	rig.Caption("These builds of the peers lack JSON, Bloom filters and time series, so the comparison is with Skein's `SET` of a like value, or `GET` for `JSON.GET`. Pipelines of 1,000; median of %v rounds.", rounds)
 	rig.Header("µs", "Command", "String", "Ratio")
 	for _, c := range commands {
 		if c.base != "" {
@@ -196,6 +196,6 @@ func vectorSets(r *rig.Rig, folder string, rounds, count int) {
 	rig.Lower("VADD, µs", rig.Each(add[:], rig.Median))
 	rig.Lower("VSIM, µs", rig.Each(threaded[:], rig.Median))
 	rig.Lower("VSIM NOTHREAD, µs", rig.Each(search[:], rig.Median))
-	rig.Lower("Bytes per vector", rig.Each(bytes[:], rig.Median))
+	rig.Lower("Bytes per vector, by MEMORY USAGE", rig.Each(bytes[:], rig.Median))
 	rig.Lower("Neighbours missed", rig.Each(missed[:], rig.Median))
 }

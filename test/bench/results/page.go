@@ -14,11 +14,13 @@ import (
 var headlines = []struct{ part, row, label string }{
 	{"cpu", "GET", "CPU time per pipelined `GET`, µs"},
 	{"cpu", "SET", "CPU time per pipelined `SET`, µs"},
+	{"cpu", "GET, unpipelined", "CPU time per `GET` without pipelining, µs"},
 	{"cpu", "SET, unpipelined", "CPU time per `SET` without pipelining, µs"},
 	{"memory", "64-byte string", "Resident bytes per key with a 64-byte value"},
 	{"connections", "Unused connection", "Resident bytes per unused connection"},
 	{"save", "Peak resident MB", "Peak memory during `BGSAVE` under writes, MB"},
-	{"tails", "Full sync", "p99.9 `GET` latency during a full sync, ms"},
+	{"tails", "Full sync", "p99.9 `GET` latency at the start of a full sync, ms"},
+	{"backup", "p99 ms during", "p99 latency during a backup of three shards on one machine, ms"},
 	{"failover", "Median after a kill", "Failover after `kill -9`, node timeout 2 s, seconds"},
 	{"large", "Idle node, % of a core", "Idle node in a cluster of 100, % of a core"},
 }

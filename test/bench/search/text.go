@@ -79,7 +79,7 @@ func measureText(run bench) {
 	rig.Check(segments.ForceMerge(context.Background(), nil)) // makes it smallest and fastest; not counted
 	mapped := float64(segments.StatsMap()["num_bytes_used_disk_by_root"].(uint64))
 
-	rig.Caption("Skein's index and Bleve run as libraries on %v dictionary entries, and return the best ten by BM25. Query times are medians of %v rounds.", len(entries), run.rounds)
+	rig.Caption("Skein's index, in memory, and Bleve, on disk, run as libraries on %v dictionary entries, and return the best ten by BM25. Query times are medians of %v rounds.", len(entries), run.rounds)
 	rig.Header("", "Skein", "Bleve "+bleveVersion(), "Ratio")
 	rig.Lower("Indexing, seconds", []float64{ours, theirs})
 	rig.Lower("Index, MB", []float64{(float64(l.Info().Bytes) + between - before) / (1 << 20), (mapped + goHeap() - between) / (1 << 20)})

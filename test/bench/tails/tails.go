@@ -84,7 +84,8 @@ func Run(r *rig.Rig) {
 	}
 
 	var profiles [][]string
-	rig.Caption("Up to %v `GET` a second go to a server with %v keys and an append-only file; median of %v rounds of %v. Moments when the whole machine stalled are %s.",
+	rig.Caption("Up to %v `GET` a second go to a server with %v keys and an append-only file; median of %v rounds of %v. "+
+		"Each round starts the work anew, so it includes a peer's fork. Nobody writes, and the replica only reads the snapshot. Stalls of the machine are %s.",
 		1000**conns, *keys, *rounds, *length, stalled)
 	r.Comparison("p99.9 ms")
 	for _, w := range works {
