@@ -28,7 +28,7 @@ var (
 	pattern   = flag.String("run", ".", "run only the files whose names match this `regexp`")
 	jobs      = flag.Int("jobs", 2, "how many files run at once; those of cluster/tests always run alone")
 	limit     = flag.Duration("timeout", 15*time.Minute, "time limit for each file")
-	reference = flag.Bool("reference", false, "also run the suite's own server, and count only the tests that it passes")
+	reference = flag.Bool("reference", false, "run the files with failures on the suite's own server too, and count the tests that it passes there")
 	update    = flag.Bool("update", false, "add the unexpected failures to the list")
 )
 
@@ -82,12 +82,13 @@ func check(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		theirs, err := runAll(ctx, s, own, files)
+		whole, failedFiles := splitByFailure(results)
+		theirs, err := runAll(ctx, s, own, failedFiles)
 		if err != nil {
 			return err
 		}
-		passed, total := passRateBeside(results, theirs)
-		fmt.Printf("%s: of %d tests that its own server passes, %d pass here (%.1f %%)\n", name, total, passed, percent(passed, total))
+		passed, total := passRateBeside(results, append(whole, theirs...))
+		fmt.Printf("%s: of %d tests, with those that were not reached, %d passed (%.1f %%)\n", name, total, passed, percent(passed, total))
 	}
 
 	unexpected, fixed := compare(results, string(list))

@@ -69,6 +69,16 @@ func passRate(results []result) (passed, total int) {
 	return passed, len(results)
 }
 
+// splitByFailure returns the results of the files in which every test passed, and the names of the others.
+func splitByFailure(results []result) (whole []result, failedFiles []string) {
+	for _, r := range results {
+		if !r.passed && !slices.Contains(failedFiles, r.file) {
+			failedFiles = append(failedFiles, r.file)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(results), func(r result) bool { return slices.Contains(failedFiles, r.file) }), failedFiles
+}
+
 // passRateBeside counts only the tests that passed in a reference run. One that was not reached
 // counts as failed.
 func passRateBeside(results, reference []result) (passed, total int) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 )
 
@@ -29,5 +30,12 @@ func TestUnreachedTestsCountAgainstTheReference(t *testing.T) {
 	a, b := result{"f", "a", true}, result{"f", "b", true}
 	if passed, total := passRateBeside([]result{a}, []result{a, a, b, {"f", "c", false}}); passed != 1 || total != 3 {
 		t.Errorf("%d of %d, want 1 of 3", passed, total)
+	}
+}
+
+func TestSplitByFailure(t *testing.T) {
+	whole, failed := splitByFailure([]result{{"a", "1", true}, {"a", "2", false}, {"a", aborted, false}, {"b", "1", true}})
+	if !slices.Equal(whole, []result{{"b", "1", true}}) || !slices.Equal(failed, []string{"a"}) {
+		t.Errorf("whole files: %v; files with failures: %v", whole, failed)
 	}
 }
