@@ -158,7 +158,7 @@ const layers = `
 	archive: hashslot resp
 	s3store: archive
 	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
-	backup: indexcopy hashslot resp rdb types archive dataset client cmdline terminal
+	backup: indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
 	restorer: indexcopy search/* unsharder hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
 	cli: prompt config hashslot resp client clusteradmin cmdline terminal

@@ -53,7 +53,7 @@ func backup(r *rig.Rig) {
 		c.Kill()
 	}
 	rig.Caption("One backup of three shards with %v values of %v bytes, while a client sends `GET` and `SET`, on all cores. "+
-		"`skein backup` saves the shards at once. The peers get `redis-cli --cluster backup`, which saves them in turn.", *keys, *size)
+		"Skein gets `skein backup`, and the peers `redis-cli --cluster backup`.", *keys, *size)
 	r.Comparison("")
 	rig.Lower("Seconds", rig.Each(backups, func(j job) float64 { return j.seconds }))
 	rig.Lower("Total CPU seconds", rig.Each(backups, func(j job) float64 { return j.cpuSeconds }))

@@ -200,9 +200,11 @@ func (c *Collector) Write(s *store.Snapshot, w *Writer, info *Info) error {
 	c.w, c.spare = w, make([]byte, 0, 2*writerBuffer)
 	c.turns = yield.New()
 	defer c.turns.End()
+	var core yield.Core
 	delay, delayed := Delay{PerKey: c.KeyDelay}, 0
 	drain := func() error { return c.drain(writerBuffer) }
 	err := s.Walk(func() error {
+		core.Offer()
 		c.turns.Pass()
 		keys := c.Keys() - delayed
 		delayed += keys

@@ -21,6 +21,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
 	"time"
 
@@ -106,7 +107,7 @@ type recorder struct {
 	workers    sync.WaitGroup
 	fail       context.CancelCauseFunc
 	full       chan struct{} // bound 1: the buffer is worth a commit
-	turns      chan struct{} // bound maxSnapshots: has an element for each snapshot in progress
+	turns      turns
 	replayable *dataset.Commands
 
 	mu        sync.Mutex
@@ -148,7 +149,7 @@ func (r *recorder) run(ctx context.Context) (*archive.Backup, error) {
 		return nil, err
 	}
 	r.cluster, r.drained, r.full, r.said = nodes != nil, sync.NewCond(&r.mu), make(chan struct{}, 1), map[string]time.Time{}
-	r.turns, r.replayable = make(chan struct{}, maxSnapshots), dataset.NewCommands()
+	r.turns, r.replayable = newTurns(runtime.GOMAXPROCS(0)), dataset.NewCommands()
 	b, err := r.begin(ctx)
 	if err != nil {
 		return nil, err

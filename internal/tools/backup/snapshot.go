@@ -12,17 +12,14 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/types"
 )
 
-const (
-	// maxSnapshots is how many snapshots are fetched at a time. It bounds the memory of their uploads.
-	maxSnapshots = 3
-	// maxBackoff is the longest pause between two snapshots that were not planned.
-	maxBackoff = 10 * time.Minute
-)
+// maxBackoff is the longest pause between two snapshots that were not planned.
+const maxBackoff = 10 * time.Minute
 
 // fetch is what a snapshot in progress needs to be left alone.
 type fetch struct {
@@ -42,6 +39,7 @@ func (r *recorder) keepSnapshots(ctx context.Context, s *stream) {
 		n := len(s.snapshots)
 		old := n > 0 && r.Follow && r.now().Sub(s.snapshots[n-1].Time) >= r.SnapshotEvery
 		due := s.id != "" && !s.resumed && !r.failing && (n == 0 || old || s.renew)
+		local := s.local
 		r.mu.Unlock()
 		if !due {
 			continue
@@ -55,7 +53,7 @@ func (r *recorder) keepSnapshots(ctx context.Context, s *stream) {
 			continue
 		}
 		var snap archive.Snapshot
-		err := r.snapshot(ctx, s, &snap, useReplica)
+		err := r.turns.run(ctx, local, func() error { return r.snapshot(ctx, s, &snap, useReplica) })
 		if snap.Time != 0 {
 			lastSync, pause = time.Now(), min(max(2*pause, time.Second/2), maxBackoff)
 		}
@@ -80,12 +78,6 @@ func (r *recorder) keepSnapshots(ctx context.Context, s *stream) {
 var errOutdated = errors.New("the log cannot be replayed from it")
 
 func (r *recorder) snapshot(ctx context.Context, s *stream, snap *archive.Snapshot, mayUseReplica bool) error {
-	select {
-	case r.turns <- struct{}{}:
-		defer func() { <-r.turns }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	r.mu.Lock()
@@ -188,7 +180,9 @@ func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive
 	if line, err = nextLine(c); err != nil {
 		return nil, err
 	}
+	var core yield.Core
 	src := readerFunc(func(p []byte) (int, error) {
+		core.Offer()
 		c.SetDeadline(time.Now().Add(client.ReplyTime))
 		n, err := c.Read(p)
 		r.mu.Lock()
