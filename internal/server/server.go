@@ -441,7 +441,8 @@ func (s *Server) close(ctx context.Context) error {
 	}
 	s.durability.Close()
 	s.aside.Close()
-	s.engine.KillAll() // also those that wait for the end of the pause
+	s.listeners.Close() // first: whoever sent SHUTDOWN may start the next server as soon as the connection ends
+	s.engine.KillAll()  // also those that wait for the end of the pause
 	s.net.Shutdown(ctx)
 	s.store.Close()
 	return s.heap.Close()

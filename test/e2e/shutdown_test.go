@@ -286,3 +286,22 @@ func TestSaveDiskFull(t *testing.T) {
 		}
 	})
 }
+
+// A script that restarts a server takes the end of the connection as the sign that the address is free.
+// The test uses a Unix socket, because another test could take a free port.
+func TestShutdownStopsListeningBeforeItHangsUp(t *testing.T) {
+	both(t, func(t *testing.T, p proc.Program) {
+		for range 10 {
+			n := proc.StartNode(t, p, "--unixsocket", "s.sock")
+			socket := filepath.Join(n.Dir, "s.sock")
+			if _, err := os.Stat(socket); err != nil {
+				t.Fatal(err)
+			}
+			n.Do("SHUTDOWN", "NOSAVE")
+			if _, err := os.Stat(socket); err == nil {
+				t.Fatal("the socket still exists when SHUTDOWN hangs up")
+			}
+			n.Exit()
+		}
+	})
+}

@@ -32,7 +32,8 @@ type Listeners struct {
 	mu            sync.Mutex
 	open          bool // between Open and Close
 	groups        []*netio.Group
-	port, tlsPort int64 // as they were last opened
+	unix          *netio.Group // nil without unixsocket
+	port, tlsPort int64        // as they were last opened
 	bind          []string
 }
 
@@ -54,7 +55,8 @@ func (l *Listeners) Open() error {
 	}
 	l.open = true
 	if path := c.UnixSocket.Get(); path != "" {
-		if _, err := l.clients.ListenUnix(path, fs.FileMode(c.UnixSocketPerm.Get())); err != nil {
+		var err error
+		if l.unix, err = l.clients.ListenUnix(path, fs.FileMode(c.UnixSocketPerm.Get())); err != nil {
 			return err
 		}
 		if err := giveToGroup(path, c.UnixSocketGroup.Get()); err != nil {
@@ -130,12 +132,15 @@ func (l *Listeners) Reopen(changes []config.Change) error {
 	return errors.New("Failed to bind to specified addresses.")
 }
 
-// Close closes the ports for good.
+// Close closes the ports and the Unix socket for good.
 func (l *Listeners) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open = false
 	l.closeTCP()
+	if l.unix != nil {
+		l.unix.Close()
+	}
 }
 
 func (l *Listeners) closeTCP() {
