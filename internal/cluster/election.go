@@ -82,6 +82,10 @@ func (m *Machine) failoverStep() {
 		timeout, retry = m.env.VoteTimeout(model.MaxBackoffs)
 	}
 	age := m.env.Since(m.authTime)
+	if m.env.Local.CatchingUp && !manual {
+		m.stall("applying the writes that arrived during the full sync")
+		return
+	}
 	if (m.env.Local.Unsynced || m.needsFullSync) && m.env.Cfg.SyncGuard {
 		m.stallUntil(reasons.NoData, "no complete data of this shard", "TAKEOVER")
 		return
@@ -92,10 +96,6 @@ func (m *Machine) failoverStep() {
 	}
 	if why := m.safe.Candidate.WhyIneligible(); why != "" {
 		m.stallUntil(reasons.NotInSync, why, "")
-		return
-	}
-	if m.env.Local.CatchingUp && !manual {
-		m.stall("applying the writes that arrived during the full sync")
 		return
 	}
 	if !m.mfHasOffs && m.safe.Copies.Comparing() {

@@ -194,3 +194,14 @@ func TestReplicaCatchesUpBeforeItStands(t *testing.T) {
 	l.step(model.Local{ReplOffset: 200})
 	l.elect()
 }
+
+// During the load its data is incomplete too, but the advice for that, TAKEOVER, would drop those writes.
+func TestReplicaThatCatchesUpAdvisesNoTakeover(t *testing.T) {
+	l := candidateLab(t, func(s *model.Settings) { s.AllowReplicaMigration, s.SyncGuard = false, true })
+	l.step(model.Local{Unsynced: true, CatchingUp: true})
+	l.fail("c")
+	l.run(testTimeout)
+	if want := "applying the writes that arrived during the full sync"; l.m.stalled != want {
+		t.Errorf("the replica says %q, want %q", l.m.stalled, want)
+	}
+}

@@ -76,6 +76,7 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		if err != nil {
 			return fmt.Errorf("repl: receiving a snapshot: %w", err)
 		}
+		r.ahead.catchingUp.Store(l.streamOnDisk) // the sync can now end without the primary
 		// From here on, proceed as if the primary had given the size.
 		isEOF = false
 		if with.Keys, err = l.survey(io.NewSectionReader(spool, 0, size)); err != nil {
@@ -131,8 +132,7 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		r.log.Adopt(id, off, min(db, r.e.Store.DBs()-1), s.BacklogSize)
 		r.e.AddDirty(int64(max(stats.Keys, 1))) // none of this is on disk
 		f.full = false
-		r.ahead.catchingUp.Store(l.streamOnDisk) // before the end of the load allows an election
-		if len(rest) > 0 {                       // from a primary that does not wait for the acknowledgement
+		if len(rest) > 0 { // from a primary that does not wait for the acknowledgement
 			l.br = newStreamReader(rest, heard{l})
 		}
 	} else {

@@ -36,7 +36,7 @@ func (f *follower) offersOverflow(s *Settings) bool {
 		!s.RDBChannel && !s.DualChannel && !s.LoadFromSocket && !s.SocketWhenEmpty && !s.Swap
 }
 
-// CatchingUp reports whether this replica has loaded a snapshot, and is applying the writes that it has kept
+// CatchingUp reports whether this replica has received a snapshot, and has yet to apply the writes that it has kept
 // on its disk meanwhile. It may lack minutes of writes, so its sync counts as unfinished.
 func (r *Repl) CatchingUp() bool { return r.ahead.catchingUp.Load() }
 

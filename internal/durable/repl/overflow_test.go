@@ -212,3 +212,21 @@ func TestOverflowEnds(t *testing.T) {
 		}
 	})
 }
+
+// A replica with old data checks a snapshot before it loads it. An election in that time would drop the
+// snapshot and the writes that have followed it.
+func TestReplicaIsCatchingUpOnceTheSnapshotHasArrived(t *testing.T) {
+	t.Parallel()
+	p, r := newNode(t, withOverflow), newNode(t, withOverflow)
+	open, create := make(chan struct{}), r.repl.o.NewSpool
+	defer close(open)
+	r.repl.o.NewSpool = func() (Spool, error) {
+		file, err := create()
+		return slowFile{file, open}, err
+	}
+	fill(p.client(), 1000)
+	r.client().want("SET old 1", "+OK")
+	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	eventually(t, "the replica to hold back from elections", r.repl.CatchingUp, r.infoText)
+	r.client().want("EXISTS old", ":1")
+}
