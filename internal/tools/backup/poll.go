@@ -36,6 +36,7 @@ type answer struct {
 	settings map[string]string // nil: unknown
 	keys     *int64            // likewise
 	revision uint8
+	local    bool // a Skein node on this machine; see turns
 	stream   *stream
 }
 
@@ -52,6 +53,7 @@ type contact struct {
 	info    map[string]string // CLUSTER INFO, asked once per connection of a primary without slots
 
 	revision uint8 // see archive.Snapshot; asked once per connection
+	local    bool  // see answer.local
 	noConfig bool  // the node refuses CONFIG GET on this connection
 	keys     *int64
 	counted  time.Time
@@ -182,9 +184,12 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 		return v.Text()
 	}
 	if fresh {
-		c.revision = dataset.RevisionOf(client.Fields(ask("INFO", "server")))
+		server := client.Fields(ask("INFO", "server"))
+		c.revision = dataset.RevisionOf(server)
+		// Other servers would spend their turn waiting for repl-diskless-sync-delay.
+		c.local = server["skein_version"] != "" && isLocal(c.conn)
 	}
-	a.revision = c.revision
+	a.revision, a.local = c.revision, c.local
 	if p.r.cluster {
 		if text := ask("CLUSTER", "NODES"); a.err == nil {
 			a.nodes, a.err = client.ParseNodes(text, addr)
@@ -326,7 +331,7 @@ func (r *recorder) observe(ctx context.Context, answers []*answer, began time.Ti
 			a.stream = r.startStream(ctx, &stream{shard: r.shards, addr: a.addr, seen: now, revision: a.revision})
 		}
 		if a.stream != nil {
-			a.stream.replicas = a.replicas()
+			a.stream.replicas, a.stream.local = a.replicas(), a.local
 			a.stream.primary = a.stream.primary || a.info["role"] == "master"
 			r.noteSettings(a)
 			a.stream.note(a, now, began)

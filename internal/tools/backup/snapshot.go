@@ -81,6 +81,10 @@ func (r *recorder) snapshot(ctx context.Context, s *stream, snap *archive.Snapsh
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	r.mu.Lock()
+	if r.failing { // since this snapshot began to wait for its turn; it stays due
+		r.mu.Unlock()
+		return nil
+	}
 	*snap = archive.Snapshot{Shard: s.shard, Node: s.addr, LogStart: r.logEnd, Keys: map[int]int64{}}
 	id, least, replicas := s.id, max(s.offset, s.floor), s.replicas
 	place := archive.Place{ID: r.id, Seq: r.seq}

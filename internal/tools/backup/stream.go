@@ -18,7 +18,7 @@ import (
 type stream struct {
 	shard    int
 	addr     string
-	local    bool // the node at addr is on this machine
+	local    bool // see answer.local
 	replicas []string
 	id       string // the replication ID; "" until the stream is open
 	opened   time.Time
@@ -242,7 +242,6 @@ func (r *recorder) receive(ctx context.Context, s *stream) error {
 	addr, id, offset, version := s.addr, s.id, s.offset, s.version
 	r.mu.Unlock()
 	c, id, offset, err := r.connect(ctx, addr, id, offset)
-	s.local = err == nil && isLocal(c)
 	r.mu.Lock()
 	if errors.Is(err, errNoBacklog) && s.id != "" && s.version == version {
 		s.lost, s.retired = true, true

@@ -11,7 +11,7 @@ const maxSnapshots = 3
 // turns limits the snapshots in progress. Each channel has an element for each of them.
 type turns struct {
 	all   chan struct{}
-	local chan struct{} // of shards on this machine
+	local chan struct{} // of Skein nodes on this machine
 }
 
 // newTurns allows one local snapshot for two cores, because it occupies one in the server and one in
