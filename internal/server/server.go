@@ -417,13 +417,13 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	stopCtx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	unsaved := s.shutdown.Finish()
-	err = errors.Join(unsaved, s.close(stopCtx))
+	s.closeServices()
 	s.aside.Stopped(s.aof.OnDisk())
-	return err
+	return errors.Join(unsaved, s.closeClients(stopCtx))
 }
 
-// close ends all parts in order. Those that New did not come to are nil.
-func (s *Server) close(ctx context.Context) error {
+// closeServices ends the parts that write files or talk to other nodes. Those that New did not come to are nil.
+func (s *Server) closeServices() {
 	if s.mover != nil {
 		s.mover.Close()
 		s.shards.Close()
@@ -441,8 +441,13 @@ func (s *Server) close(ctx context.Context) error {
 	}
 	s.durability.Close()
 	s.aside.Close()
-	s.listeners.Close() // first: whoever sent SHUTDOWN may start the next server as soon as the connection ends
-	s.engine.KillAll()  // also those that wait for the end of the pause
+}
+
+// closeClients ends the rest. It comes last, and begins with the listeners, because whoever sent SHUTDOWN
+// may start the next server as soon as the connection ends.
+func (s *Server) closeClients(ctx context.Context) error {
+	s.listeners.Close()
+	s.engine.KillAll() // also those that wait for the end of the pause
 	s.net.Shutdown(ctx)
 	s.store.Close()
 	return s.heap.Close()
@@ -458,7 +463,8 @@ func (s *Server) abandon() {
 	s.wg.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	if err := s.close(ctx); err != nil {
+	s.closeServices()
+	if err := s.closeClients(ctx); err != nil {
 		s.Log.Warn("Some resources could not be released at shutdown", "err", err)
 	}
 }
