@@ -18,7 +18,16 @@ import (
 // they were told. At the end a primary is killed.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	old := proc.Released(t, proc.FirstRelease)
+	upgradeNodeByNode(t, proc.Released(t, proc.FirstRelease))
+}
+
+func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
+	proc.Long(t)
+	t.Parallel()
+	upgradeNodeByNode(t, proc.Released(t, proc.LastRelease))
+}
+
+func upgradeNodeByNode(t *testing.T, old proc.Program) {
 	shard := proc.Shard{Primary: old, Replicas: []proc.Program{old}}
 	c := proc.FormShardsOf(t, []proc.Shard{shard, shard, shard})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -71,12 +80,12 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Log(writers.Check(t, c))
 }
 
-// Goal: clusters of the last release are upgraded node by node, and then get voters and a secret, with no
+// Goal: clusters of release 0.2.0 are upgraded node by node, and then get voters and a secret, with no
 // write lost. Replicas vote only when the operator has asked for it and the last old node is gone.
 func TestUpgradeToVotersAndSecret(t *testing.T) {
 	proc.Long(t)
 	t.Parallel()
-	old := proc.Released(t, proc.LastRelease)
+	old := proc.Released(t, proc.ReleaseWithoutVoters)
 	for _, size := range []struct{ shards, replicas int }{{1, 2}, {2, 1}, {3, 1}} {
 		t.Run(fmt.Sprint(size.shards, " shards"), func(t *testing.T) {
 			shard := proc.Shard{Primary: old, Replicas: slices.Repeat([]proc.Program{old}, size.replicas)}

@@ -9,8 +9,9 @@ import (
 
 // The commits of the releases from which tests upgrade.
 const (
-	FirstRelease = "d82e29a"
-	LastRelease  = "59d6a08"
+	FirstRelease         = "d82e29a"  // 0.1.0
+	ReleaseWithoutVoters = "59d6a08"  // 0.2.0
+	LastRelease          = "60f1f398" // 0.3.0
 )
 
 // Released is a node of a release: the binary that the variable SKEIN_BIN_<commit> names, or else one
