@@ -17,14 +17,21 @@ type checker struct {
 	sound      map[vote]int            // ... counting only voters whose seat is not held twice
 	shards     int                     // shards with slots; nothing in a simulation changes it
 	winners    map[uint64]model.NodeID // by election epoch
-	voterSets  map[uint64]bool         // the versions that some node has had
-	successors map[uint64]uint64       // of versions
-	byID       map[model.NodeID]*node  // the host that runs under an id
+	promotions map[promotion]bool
+	voterSets  map[uint64]bool        // the versions that some node has had
+	successors map[uint64]uint64      // of versions
+	byID       map[model.NodeID]*node // the host that runs under an id
 }
 
 type vote struct {
 	voter model.NodeID
 	epoch uint64
+}
+
+// promotion says that a replica has replaced its primary, and with which epoch.
+type promotion struct {
+	replica, primary model.NodeID
+	epoch            uint64
 }
 
 // checkState is what the checker remembers about one process.
@@ -51,6 +58,7 @@ func (c *checker) init(w *Simulation) {
 	c.tally = map[vote]int{}
 	c.sound = map[vote]int{}
 	c.winners = map[uint64]model.NodeID{}
+	c.promotions = map[promotion]bool{}
 	c.voterSets, c.successors = map[uint64]bool{}, map[uint64]uint64{}
 	c.byID = map[model.NodeID]*node{}
 }
@@ -193,6 +201,9 @@ func (c *checker) viewChanged(n *node, old *model.View) {
 	}
 	if took && me.ConfigEpoch == n.state.ownEpoch && v.CurrentEpoch == old.CurrentEpoch {
 		took = false // it had yielded to a node that follows it, and is the primary again
+	}
+	if took {
+		c.promotions[promotion{me.ID, was.Primary, me.ConfigEpoch}] = true
 	}
 	if me.Flags.Has(model.FlagPrimary) {
 		n.state.ownEpoch = me.ConfigEpoch
@@ -427,6 +438,9 @@ func (c *checker) illegal(n *node, slot int, old, v *model.View, from, to *model
 	}
 	if to.ConfigEpoch > from.ConfigEpoch {
 		return ""
+	}
+	if from.ID == me.ID && c.promotions[promotion{to.ID, me.ID, from.ConfigEpoch}] {
+		return "" // it yields a tie to the node that has replaced it
 	}
 	if from.ID == me.ID && to.ConfigEpoch > old.Header(model.TypePong, 0).ConfigEpoch {
 		return "" // just started from its file, it claims its slots with epoch 0

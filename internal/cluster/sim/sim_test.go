@@ -433,6 +433,7 @@ func TestKeptSeeds(t *testing.T) {
 		{"a primary just started yielded to its own replica, and each followed the other", 40308, Options{Nodes: 9, Faults: AllFaults(false)}},
 		{"a refused FAILOVER made a forced one under way one that must lose nothing", 50069, Options{Nodes: 7}},
 		{"a primary with open slots yields to a majority's word at an equal epoch", 34, Options{Nodes: 30, Faults: AllFaults(false)}},
+		{"a replaced primary yields a tie to its successor", 564, Options{Nodes: 9, Faults: AllFaults(false)}},
 	} {
 		if r := Run(tt.seed, tt.opt); r.Err != nil {
 			t.Errorf("%s: seed %d: %v", tt.what, tt.seed, r.Err)
