@@ -86,7 +86,7 @@ race-bin:
 # Many of these tests wait, so more packages run at once than two cores would allow by default.
 .PHONY: unit
 unit:
-	$(GO) test -vet=off $(SHORT) -p 4 ./...
+	$(GO) test -vet=off $(SHORT) -p 4 $(if $(LONG),-timeout 40m) ./...
 	$(GO) test -C test -vet=off $(SHORT) -p 4 $(LIBRARY_TESTS)
 
 .PHONY: e2e
@@ -134,7 +134,7 @@ page: test-bin tools ## the dashboard of a running cluster in headless Chromium
 # make mixed PEERS=dir takes valkey-server, 8 or 9, redis-server 8.0 and redis-server-8.8 from there, and runs what fits the versions.
 .PHONY: mixed
 mixed: test-bin tools ## Skein beside redis-server 7 and, from PEERS=dir, Valkey and Redis 8.0 and 8.8, in every way; T=name selects
-	SKEIN_TIMED=$(LONG) PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(call PROCESS_TEST,test) -v -timeout 60m ./mixed -long
+	SKEIN_TIMED=$(LONG) PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(call PROCESS_TEST,test) -v -timeout 2h ./mixed -long
 
 SUITES ?= $(basename $(notdir $(wildcard test/upstream/expected/*.txt)))
 

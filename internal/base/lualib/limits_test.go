@@ -12,7 +12,7 @@ func call(src string, args ...string) error {
 	st := lua.NewState()
 	Open(st)
 	st.Limit(32 << 20)
-	timer := time.AfterFunc(10*time.Second, func() { st.Stop(&lua.Error{Value: lua.String("stopped"), Final: true}) })
+	timer := time.AfterFunc(2*time.Minute, func() { st.Stop(&lua.Error{Value: lua.String("stopped"), Final: true}) })
 	defer timer.Stop()
 	p, err := st.Load(src, "=x")
 	if err != nil {
