@@ -46,8 +46,8 @@ func (s *Server) debugRestart(c *command.Ctx, orderly bool) {
 	case !c.MayBlock:
 		c.Error("ERR a restart is not allowed in a transaction")
 	default:
-		session.ParkUntil(0, func(bool) { c.Error("ERR failed to restart the server. Check server logs.") })
-		s.shutdown.Restart(orderly, time.Duration(max(ms, 0))*time.Millisecond, session.Wake)
+		parking := session.ParkUntil(0, func(bool) { c.Error("ERR failed to restart the server. Check server logs.") })
+		s.shutdown.Restart(orderly, time.Duration(max(ms, 0))*time.Millisecond, parking.Wake)
 	}
 }
 

@@ -51,8 +51,8 @@ func (a *admin) shutdown(c *command.Ctx) {
 	default:
 		s := engine.SessionOf(c)
 		a.Log.Warn("User requested shutdown...")
-		s.ParkUntil(0, func(bool) { c.Error(errShutdown) })
-		a.Shutdown(how, s.Wake)
+		parking := s.ParkUntil(0, func(bool) { c.Error(errShutdown) })
+		a.Shutdown(how, parking.Wake)
 	}
 }
 

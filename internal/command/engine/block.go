@@ -153,18 +153,29 @@ func (e *Engine) deadline(unixMs, now int64) int64 {
 }
 
 // ParkUntil parks the session without keys, for commands such as WAIT, until the deadline
-// passes (Unix milliseconds; 0: never) or Wake is called. reply then writes the answer, on
+// passes (Unix milliseconds; 0: never) or Parking.Wake is called. reply then writes the answer, on
 // any goroutine. It is always called exactly once, even if an error is sent instead or the
 // client has gone. The session is parked at the end of the batch, so replies to earlier
 // commands are not lost. reply must not wait for other commands; it can leave that to AfterLocks.
-func (s *Session) ParkUntil(deadlineMs int64, reply func(timedOut bool)) {
+func (s *Session) ParkUntil(deadlineMs int64, reply func(timedOut bool)) Parking {
 	bs := &s.blocked
 	bs.own.Lock()
 	defer bs.own.Unlock()
 	bs.cmd = &parked{s: s, planned: planned{spec: s.ctx.Spec}, deadline: s.e.deadline(deadlineMs, s.e.Now()), custom: reply}
 	bs.arming, bs.early = true, ending{}
 	s.e.waiters.addCustom(bs.cmd)
+	return Parking{bs.cmd}
 }
+
+// Parking is one wait that ParkUntil has begun. Once that is over its methods do nothing, so a late
+// call cannot end the session's next command. Any goroutine may use it.
+type Parking struct{ p *parked }
+
+// Wake ends the wait with its reply.
+func (k Parking) Wake() { k.p.s.endIf(k.p, ending{how: endCustom}) }
+
+// Fail ends the wait with an error.
+func (k Parking) Fail(errText string) { k.p.s.endIf(k.p, ending{how: endError, text: errText}) }
 
 // arm completes what ParkUntil began, at the end of the batch.
 func (s *Session) arm() {
@@ -188,12 +199,15 @@ func (s *Session) arm() {
 
 // end ends a blocked command and reports whether the session was blocked. It waits for
 // whoever is serving the session. Any goroutine may call it.
-func (s *Session) end(why ending) bool {
+func (s *Session) end(why ending) bool { return s.endIf(nil, why) }
+
+// endIf is end for the command p only, or for any if p is nil.
+func (s *Session) endIf(p *parked, why ending) bool {
 	bs := &s.blocked
 	bs.own.Lock()
 	defer bs.own.Unlock()
 	switch {
-	case bs.cmd == nil, why.how == endCustom && bs.cmd.custom == nil:
+	case bs.cmd == nil, p != nil && bs.cmd != p:
 		return false
 	case bs.arming:
 		first := bs.early.how == endNot
@@ -260,9 +274,6 @@ func (s *Session) unpark() {
 	bs.parked.Store(false)
 	s.conn.Kick()
 }
-
-// Wake ends ParkUntil, and does nothing if the session is not parked by it. Any goroutine may call it.
-func (s *Session) Wake() { s.end(ending{how: endCustom}) }
 
 // Unblock ends a blocked command from another goroutine, either like a timeout or with an
 // error reply. With closing set, the connection is then closed. It reports whether this

@@ -617,7 +617,7 @@ func (r *Repl) tick(now time.Time) {
 	r.tickSafe()
 	r.tickPace(&s, now)
 	r.tickBacklog(&s, now)
-	r.tickWaits()
+	r.checkWaits()
 	r.tickFailover(now)
 }
 

@@ -15,12 +15,13 @@ const (
 // wait is a client in WAIT or WAITAOF. It is woken when enough replicas have
 // acknowledged; its answer is the number at that moment.
 type wait struct {
-	s      *engine.Session
-	await  chan struct{} // for Await, which listens here instead of a session; bound 1
-	target int64         // offset after the client's last write
-	local  int           // WAITAOF: the own disk must have it too
-	want   int           // replicas
-	disk   bool          // count what replicas have on disk, not in memory
+	s       *engine.Session
+	parking engine.Parking
+	await   chan struct{} // for Await, which listens here instead of a session; bound 1
+	target  int64         // offset after the client's last write
+	local   int           // WAITAOF: the own disk must have it too
+	want    int           // replicas
+	disk    bool          // count what replicas have on disk, not in memory
 }
 
 // wait implements WAIT numreplicas timeout.
@@ -111,7 +112,7 @@ func (r *Repl) park(c *command.Ctx, w *wait, timeoutMs int64, reply func()) {
 }
 
 func (r *Repl) parkUntil(w *wait, deadlineMs int64, reply func()) {
-	w.s.ParkUntil(deadlineMs, func(bool) {
+	w.parking = w.s.ParkUntil(deadlineMs, func(bool) {
 		r.mu.Lock()
 		delete(r.waits, w)
 		r.mu.Unlock()
@@ -119,16 +120,11 @@ func (r *Repl) parkUntil(w *wait, deadlineMs int64, reply func()) {
 	})
 	// The session is not answered before this command has returned.
 	r.mu.Lock()
-	for old := range r.waits {
-		if old.s == w.s { // left over from a wait that was ended from outside
-			delete(r.waits, old)
-		}
-	}
 	r.waits[w] = struct{}{}
 	r.mu.Unlock()
 	r.askAcks(w.target)
 	if r.enough(w) { // an ACK arrived in between
-		w.s.Wake()
+		w.parking.Wake()
 	}
 }
 
@@ -198,7 +194,7 @@ func (r *Repl) checkWaits() {
 			default:
 			}
 		default:
-			w.s.Wake()
+			w.parking.Wake()
 		}
 	}
 }
@@ -215,7 +211,7 @@ func (r *Repl) Unlogged() {
 	}
 	r.mu.Unlock()
 	for _, w := range end {
-		w.s.Unblock(errWaitAOFLocal, false)
+		w.parking.Fail(errWaitAOFLocal)
 	}
 }
 
@@ -224,21 +220,5 @@ func (r *Repl) aofSynced() {
 	r.checkWaits()
 	if l := r.safe.live.Load(); l != nil {
 		l.speak()
-	}
-}
-
-// tickWaits removes clients that disconnected while they waited, and checks again those
-// that wait for the disk.
-func (r *Repl) tickWaits() {
-	r.mu.Lock()
-	n := len(r.waits)
-	for w := range r.waits {
-		if w.s != nil && !w.s.Parked() {
-			delete(r.waits, w)
-		}
-	}
-	r.mu.Unlock()
-	if n > 0 {
-		r.checkWaits()
 	}
 }
