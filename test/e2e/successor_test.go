@@ -18,7 +18,7 @@ import (
 // that; one that comes to it too late does not, though it has only just heard that it
 // may, and nothing is lost that the source has acknowledged since.
 // Method: the target cannot write nodes.conf, so it tells nobody of its claim, and is killed. The late successor
-// stands still from before the grant until the source has gone on.
+// stands still from before the grant until the source has gone on; its primary is killed while it waits for it.
 func TestSuccessorOfTarget(t *testing.T) {
 	const first, slots = 100, 20
 	for _, late := range []bool{false, true} {
@@ -55,7 +55,13 @@ func TestSuccessorOfTarget(t *testing.T) {
 				successor.Freeze()
 			}
 			h.Relays.Release()
-			proc.Wait(t, proc.Patience, "a claim that "+to.String()+" cannot save", func() string {
+			proc.Wait(t, proc.Patience, to.String()+" acts on the grant", func() string {
+				if late {
+					if state := workload.LastJob(t, to)["state"]; state == "failover-requested" {
+						return state
+					}
+					return ""
+				}
 				return wantLog(to, "has new slots or a new epoch, but the cluster configuration cannot be saved")
 			})
 			to.Kill()
