@@ -177,6 +177,9 @@ func (k Parking) Wake() { k.p.s.endIf(k.p, ending{how: endCustom}) }
 // Fail ends the wait with an error.
 func (k Parking) Fail(errText string) { k.p.s.endIf(k.p, ending{how: endError, text: errText}) }
 
+// RoleLost ends the wait as RecheckBlocked does when the node has become a replica.
+func (k Parking) RoleLost() { k.p.s.endIf(k.p, k.p.s.roleEnding()) }
+
 // arm completes what ParkUntil began, at the end of the batch.
 func (s *Session) arm() {
 	bs := &s.blocked
@@ -461,15 +464,19 @@ func (s *Session) recheck() {
 // commands except those that outlastsRole selects. The caller holds no locks.
 func (e *Engine) RecheckBlocked(roleLost bool) {
 	for _, s := range e.waiters.all() {
-		if roleLost && s.outlastsRole() {
-			continue
-		}
-		if to := e.redirect.Load(); roleLost && to != nil && s.shown.state.Load()&FlagRedirect != 0 {
-			s.Unblock(*to, false)
-		} else if roleLost {
-			s.Unblock(command.ErrUnblockedRole, true)
-		} else {
+		if !roleLost {
 			s.recheck()
+		} else if !s.outlastsRole() {
+			why := s.roleEnding()
+			s.Unblock(why.text, why.closing)
 		}
 	}
+}
+
+// roleEnding returns how a blocked command ends when the node has become a replica.
+func (s *Session) roleEnding() ending {
+	if to := s.e.redirect.Load(); to != nil && s.shown.state.Load()&FlagRedirect != 0 {
+		return ending{how: endError, text: *to}
+	}
+	return ending{how: endError, text: command.ErrUnblockedRole, closing: true}
 }

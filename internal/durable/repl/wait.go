@@ -1,6 +1,8 @@
 package repl
 
 import (
+	"sync/atomic"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -22,7 +24,14 @@ type wait struct {
 	local   int           // WAITAOF: the own disk must have it too
 	want    int           // replicas
 	disk    bool          // count what replicas have on disk, not in memory
+
+	met atomic.Pointer[copies] // what the client was woken for
 }
+
+// copies counts the places that have what a wait asks for.
+type copies struct{ local, replicas int }
+
+func (w *wait) metBy(c copies) bool { return c.local >= w.local && c.replicas >= w.want }
 
 // wait implements WAIT numreplicas timeout.
 func (r *Repl) wait(c *command.Ctx) {
@@ -45,7 +54,7 @@ func (r *Repl) wait(c *command.Ctx) {
 		c.Int(int64(got))
 		return
 	}
-	r.park(c, w, timeout, func() { c.Int(int64(r.count(w))) })
+	r.park(c, w, timeout, func() { c.Int(int64(r.copies(w).replicas)) })
 }
 
 // waitaof implements WAITAOF numlocal numreplicas timeout.
@@ -74,16 +83,16 @@ func (r *Repl) waitaof(c *command.Ctx) {
 		return
 	}
 	w := &wait{s: s, target: s.LogOffset, local: int(local), want: int(n), disk: true}
-	reply := func() {
+	reply := func(got copies) {
 		c.Array(2)
-		c.Int(int64(r.localCount(w)))
-		c.Int(int64(r.count(w)))
+		c.Int(int64(got.local))
+		c.Int(int64(got.replicas))
 	}
-	if r.enough(w) || !c.MayBlock {
-		reply()
+	if got := r.copies(w); w.metBy(got) || !c.MayBlock {
+		reply(got)
 		return
 	}
-	r.park(c, w, timeout, reply)
+	r.park(c, w, timeout, func() { reply(r.copies(w)) })
 }
 
 func waitTimeout(c *command.Ctx, arg []byte) (ms int64, ok bool) {
@@ -122,8 +131,28 @@ func (r *Repl) parkUntil(w *wait, deadlineMs int64, reply func()) {
 	r.mu.Lock()
 	r.waits[w] = struct{}{}
 	r.mu.Unlock()
-	r.askAcks(w.target)
-	if r.enough(w) { // an ACK arrived in between
+	// Whatever would end the wait may have happened since the command checked for it.
+	switch _, logged := r.log.Durable(); {
+	case r.IsReplica():
+		w.parking.RoleLost()
+	case w.local > 0 && !logged:
+		w.parking.Fail(errWaitAOFLocal)
+	default:
+		r.askAcks(w.target)
+		r.wakeIfMet(w)
+	}
+}
+
+func (r *Repl) wakeIfMet(w *wait) {
+	switch got := r.copies(w); {
+	case !w.metBy(got):
+	case w.await != nil:
+		select {
+		case w.await <- struct{}{}:
+		default:
+		}
+	default:
+		w.met.Store(new(got))
 		w.parking.Wake()
 	}
 }
@@ -141,7 +170,15 @@ func (r *Repl) askAcks(target int64) {
 	r.getackEnd = r.log.AppendControl(getackCommand)
 }
 
-func (r *Repl) enough(w *wait) bool { return r.count(w) >= w.want && r.localCount(w) >= w.local }
+func (r *Repl) enough(w *wait) bool { return w.metBy(r.copies(w)) }
+
+// copies returns the counts at the moment when w was woken, or else the present ones.
+func (r *Repl) copies(w *wait) copies {
+	if met := w.met.Load(); met != nil {
+		return *met
+	}
+	return copies{r.localCount(w), r.count(w)}
+}
 
 // count returns how many replicas have what w waits for.
 func (r *Repl) count(w *wait) (n int) {
@@ -186,16 +223,7 @@ func (r *Repl) checkWaits() {
 	}
 	r.mu.Unlock()
 	for _, w := range wake {
-		switch {
-		case r.localCount(w) < w.local:
-		case w.await != nil:
-			select {
-			case w.await <- struct{}{}:
-			default:
-			}
-		default:
-			w.parking.Wake()
-		}
+		r.wakeIfMet(w)
 	}
 }
 

@@ -4,11 +4,14 @@ import (
 	"context"
 	"io"
 	"maps"
+	"net"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/server/netio"
 )
@@ -35,6 +38,85 @@ func TestWaitBehindSlowReplies(t *testing.T) {
 	io.WriteString(conn, "SET k v\r\nWAIT 1 0\r\n")
 	eventually(t, "WAIT blocks", func() bool { return p.e.Stats.Blocked() == 1 }, p.infoText)
 	follow(t, p, a)
+	wantOneReplica(t, conn)
+}
+
+// Each replica's acknowledgement may wake the same wait, and the last of them can come late.
+func TestLateWakeLeavesTheNextWaitAlone(t *testing.T) {
+	t.Parallel()
+	p := newNode(t, nil)
+	c := p.client()
+	blocked := func() bool { return p.e.Stats.Blocked() == 1 }
+	io.WriteString(c.c, "WAIT 1 0\r\nWAIT 1 0\r\n")
+	eventually(t, "the first WAIT blocks", blocked, p.infoText)
+	first := p.waits()[0]
+	first.parking.Wake()
+	eventually(t, "the second WAIT blocks", blocked, p.infoText)
+	if first.parking.Wake(); !blocked() {
+		t.Error("the second WAIT has ended without a replica")
+	}
+	c.c.Close()
+	eventually(t, "a client that has left is forgotten", func() bool { return len(p.waits()) == 0 }, p.infoText)
+}
+
+// The role or appendonly can change after a command has checked them, and before it waits.
+func TestWaitThatBeginsTooLate(t *testing.T) {
+	t.Parallel()
+	p, a := newNode(t, nil), newNode(t, nil)
+	follow(t, p, a)
+	for _, tt := range []struct {
+		on    *node
+		local int
+		want  string
+	}{{a, 0, command.ErrUnblockedRole}, {p, 1, errWaitAOFLocal}} {
+		tt.on.e.Table.ByName("wait").Run = func(c *command.Ctx) {
+			tt.on.repl.park(c, &wait{s: engine.SessionOf(c), want: 2, local: tt.local}, 0, func() { c.Int(0) })
+		}
+		if got := tt.on.client().do("WAIT 2 0"); got != "-"+tt.want {
+			t.Errorf("got %s, want %s", got, tt.want)
+		}
+	}
+}
+
+// heldConn sends no reply until release is closed.
+type heldConn struct {
+	engine.Conn
+	release chan struct{}
+}
+
+func (c heldConn) Reply(b []byte) (bool, error) {
+	<-c.release
+	return c.Conn.Reply(b)
+}
+
+// WAIT without a timeout never returns fewer replicas than it was asked for.
+func TestWaitCountsAReplicaThatLeavesBeforeTheReply(t *testing.T) {
+	t.Parallel()
+	p, a := newNode(t, nil), newNode(t, nil)
+	held := make(chan struct{})
+	release := sync.OnceFunc(func() { close(held) })
+	server := netio.New(netio.Options{Open: func(c *netio.Conn) netio.Handler { return p.e.Open(heldConn{c, held}) }})
+	defer server.Shutdown(context.Background())
+	defer release()
+	conn, err := server.Dial(false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	io.WriteString(conn, "SET k v\r\nWAIT 1 0\r\n")
+	eventually(t, "WAIT begins", func() bool { return len(p.waits()) == 1 }, p.infoText)
+	follow(t, p, a)
+	eventually(t, "the replica acknowledges", func() bool { return p.repl.enough(p.waits()[0]) }, p.infoText)
+	p.repl.checkWaits()
+	a.client().do("REPLICAOF NO ONE")
+	eventually(t, "the replica leaves", func() bool { return p.repl.Online() == 0 }, p.infoText)
+	release()
+	wantOneReplica(t, conn)
+}
+
+// wantOneReplica reads the replies to SET and WAIT.
+func wantOneReplica(t *testing.T, conn net.Conn) {
+	t.Helper()
 	conn.SetDeadline(time.Now().Add(patience))
 	replies := resp.NewReader(conn)
 	for _, want := range []string{"+OK", ":1"} {
@@ -44,25 +126,8 @@ func TestWaitBehindSlowReplies(t *testing.T) {
 	}
 }
 
-// Each replica's acknowledgement may wake the same wait, and the last of them can come late.
-func TestLateWakeLeavesTheNextWaitAlone(t *testing.T) {
-	t.Parallel()
-	p := newNode(t, nil)
-	c := p.client()
-	waits := func() []*wait {
-		p.repl.mu.Lock()
-		defer p.repl.mu.Unlock()
-		return slices.Collect(maps.Keys(p.repl.waits))
-	}
-	blocked := func() bool { return p.e.Stats.Blocked() == 1 }
-	io.WriteString(c.c, "WAIT 1 0\r\nWAIT 1 0\r\n")
-	eventually(t, "the first WAIT blocks", blocked, p.infoText)
-	first := waits()[0]
-	first.parking.Wake()
-	eventually(t, "the second WAIT blocks", blocked, p.infoText)
-	if first.parking.Wake(); !blocked() {
-		t.Error("the second WAIT has ended without a replica")
-	}
-	c.c.Close()
-	eventually(t, "a client that has left is forgotten", func() bool { return len(waits()) == 0 }, p.infoText)
+func (n *node) waits() []*wait {
+	n.repl.mu.Lock()
+	defer n.repl.mu.Unlock()
+	return slices.Collect(maps.Keys(n.repl.waits))
 }
