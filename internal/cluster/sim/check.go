@@ -439,7 +439,8 @@ func (c *checker) illegal(n *node, slot int, old, v *model.View, from, to *model
 	if to.ConfigEpoch > from.ConfigEpoch {
 		return ""
 	}
-	if from.ID == me.ID && c.promotions[promotion{to.ID, me.ID, from.ConfigEpoch}] {
+	if from.ID == me.ID && to.ConfigEpoch == from.ConfigEpoch && me.ID.Less(to.ID) && !c.w.cfg.SafeWrites &&
+		c.promotions[promotion{to.ID, me.ID, from.ConfigEpoch}] {
 		return "" // it yields a tie to the node that has replaced it
 	}
 	if from.ID == me.ID && to.ConfigEpoch > old.Header(model.TypePong, 0).ConfigEpoch {
