@@ -16,7 +16,7 @@ import (
 func cores(r *rig.Rig) {
 	keys := r.Flags.Int("keys", 300_000, "strings in each server")
 	requests := r.Flags.Int("requests", 250_000, "requests of one measurement")
-	rounds := r.Flags.Int("rounds", 3, "rounds, of which the median is taken")
+	rounds := r.Flags.Int("rounds", 7, "rounds, of which the median is taken")
 	r.ProfileFlag("also show where the time of all cores goes with Skein")
 	r.ServerCores, r.ClientCores = "", ""
 	r.Parse("--keys=10000", "--rounds=1", "--requests=10000")

@@ -171,7 +171,7 @@ func cpu(r *rig.Rig) {
 	keys := r.Flags.Int("keys", 1_000_000, "strings in each server, for GET and SET")
 	size := r.Flags.Int("size", 64, "bytes of their values")
 	members := r.Flags.Int("members", 100_000, "members of big collections, and keys of the other rows")
-	rounds := r.Flags.Int("rounds", 5, "rounds, of which the median is taken")
+	rounds := r.Flags.Int("rounds", 9, "rounds, of which the median is taken")
 	requests := r.Flags.Int("requests", 96_000, "requests of a pipelined measurement; the others are in proportion")
 	rows := r.Flags.String("rows", "", "a regular expression for the rows; . selects all (default: those of the page of results)")
 	newer := r.Flags.Bool("newer", false, "measure the commands of Redis 8.2 to 8.8 instead, without Valkey")

@@ -13,7 +13,7 @@ import (
 // proxy measures what a GET at the proxy port costs the node that receives it. A forwarded one is compared
 // with nutcracker in front of the same owner, and a local one with the ordinary port.
 func proxy(r *rig.Rig) {
-	rounds := r.Flags.Int("rounds", 5, "rounds, of which the median is taken")
+	rounds := r.Flags.Int("rounds", 11, "rounds, of which the median is taken")
 	requests := r.Flags.Int("requests", 10_000, "GETs of a measurement; with a pipeline, eight times as many")
 	r.Parse("--rounds=1", "--requests=2000")
 	proxyPort, nutPort := rig.FreePort(), rig.FreePort()

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -10,7 +12,7 @@ import (
 
 // safe measures SET on one primary with two replicas, with and without cluster-safe-writes by turns.
 func safe(r *rig.Rig) {
-	rounds := r.Flags.Int("rounds", 5, "rounds of each kind")
+	rounds := r.Flags.Int("rounds", 11, "rounds of each kind")
 	requests := r.Flags.Int("requests", 120_000, "requests of a pipelined measurement; the others are in proportion")
 	r.Parse("--rounds=1", "--requests=12000")
 	nodes := r.StartCluster(r.Skein, 1, 2, "--cluster-node-timeout", "5000").Nodes
@@ -45,14 +47,16 @@ func safe(r *rig.Rig) {
 			}
 		}
 	}
-	rig.Caption("A Skein primary and two replicas share one core. Each number, the ratio too, is the median of %v rounds.", *rounds)
+	rig.Caption("A Skein primary and two replicas share one core. Each row shows the round with the median ratio, of %v.", *rounds)
 	rig.Header("Safe writes", "Off", "On", "Ratio")
 	for _, row := range rows {
-		var ratios []float64 // of neighbouring runs, because the machine's speed drifts
+		var pairs [][2]float64 // of neighbouring runs, because the machine's speed drifts
 		for i, off := range row.results[0] {
-			ratios = append(ratios, row.results[1][i]/off)
+			pairs = append(pairs, [2]float64{off, row.results[1][i]})
 		}
-		rig.Figures(row.name, rig.Median(row.results[0]), rig.Median(row.results[1]), rig.Median(ratios))
+		slices.SortFunc(pairs, func(a, b [2]float64) int { return cmp.Compare(a[1]/a[0], b[1]/b[0]) })
+		middle := pairs[len(pairs)/2]
+		rig.Figures(row.name, middle[0], middle[1], middle[1]/middle[0])
 	}
 	began := time.Now()
 	nodes[2].Kill()

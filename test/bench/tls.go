@@ -15,7 +15,7 @@ import (
 
 // overTLS measures the CPU time of a GET over TLS, and of a new connection with one GET.
 func overTLS(r *rig.Rig) {
-	rounds := r.Flags.Int("rounds", 3, "rounds, of which the median is taken")
+	rounds := r.Flags.Int("rounds", 7, "rounds, of which the median is taken")
 	requests := r.Flags.Int("requests", 20_000, "GETs of a measurement; that of connections has a fiftieth")
 	r.ProfileFlag("also show where Skein's time goes")
 	r.Parse("--rounds=1", "--requests=2500")
