@@ -7,7 +7,7 @@ package command
 type Revision uint8
 
 const (
-	// FirstRevision is that of the releases up to 60f1f398.
+	// FirstRevision is that of the releases up to 0.3.0.
 	FirstRevision Revision = 1
 	// JSONAndRulesRevision corrects JSONPath filters, JSON.MERGE with null, JSON integers from 2^63 on, and
 	// compaction rules after TS.DEL.

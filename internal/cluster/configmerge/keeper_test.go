@@ -418,7 +418,7 @@ func TestAdopt(t *testing.T) {
 	})
 }
 
-// A node starts from the table that release 59d6a08 has saved.
+// A node starts from the table that release 0.2.0 has saved.
 func TestTableOfAnOlderRelease(t *testing.T) {
 	text, err := os.ReadFile("testdata/59d6a08/nodes.conf.shared")
 	if err != nil {

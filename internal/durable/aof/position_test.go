@@ -305,7 +305,7 @@ func openRelease(t *testing.T, release string) (*lab, *disktest.FS) {
 	return newLab(t, f, "data", nil).open(), f
 }
 
-// The files of a cluster node of release 60f1f398 load with their position, and name no shard.
+// The files of a cluster node of release 0.3.0 load with their position, and name no shard.
 func TestLogWithoutOrigin(t *testing.T) {
 	l, _ := openRelease(t, "60f1f398")
 	if got := l.Client().Do("EXISTS base list"); got != ":2" {
@@ -316,7 +316,7 @@ func TestLogWithoutOrigin(t *testing.T) {
 	}
 }
 
-// The files of release 59d6a08 load, have no position, and get one when they are continued.
+// The files of release 0.2.0 load, have no position, and get one when they are continued.
 func TestLogOfAnOlderRelease(t *testing.T) {
 	l, f := openRelease(t, "59d6a08")
 	c := l.Client()

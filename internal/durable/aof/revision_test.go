@@ -10,7 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/aof"
 )
 
-// Release 60f1f398 ran the commands in corrected.txt, and wrote the files in 60f1f398-corrected.
+// Release 0.3.0 ran the commands in corrected.txt, and wrote the files in 60f1f398-corrected.
 func TestCorrectedCommandsKeepTheirEffect(t *testing.T) {
 	const (
 		before = `{"tags":[["x","y"],["z"]],"some":[[1,2]],"list":[2,3],"n":1.8446744073709552e19,"ids":[1],"names":[{"a":{"b":1}}]}`

@@ -10,7 +10,7 @@ import (
 	"github.com/skeindb/skein/skeintest"
 )
 
-// In release 60f1f398, JSON.MERGE with null deleted the element. A restore gives the data that the server had.
+// In release 0.3.0, JSON.MERGE with null deleted the element. A restore gives the data that the server had.
 func TestRestoreOfCorrectedCommands(t *testing.T) {
 	t.Parallel()
 	check := func(source, want string) {
