@@ -52,14 +52,14 @@ func memory(r *rig.Rig) {
 		rig.Together(r.Programs(), func(k int, p rig.Program) {
 			s := r.Start(p)
 			s.Do("MEMORY", "PURGE") // what was freed goes back to the system
-			u, rss := s.Info("used_memory"), s.Resident()
+			u, rss := s.Info("used_memory"), s.ResidentData()
 			s.Fill(func(send func(...string)) {
 				for i := range *count {
 					send(elementCommand(d.command, i, i/d.perKey)...)
 				}
 			})
 			s.Do("MEMORY", "PURGE")
-			used[k], resident[k] = (s.Info("used_memory")-u)/float64(*count), (s.Resident()-rss)/float64(*count)
+			used[k], resident[k] = (s.Info("used_memory")-u)/float64(*count), (s.ResidentData()-rss)/float64(*count)
 			s.Kill()
 		})
 		rig.Lower(d.name, resident, rig.Numbers(used[0])...)
@@ -77,7 +77,7 @@ func connections(r *rig.Rig) {
 		s := r.Start(p, "--maxclients", itoa(*count+100))
 		resident := func(after time.Duration) float64 {
 			time.Sleep(after)
-			return s.Resident()
+			return s.ResidentData()
 		}
 		s.Do("INFO")
 		before := resident(time.Second / 2)

@@ -144,6 +144,13 @@ func (s *Server) Resident() float64 {
 	return 1024 * NumberAfter(readFile(fmt.Sprintf("/proc/%d/status", s.PID)), "VmRSS:")
 }
 
+// ResidentData is Resident without the pages of files, such as the program. The kernel loads and drops
+// those at any time, which would distort a difference.
+func (s *Server) ResidentData() float64 {
+	status := readFile(fmt.Sprintf("/proc/%d/status", s.PID))
+	return 1024 * (NumberAfter(status, "VmRSS:") - NumberAfter(status, "RssFile:"))
+}
+
 // NumberAfter returns the number that follows a label in a text.
 func NumberAfter(text, label string) float64 {
 	_, rest, ok := strings.Cut(text, label)
