@@ -89,7 +89,7 @@ func (c heldConn) Reply(b []byte) (bool, error) {
 	return c.Conn.Reply(b)
 }
 
-// WAIT without a timeout never returns fewer replicas than it was asked for.
+// WAIT returns the number of replicas that woke it, even if its reply is sent later.
 func TestWaitCountsAReplicaThatLeavesBeforeTheReply(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
