@@ -197,8 +197,8 @@ kernel: build ## a node under a memory limit that a real kernel enforces, in a v
 	KERNEL=$(abspath $(KERNEL)) GUEST='$(T)' SKEIN_BIN=$(CURDIR)/$(BIN)/skein CGO_ENABLED=0 $(GO) test -C test -count=1 -timeout 60m -run UnderQEMU -v ./kernel
 
 .PHONY: soak
-soak: build ## a cluster under mixed load, failovers and slot migrations for TIME (1h); fails if memory, goroutines, descriptors or latency drift
-	SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 0 -run 'TestSoak$$' -v ./e2e -soak $(or $(TIME),1h)
+soak: build ## the lifecycle test: every workload through every event, then a check for leaks that lasts TIME (1h; 0 skips it); T selects tests
+	SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 0 -run '$(T)' -v ./lifecycle -soak $(or $(TIME),1h)
 
 .PHONY: handover
 handover: build tools ## a node killed, stopped or cut off at each point of a slot's move, key by key and atomic, in every combination

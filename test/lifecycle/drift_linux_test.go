@@ -1,4 +1,4 @@
-package e2e
+package lifecycle
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 	"github.com/skeindb/skein/test/workload"
 )
 
-var soakTime = flag.Duration("soak", 0, "how long TestSoak runs")
+var soakTime = flag.Duration("soak", 0, "how long TestDrift runs")
 
 // drift is a measurement that must not grow: its median in the last quarter of the run may exceed that
 // of the second quarter by a factor and a constant.
@@ -43,11 +43,11 @@ func (d *drift) check(t *testing.T) {
 // Goal: a cluster that runs for long does not grow or slow down.
 // Method: full caches take values of shifting sizes, expiries and scripts, while slots move and primaries
 // hand over. No process restarts, so that leaks add up. The first quarter of the time is warm-up.
-func TestSoak(t *testing.T) {
+func TestDrift(t *testing.T) {
 	if *soakTime == 0 {
 		t.Skip("make soak runs it")
 	}
-	c := proc.StartCluster(t, 3, 1, "--maxmemory", "24mb", "--maxmemory-policy", "allkeys-lfu", "--appendonly", "yes",
+	c := proc.FormShards(t, []int{1, 1, 1}, "--maxmemory", "24mb", "--maxmemory-policy", "allkeys-lfu", "--appendonly", "yes",
 		"--auto-aof-rewrite-min-size", "32mb")
 	ctx, cancel := context.WithTimeout(t.Context(), *soakTime)
 	var wg sync.WaitGroup

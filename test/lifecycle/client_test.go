@@ -1,0 +1,138 @@
+package lifecycle
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	wire "github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// disconnected is the test's own error code for a connection that failed.
+const disconnected = "DISCONNECTED"
+
+type command []string
+
+// A result is a reply, and what follows from it.
+type result struct {
+	resp.Reply
+	outcome        outcome
+	failure        string // the error's text, or ""
+	node           string
+	sent, answered time.Time
+}
+
+// A client follows redirects. Unlike a client library it repeats no other request, so that it knows
+// the outcome of each one.
+type client struct {
+	app     *app
+	index   int // among the clients of app
+	traffic *traffic
+	rand    *rand.Rand
+	conns   map[string]*wire.Conn
+	owners  map[int]string // addresses by slot
+	served  atomic.Int64
+}
+
+// multi sends commands as a transaction. It counts as refused if its first command fails.
+func (c *client) multi(key string, commands ...command) result {
+	return c.do(key, slices.Concat([]command{{"MULTI"}}, commands, []command{{"EXEC"}})...)
+}
+
+// do sends commands to the owner of key, and returns the last reply.
+func (c *client) do(key string, commands ...command) result {
+	slot, phase := slotOf(key), c.traffic.phase.Load()
+	if c.owners[slot] == "" {
+		c.owners[slot] = c.traffic.entry()
+	}
+	r := c.exchange(c.owners[slot], commands)
+	for range 3 {
+		if f := strings.Fields(r.failure); len(f) == 3 && f[0] == "MOVED" {
+			c.owners[slot] = f[2]
+			r = c.exchange(f[2], commands)
+		} else if len(f) == 3 && f[0] == "ASK" {
+			r = c.exchange(f[2], append([]command{{"ASKING"}}, commands...))
+		}
+	}
+	if r.failure != "" {
+		delete(c.owners, slot)
+		if !c.traffic.countError(r.failure) {
+			c.app.fail(fmt.Errorf("%s gave an error that the event does not explain: %s", r.node, r.failure))
+		}
+		return r
+	}
+	c.served.Add(1)
+	if c.traffic.outageSince(phase) && !c.traffic.lossless {
+		r.outcome = uncertain
+	}
+	return r
+}
+
+// exchange sends a pipeline to one node.
+func (c *client) exchange(addr string, commands []command) result {
+	r := result{node: addr, outcome: refused, sent: time.Now()}
+	conn, err := c.connect(addr)
+	if err != nil {
+		r.failure = disconnected + " " + err.Error()
+		return r
+	}
+	var request []byte
+	for _, args := range commands {
+		request = fmt.Appendf(request, "*%d\r\n", len(args))
+		for _, arg := range args {
+			request = fmt.Appendf(request, "$%d\r\n%s\r\n", len(arg), arg)
+		}
+	}
+	conn.SetDeadline(time.Now().Add(patience))
+	_, err = conn.Write(request)
+	var refusal error
+	for i := 0; i < len(commands) && err == nil; i++ {
+		r.Reply, err = conn.Next()
+		refusal = cmp.Or(refusal, r.Err())
+	}
+	if r.answered = time.Now(); len(r.Elems) > 0 {
+		refusal = cmp.Or(refusal, r.Elems[0].Err())
+	}
+	switch {
+	case err != nil:
+		conn.Close()
+		delete(c.conns, addr)
+		r.outcome, r.failure = uncertain, disconnected+" "+err.Error()
+	case refusal != nil:
+		r.failure = strings.TrimPrefix(refusal.Error(), "EXECABORT Transaction discarded because of: ")
+	default:
+		r.outcome = acknowledged
+	}
+	return r
+}
+
+func (c *client) connect(addr string) (*wire.Conn, error) {
+	if conn := c.conns[addr]; conn != nil {
+		return conn, nil
+	}
+	socket, err := net.DialTimeout("tcp", addr, patience)
+	if err != nil {
+		return nil, err
+	}
+	conn := wire.New(socket)
+	for _, args := range *c.traffic.greeting.Load() {
+		if _, err := conn.Ask(patience, args...); err != nil {
+			conn.Close()
+			return nil, err
+		}
+	}
+	c.conns[addr] = conn
+	return conn, nil
+}
+
+func (c *client) close() {
+	for _, conn := range c.conns {
+		conn.Close()
+	}
+}

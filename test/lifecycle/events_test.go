@@ -1,0 +1,52 @@
+package lifecycle
+
+// An event is something that happens to a deployment while the workloads run. It leaves all nodes
+// running, and may lose acknowledged writes only inside deployment.outage.
+type event struct {
+	name      string
+	run       func(*deployment)
+	needs     func(layout) bool // nil: any layout
+	skeinOnly bool
+	errors    []string // the beginnings of the errors that clients may get, besides routineErrors
+	evicts    bool     // keys with a TTL may vanish early
+}
+
+var events = []event{
+	// Processes and roles: roles_test.go.
+	{name: "failover", run: repeat(2, failOver), errors: demotionErrors},
+	{name: "replicaof", run: repeat(6, swapByReplicaOf), needs: standalone, errors: demotionErrors},
+	{name: "kill", run: killOwner(homeSlot), errors: outageErrors},
+	{name: "kill-other-shard", run: killOwner(otherSlot), needs: severalShards, errors: outageErrors},
+	{name: "stall", run: stallUntilReplaced, errors: outageErrors},
+	{name: "stall-all", run: stallAll, errors: outageErrors},
+	{name: "rolling-restart", run: rollingRestart, errors: outageErrors},
+	{name: "lost-replica", run: loseReplica, errors: []string{"NOREPLICAS"}},
+
+	// Slots: slots_test.go.
+	{name: "add-remove-shard", run: addAndRemoveShard, needs: clustered, errors: append([]string{disconnected, "UNBLOCKED", "LOADING"}, moveErrors...)},
+	{name: "move-keys", run: thereAndBack(moveKeys), needs: severalShards, errors: moveErrors},
+	{name: "move-import", run: thereAndBack(moveByImport), needs: severalShards},
+	{name: "move-migrateslots", run: thereAndBack(moveByMigrateSlots), needs: severalShards, skeinOnly: true},
+
+	// Memory and disk: resources_test.go.
+	{name: "full-memory", run: repeat(15, fillMemory), errors: []string{"OOM"}},
+	{name: "eviction", run: evict, errors: []string{"OOM"}, evicts: true},
+	{name: "full-disk", run: repeat(4, fillDisk), errors: []string{"MISCONF"}},
+	{name: "snapshots", run: repeat(3, snapshot)},
+
+	// Administration: changes_test.go.
+	{name: "settings", run: repeat(15, changeSettings), errors: []string{"NOREPLICAS"}},
+	{name: "pause", run: repeat(15, pauseWrites)},
+	{name: "users", run: repeat(10, changeUsers), errors: []string{"NOPERM", "ERR ACL failure in script", disconnected}},
+	{name: "scripts", run: repeat(15, changeScripts), errors: []string{"ERR Function not found"}},
+}
+
+// repeat gives a short event several chances to fall into the middle of a request.
+func repeat(times int, run func(*deployment)) func(*deployment) {
+	return func(d *deployment) {
+		for range times {
+			run(d)
+			d.traffic.waitProgress(2)
+		}
+	}
+}

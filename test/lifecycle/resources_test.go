@@ -1,0 +1,64 @@
+package lifecycle
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+var (
+	ballastKey = tagOf(1000) + "ballast" // in the home shard, but in no workload's slot
+	ballast    = strings.Repeat("x", 128<<10)
+)
+
+// limitMemory leaves a node little room, until the returned function is called.
+func limitMemory(n *proc.Node, policy string) (lift func()) {
+	used := n.InfoInt("memory", "used_memory") - n.InfoInt("memory", "mem_not_counted_for_evict")
+	n.Must("CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", used+int64(4*len(ballast)))
+	return func() { n.Must("CONFIG", "SET", "maxmemory", 0) }
+}
+
+// fillMemory lets another application take all memory and give it back.
+func fillMemory(d *deployment) {
+	primary := d.home()
+	defer limitMemory(primary, "noeviction")()
+	size := 0
+	d.traffic.provoke("OOM", func() {
+		size += len(ballast)
+		primary.Do("SETRANGE", ballastKey, size, "x") // refused once the memory is full
+	})
+	primary.Must("DEL", ballastKey)
+}
+
+func evict(d *deployment) {
+	primary, keys := d.home(), 0
+	add := func() {
+		keys++
+		primary.Do("SET", fmt.Sprint(ballastKey, keys), ballast, "EX", 3600) // may be refused, as the clients' writes may
+	}
+	for range 100 { // leaves something to evict while the backlog grows
+		add()
+	}
+	defer limitMemory(primary, "volatile-lru")()
+	d.wait("evictions", func() bool {
+		add()
+		return primary.InfoInt("stats", "evicted_keys") >= 150
+	})
+}
+
+func fillDisk(d *deployment) {
+	defer d.traffic.rush()()
+	primary := d.home()
+	d.traffic.provoke("MISCONF", func() { limitFiles(d.t, primary, 0) })
+	limitFiles(d.t, primary, math.MaxUint64)
+}
+
+// snapshot saves and rewrites under load, so that the files that are checked begin in the middle of it.
+func snapshot(d *deployment) {
+	primary := d.home()
+	d.retry(primary, "BGSAVE")
+	d.retry(primary, "BGREWRITEAOF")
+	d.wait("the rewrite", func() bool { return !rewriting(primary) })
+}

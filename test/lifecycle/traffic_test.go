@@ -1,0 +1,144 @@
+package lifecycle
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	wire "github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/test/proc"
+)
+
+// Clients rest for up to this long between requests. Together they keep about one script running.
+const maxRest = 25 * time.Millisecond
+
+// The beginnings of errors that clients may get.
+var (
+	routineErrors  = []string{"MOVED", "NOSCRIPT"}
+	demotionErrors = []string{"READONLY", "UNBLOCKED", "LOADING", disconnected}
+	outageErrors   = append([]string{"CLUSTERDOWN"}, demotionErrors...)
+	moveErrors     = []string{"ASK", "TRYAGAIN"}
+)
+
+// traffic runs the clients of all workloads.
+type traffic struct {
+	t        *testing.T
+	entry    func() string             // the address at which a client begins, and returns to after an error
+	greeting atomic.Pointer[[]command] // sent on each new connection
+	expected []string                  // see event.errors
+	evicts   bool                      // see event.evicts
+	lossless bool                      // see layout.lossless
+	phase    atomic.Int64              // grows when an outage begins or ends, so it is odd during one
+
+	apps    []*app
+	clients []*client
+	rushing atomic.Bool
+	stopped atomic.Bool
+	running sync.WaitGroup
+
+	mu   sync.Mutex
+	seen map[string]int // errors by code
+}
+
+// An app is a running workload.
+type app struct {
+	application
+	name   string
+	t      *testing.T
+	failed sync.Once
+}
+
+// fail reports the first violation that a client of the workload sees.
+func (a *app) fail(err error) {
+	a.failed.Do(func() { a.t.Errorf("workload %s, at %s: %v", a.name, time.Now().Format(time.StampMilli), err) })
+}
+
+func (tr *traffic) start(w workloadRow, tag string) {
+	a := &app{application: w.create(tag), name: w.name, t: tr.t}
+	tr.apps = append(tr.apps, a)
+	for i := range w.clients {
+		c := &client{app: a, index: i, traffic: tr, rand: rand.New(rand.NewPCG(1, uint64(len(tr.clients)))),
+			conns: map[string]*wire.Conn{}, owners: map[int]string{}}
+		tr.clients = append(tr.clients, c)
+		tr.running.Go(func() {
+			defer c.close()
+			for !tr.stopped.Load() {
+				served := c.served.Load()
+				if err := a.step(c); err != nil {
+					a.fail(err)
+				}
+				if !tr.rushing.Load() || c.served.Load() == served {
+					time.Sleep(time.Duration(c.rand.Int64N(int64(maxRest))))
+				}
+			}
+		})
+	}
+}
+
+// rush makes clients rest only after errors, until the returned function is called. An event that
+// cannot be repeated often then still meets several running scripts.
+func (tr *traffic) rush() (end func()) {
+	tr.rushing.Store(true)
+	tr.waitProgress(2)
+	return func() { tr.rushing.Store(false) }
+}
+
+func (tr *traffic) stop() {
+	tr.stopped.Store(true)
+	tr.running.Wait()
+}
+
+// outageSince reports whether there has been an outage at any time since tr.phase had that value.
+func (tr *traffic) outageSince(phase int64) bool { return phase%2 == 1 || tr.phase.Load() != phase }
+
+// countError counts an error, and reports whether it is expected.
+func (tr *traffic) countError(text string) (expected bool) {
+	code, _, _ := strings.Cut(text, " ")
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.seen[code]++
+	in := func(list []string) bool {
+		return slices.ContainsFunc(list, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+	}
+	return in(routineErrors) || in(tr.expected)
+}
+
+// provoke repeats an action until a client gets an error with the code. An event thus cannot pass
+// without having had its effect.
+func (tr *traffic) provoke(code string, action func()) {
+	tr.t.Helper()
+	count := func() int {
+		tr.mu.Lock()
+		defer tr.mu.Unlock()
+		return tr.seen[code]
+	}
+	before := count()
+	proc.Wait(tr.t, patience, "the event to reach the clients", func() string {
+		if count() > before {
+			return ""
+		}
+		action()
+		return "no client got " + code
+	})
+}
+
+// waitProgress waits until n more requests of every client have succeeded.
+func (tr *traffic) waitProgress(n int64) {
+	tr.t.Helper()
+	var goals []int64
+	for _, c := range tr.clients {
+		goals = append(goals, c.served.Load()+n)
+	}
+	proc.Wait(tr.t, patience, "all clients to be served", func() string {
+		for i, c := range tr.clients {
+			if c.served.Load() < goals[i] {
+				return "workload " + c.app.name + " makes no progress"
+			}
+		}
+		return ""
+	})
+}
