@@ -11,6 +11,9 @@ import (
 // have been carried out.
 var ErrStopping = errors.New("ERR the node is shutting down")
 
+// ErrPostponed ends the error of a command that has met the first failure to save nodes.conf.
+const ErrPostponed = model.AdminError("The command takes effect when the file can be saved")
+
 // Admin carries out a command of the machine and waits until it has taken effect. The
 // caller must hold no slot locks.
 func (b *Bus) Admin(cmd model.Command) (model.AdminReply, error) {

@@ -3,6 +3,7 @@ package bus
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -72,7 +73,7 @@ func (b *Bus) callForClient(until stage, f func(m *cluster.Machine, now model.Ti
 	if block.reply() == nil {
 		return ErrStopping
 	}
-	return model.AdminError(block.reply().Error() + ". The command takes effect when the file can be saved")
+	return fmt.Errorf("%w. %w", block.reply(), ErrPostponed)
 }
 
 // callUnless is call, but also returns false when giveUp is closed.

@@ -71,24 +71,25 @@ func TestSetSlotReplicated(t *testing.T) {
 	if got := c.do(cmd); !strings.HasPrefix(got, "-NOREPLICAS Not enough good replicas to write.") || open() {
 		t.Errorf("without acknowledgements: %q, slot open: %v", got, open())
 	}
+	undo := string(resp.AppendCommandStrings(nil, "CLUSTER", "SETSLOT", "5", "STABLE"))
 	n.repl.acks.Store(true)
 	if got := c.do(cmd); got != "+OK\r\n" || !open() {
 		t.Errorf("with acknowledgements: %q, slot open: %v", got, open())
 	}
-	if got := n.repl.stream; !slices.Equal(got, []string{stream, stream}) {
+	if got := n.repl.stream; !slices.Equal(got, []string{stream, undo, stream}) {
 		t.Errorf("the stream has %q", got)
 	}
 	n.repl.late.Store(true) // a snapshot was made in between
 	c.do("CLUSTER SETSLOT 5 STABLE TIMEOUT 70")
-	if got := len(n.repl.stream); got != 4 || open() {
-		t.Errorf("a snapshot in between: %d commands in the stream, want 4; slot open: %v", got, open())
+	if got := len(n.repl.stream); got != 5 || open() {
+		t.Errorf("a snapshot in between: %d commands in the stream, want 5; slot open: %v", got, open())
 	}
 	if want := []string{"2 replicas, 2000 ms", "2 replicas, 2000 ms", "2 replicas, 70 ms"}; !slices.Equal(n.repl.asked, want) {
 		t.Errorf("asked %q, want %q", n.repl.asked, want)
 	}
 	// What is refused anyhow is not told.
 	c.do("CLUSTER SETSLOT 100 IMPORTING " + n.id())
-	if got := len(n.repl.stream); got != 4 {
+	if got := len(n.repl.stream); got != 5 {
 		t.Errorf("a refused command is in the stream")
 	}
 	// A transaction does not wait, and may hold locks.
@@ -97,8 +98,8 @@ func TestSetSlotReplicated(t *testing.T) {
 			t.Errorf("%s: %q, want %s", tt[0], got, tt[1])
 		}
 	}
-	if got := len(n.repl.stream); got != 5 {
-		t.Errorf("after a transaction %d commands in the stream, want 5", got)
+	if got := len(n.repl.stream); got != 6 {
+		t.Errorf("after a transaction %d commands in the stream, want 6", got)
 	}
 }
 

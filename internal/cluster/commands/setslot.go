@@ -1,11 +1,13 @@
 package commands
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -113,24 +115,49 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 	}
 	stream := resp.AppendCommand(nil, c.Argv...)
 	if !c.MayBlock { // a transaction goes on without waiting for the replicas
-		r.Append(stream)
-		cl.applySetSlot(c, cmd)
+		if cl.applySetSlot(c, cmd) {
+			r.Append(stream)
+		}
 		return
 	}
 	r.Confirm(s, stream, n, timeout, func(ok bool, late func() bool) {
-		if !ok {
+		// This runs under the lock of the parked session, which a change of role needs too.
+		if c.MayBlock = false; !ok {
 			c.Error(errNoReplicas)
+		}
+		if !ok || !cl.applySetSlot(c, cmd) {
+			cl.withdrawSetSlot(s, cmd)
 			return
 		}
-		// This runs under the lock of the parked session, which a change of role needs too.
-		c.MayBlock = false
-		cl.applySetSlot(c, cmd)
 		s.AfterLocks(func() {
 			if cl.bus.AwaitInForce(); late() {
 				r.Append(stream)
 			}
 		})
 	})
+}
+
+// withdrawSetSlot takes back a SETSLOT that is in the stream but has failed here, by sending the slot's
+// true state after it. A primary that has been replaced cannot, so it closes the connection without a reply.
+func (cl *Cluster) withdrawSetSlot(s *engine.Session, cmd model.SetSlot) {
+	v := cl.bus.Newest()
+	if v.Myself().Flags.Has(model.FlagReplica) {
+		s.Kill()
+		return
+	}
+	slot := strconv.Itoa(cmd.Slot)
+	var undo []byte
+	if owner := v.Owner(cmd.Slot); cmd.Action == model.SlotNode && owner != nil {
+		undo = resp.AppendCommandStrings(undo, "CLUSTER", "SETSLOT", slot, "NODE", owner.ID.String())
+	}
+	if to := v.MigratingTo(cmd.Slot); to != nil {
+		undo = resp.AppendCommandStrings(undo, "CLUSTER", "SETSLOT", slot, "MIGRATING", to.ID.String())
+	} else if from := v.ImportingFrom(cmd.Slot); from != nil {
+		undo = resp.AppendCommandStrings(undo, "CLUSTER", "SETSLOT", slot, "IMPORTING", from.ID.String())
+	} else {
+		undo = resp.AppendCommandStrings(undo, "CLUSTER", "SETSLOT", slot, "STABLE")
+	}
+	cl.opt.Repl.Append(undo)
 }
 
 // mayFollowSetSlot reports whether this node has a replica that executes SETSLOT, or one that it has not
@@ -179,11 +206,11 @@ func lastSlotGiven(v *model.View, cmd model.SetSlot) bool {
 	return cmd.Action == model.SlotNode && v.Myself().Flags.Has(model.FlagReplica) && owner != nil && owner.ID.String() == cmd.Node
 }
 
-// applySetSlot carries out cmd, replies, and reports whether it has succeeded.
+// applySetSlot carries out cmd, replies, and reports whether it takes effect.
 func (cl *Cluster) applySetSlot(c *command.Ctx, cmd model.SetSlot) bool {
 	if _, err := cl.bus.AdminFor(cmd, c.MayBlock); err != nil {
 		cl.refuseSetSlot(c, cmd, err)
-		return false
+		return errors.Is(err, bus.ErrPostponed)
 	}
 	c.OK()
 	return true

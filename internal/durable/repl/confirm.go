@@ -79,7 +79,7 @@ func (r *Repl) ImportReplicas() (aware, unaware int) {
 // Confirm appends cmd, a complete command that belongs to no database, to the stream, and
 // parks session s until n replicas have acknowledged it or the time is over (0: no
 // limit). Then it calls done, from any goroutine, to reply; ok reports whether they have
-// acknowledged. late reports whether a replica may have been sent a snapshot since then
+// acknowledged before anything else ended the wait. late reports whether a replica may have been sent a snapshot since then
 // that lacks the command's effect. If so, whoever carries out the effect must append the
 // command again (Append).
 func (r *Repl) Confirm(s *engine.Session, cmd []byte, n int, timeoutMs int64, done func(ok bool, late func() bool)) {
@@ -90,7 +90,7 @@ func (r *Repl) Confirm(s *engine.Session, cmd []byte, n int, timeoutMs int64, do
 	if timeoutMs > 0 {
 		deadline = r.e.Now() + timeoutMs
 	}
-	r.parkUntil(w, deadline, func() { done(r.enough(w), late) })
+	r.parkUntil(w, deadline, func(interrupted bool) { done(!interrupted && r.enough(w), late) })
 }
 
 // Append appends a command that belongs to no database to the stream. On a primary that

@@ -117,15 +117,15 @@ func (r *Repl) park(c *command.Ctx, w *wait, timeoutMs int64, reply func()) {
 	if timeoutMs > 0 {
 		deadline = c.Now + timeoutMs
 	}
-	r.parkUntil(w, deadline, reply)
+	r.parkUntil(w, deadline, func(bool) { reply() })
 }
 
-func (r *Repl) parkUntil(w *wait, deadlineMs int64, reply func()) {
-	w.parking = w.s.ParkUntil(deadlineMs, func(bool) {
+func (r *Repl) parkUntil(w *wait, deadlineMs int64, reply func(interrupted bool)) {
+	w.parking = w.s.ParkUntil(deadlineMs, func(interrupted bool) {
 		r.mu.Lock()
 		delete(r.waits, w)
 		r.mu.Unlock()
-		reply()
+		reply(interrupted)
 	})
 	// The session is not answered before this command has returned.
 	r.mu.Lock()
