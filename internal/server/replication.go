@@ -203,7 +203,7 @@ func (c clusterRepl) Link() (up bool, age time.Duration) {
 	switch st := c.Status(); {
 	case st.LinkUp:
 		return true, max(st.SinceIO, 0)
-	case st.NeverUp:
+	case st.NeverUp, !st.Replica: // a demoted primary follows only once its running commands have ended
 		return false, -1
 	default:
 		return false, st.DownFor
