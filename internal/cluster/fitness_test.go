@@ -57,6 +57,21 @@ func TestPrimaryThatCannotServeHandsOver(t *testing.T) {
 	}
 }
 
+// A slow command gets more time than a failing disk, except in a single shard.
+func TestBusyPrimaryHandsOverLate(t *testing.T) {
+	for trouble, late := range map[model.Health]bool{model.HealthBusyScript: true, model.HealthStuckLock: true, model.HealthDiskError: false} {
+		for shards, w := range map[int]*world{1: votingShard(t), 3: newCluster(t, []int{1, 0, 0}, shareHealth)} {
+			w.peers[0].m.env.Cfg.BusyTimeout, w.peers[0].trouble = 10*testTimeout, trouble
+			if w.run(9 * testTimeout); (w.owner() == 0) != (late && shards > 1) {
+				t.Errorf("%v in %d shards: node %d has the slots before the timeout", trouble, shards, w.owner())
+			}
+			if w.run(3 * testTimeout); w.owner() == 0 {
+				t.Errorf("%v in %d shards: no hand-over after the timeout", trouble, shards)
+			}
+		}
+	}
+}
+
 // Trouble that follows the clients makes ever fewer failovers.
 func TestHandOverDoesNotBounce(t *testing.T) {
 	w := newCluster(t, []int{1, 0, 0}, shareHealth)

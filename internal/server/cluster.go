@@ -215,6 +215,7 @@ func (s *Server) clusterSettings() model.Settings {
 	set.WakeGuard, set.SyncGuard = c.ClusterWakeGuard.Get(), c.ClusterSyncGuard.Get()
 	set.WatchPrimary, set.CompactBus, set.Witness = true, true, c.ClusterWitness.Get()
 	set.ShareHealth, set.HealthFailover = true, c.ClusterHealthFailover.Get()
+	set.BusyTimeout, set.SoleBusyTimeout = busyTimeouts(c)
 	set.SentinelPort = uint16(c.ClusterSentinelPort.Get())
 	set.DatabaseRules = s.unsharded.Announcement()
 	set.ByHostname = c.ClusterConnectByHostname.Get()
@@ -226,6 +227,19 @@ func (s *Server) clusterSettings() model.Settings {
 	set.RestoredFiles = s.aside.Restored()
 	set.FreshElection, set.RetryWithinTimeout = c.ClusterFreshElection.Get(), c.ClusterElectionFastRetry.Get()
 	return set
+}
+
+// busyTimeouts reads cluster-busy-failover-timeout. By default a slow command may finish, as in Redis
+// Cluster, but a single shard that stands in for Sentinels fails over as soon as they would.
+func busyTimeouts(c *config.Config) (usual, soleShard model.Millis) {
+	const fiveMinutes = 300_000
+	switch set := model.Millis(c.ClusterBusyFailoverTimeout.Get()); {
+	case set >= 0:
+		return set, set
+	case c.ClusterStandalone.Get():
+		return fiveMinutes, 0
+	}
+	return fiveMinutes, fiveMinutes
 }
 
 // fastElectionDelay is the automatic delay if crashes are detected by refused connections.

@@ -227,6 +227,7 @@ type Config struct {
 	// Cluster.
 	ClusterEnabled                                                                         Bool
 	ClusterAnnounceClientPort, ClusterAnnounceClientTLSPort                                Int
+	ClusterBusyFailoverTimeout                                                             Int
 	ClusterHealthFailover, ClusterWitness, ClusterStandalone, ClusterScriptsOneSlot        Bool
 	ClusterBusTrusted                                                                      Bool
 	ClusterSentinelName, ClusterSecret, ClusterSecretAlso                                  Text

@@ -51,7 +51,7 @@ func (ho *HandOver) tick() {
 		ho.attempts, ho.retryAt, ho.lastAsked = 0, 0, nil
 		return
 	}
-	if ho.env.Since(ho.sickSince) < cfg.NodeTimeout || now < ho.retryAt || ho.recovery.Active() || !ho.majority.Reached() {
+	if ho.env.Since(ho.sickSince) < ho.patience(trouble) || now < ho.retryAt || ho.recovery.Active() || !ho.majority.Reached() {
 		return
 	}
 	healthy := func(r *node) bool { return r.Health == model.HealthKnown }
@@ -73,6 +73,19 @@ func (ho *HandOver) tick() {
 		event.What = "This primary cannot serve, and has no healthy replica to take over"
 		ho.out.LogEvent(event, nil)
 	}
+}
+
+// patience returns for how long self may have a trouble before it hands over. That discards the
+// commands that are running, so a slow one gets more time.
+func (ho *HandOver) patience(trouble model.Health) model.Millis {
+	cfg := &ho.env.Cfg
+	switch {
+	case trouble&^model.HealthBlocked != 0:
+		return cfg.NodeTimeout
+	case ho.voters.State().Mode.Auto() && ho.self.SlotCount == model.SlotCount:
+		return max(cfg.NodeTimeout, cfg.SoleBusyTimeout)
+	}
+	return max(cfg.NodeTimeout, cfg.BusyTimeout)
 }
 
 // Ask asks a replica for a coordinated failover. With force, it goes on alone if its primary is silent.

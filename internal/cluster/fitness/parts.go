@@ -27,6 +27,7 @@ type Voters interface {
 	IsVoter(n *node) bool
 	Listed() bool
 	Quorum() int
+	State() model.VoterState
 }
 
 // Recovery is what this package needs from recovery.Guard.

@@ -119,6 +119,9 @@ type Settings struct {
 	ShareHealth bool
 	// HealthFailover makes a primary that cannot serve hand over to a healthy replica.
 	HealthFailover bool
+	// BusyTimeout is how long a primary may have HealthBlocked before it hands over, if that is longer than
+	// the node timeout. SoleBusyTimeout replaces it in a single shard with CLUSTER VOTERS AUTO.
+	BusyTimeout, SoleBusyTimeout Millis
 
 	// CompactBus sends shorter messages to nodes that have it too (membership/digest.go). Servers set it.
 	CompactBus bool
