@@ -10,6 +10,8 @@ type Client interface {
 	DBIndex() int
 	// ReachDB makes database n exist if this is a cluster node that adds databases on demand for the client.
 	ReachDB(n int64)
+	// DBRefusal returns the error reply if the running command may not use the keys of a database, or "".
+	DBRefusal(db *store.DB) string
 	// OneShard reports whether the client uses the proxy port of a cluster that can act as one server now.
 	OneShard() bool
 	// ReadsAll reports whether the client may read every key with the running command.

@@ -9,7 +9,7 @@ import "math/rand/v2"
 
 // CountCrossSlot counts a command that only a server outside a cluster carries out.
 func (c *Ctx) CountCrossSlot() {
-	if n := c.Env.Limits().CrossSlotPercent; n > 0 && c.Expire != ExpireIgnore && rand.IntN(100) < n {
+	if n := c.Limits().CrossSlotPercent; n > 0 && c.Expire != ExpireIgnore && rand.IntN(100) < n {
 		c.Env.CrossSlot.Add(1)
 	}
 }

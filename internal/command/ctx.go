@@ -29,8 +29,6 @@ type Env struct {
 	// Headroom returns how many more bytes the process can take at once before it reaches the limit of its
 	// container. It must be set if ContainerRoom is.
 	Headroom func() int64
-	// ScriptLimit returns how many bytes one script may take, 0: no limit. May be nil.
-	ScriptLimit func() int64
 	// Busy reports whether a script has run for longer than busy-reply-threshold. Commands then
 	// stop waiting for locks. May be nil.
 	Busy func() bool
@@ -60,6 +58,7 @@ type Limits struct {
 	EvictsAllKeys            bool  // maxmemory-policy may evict any key
 	MaxBulk                  int64
 	MaxString                int64 // how long a string may grow in a limited address space; 0: no limit
+	ScriptMemory             int64 // how many bytes one script may take; 0: no limit
 	LazyUserDel, LazyExpire  bool  // DEL like UNLINK; expired keys propagate as UNLINK
 	LazyServerDel, LazyFlush bool
 	ActiveExpire             bool
@@ -79,7 +78,7 @@ func DefaultLimits() *Limits {
 		StreamIdmpDuration: 100, StreamIdmpSize: 100, MaxBulk: 512 << 20, ActiveExpire: true, Modules: defaultModuleSettings}
 }
 
-// Limits returns the present settings, never nil.
+// Limits returns the present settings, never nil. Handlers use Ctx.Limits.
 func (e *Env) Limits() *Limits {
 	if l := e.limits.Load(); l != nil {
 		return l
@@ -119,6 +118,11 @@ type Ctx struct {
 	Argv   [][]byte
 	Client Client // nil if no client has sent the command
 
+	Program *Program // what the command runs, if it has Spec.Program; Reset keeps it
+	// Admitted points to the settings with which the engine has admitted the running command. Without
+	// an engine it is nil.
+	Admitted **Limits
+
 	Fieldsets *Fieldsets // of the connection, usually nil; Reset keeps them
 
 	Keys []Key // the command's keys, in order
@@ -155,10 +159,18 @@ type Ctx struct {
 	ExpiredFields int64
 	Blocked       *Block
 
-	block Block
+	block *Block // nil until a command blocks
 	args  Args
 	objs  *[4]store.Obj // nil until one is asked for
 	pays  *rdb.Payloads // likewise
+}
+
+// Limits returns the settings for the running command. They stay the same for a whole transaction or script.
+func (c *Ctx) Limits() *Limits {
+	if c.Admitted != nil {
+		return *c.Admitted
+	}
+	return c.Env.Limits()
 }
 
 // Obj returns scratch cursor i, from 0 to 3, for the handler to use: a cursor declared in
@@ -208,8 +220,8 @@ func (c *Ctx) Reset(s *Spec, argv [][]byte) {
 
 // LetGo releases memory that the next command may need again. No command may be running.
 func (c *Ctx) LetGo() {
-	c.Argv, c.Keys, c.Changes, c.Effects, c.block.Args = nil, nil, nil, nil, nil
-	c.objs, c.pays, c.args = nil, nil, Args{}
+	c.Argv, c.Keys, c.Changes, c.Effects, c.block = nil, nil, nil, nil, nil
+	c.objs, c.pays, c.args, c.Program = nil, nil, Args{}, nil
 }
 
 // Arg returns argument i; 0 is the command's name.
@@ -537,8 +549,11 @@ func (c *Ctx) Block(timeoutMs int64, nullArray bool, args ...int) bool {
 	if !c.MayBlock {
 		return false
 	}
+	if c.block == nil {
+		c.block = new(Block)
+	}
 	if c.Retry { // still nothing: keep waiting as before
-		c.Blocked = &c.block
+		c.Blocked = c.block
 		return true
 	}
 	c.block.DeadlineMs, c.block.RetryAtMs, c.block.NullArray, c.block.Gone, c.block.Idle = 0, 0, nullArray, false, nil
@@ -546,6 +561,6 @@ func (c *Ctx) Block(timeoutMs int64, nullArray bool, args ...int) bool {
 		c.block.DeadlineMs = c.Now + timeoutMs
 	}
 	c.block.Args = append(c.block.Args[:0], args...)
-	c.Blocked = &c.block
+	c.Blocked = c.block
 	return true
 }

@@ -19,7 +19,7 @@ const (
 // ExpireObj deletes an expired key, writes that to the log and records the event.
 func (c *Ctx) ExpireObj(o *store.Obj) {
 	key := append([]byte(nil), o.Key()...)
-	slot, db, lazy := o.Slot(), o.DB(), c.Env.Limits().LazyExpire
+	slot, db, lazy := o.Slot(), o.DB(), c.Limits().LazyExpire
 	db.DeleteIn(o, lazy)
 	c.ExpiredKeys++
 	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: "expired"})
@@ -47,7 +47,7 @@ const reapBatch = 256
 // are told that it is gone, and would otherwise change one that no longer exists here.
 func (c *Ctx) ReapFields(o *store.Obj, named [][]byte) {
 	most := reapBatch
-	if !c.Env.Limits().ActiveExpire {
+	if !c.Limits().ActiveExpire {
 		most = 0
 	}
 	c.reapFields(o, most, named)
@@ -106,13 +106,13 @@ func (c *Ctx) ExpireDue(o *store.Obj) {
 // Replicas, and commands from a primary, keep it, because the primary also sends the
 // deletion. So does the source of an import.
 func (c *Ctx) AlreadyExpired(at int64) bool {
-	return at <= c.Now && c.Expire == ExpireDelete && !c.Env.Limits().Importing
+	return at <= c.Now && c.Expire == ExpireDelete && !c.Limits().Importing
 }
 
 // DeleteExpired deletes the key in argument i, which o is on, instead of giving it an
 // expiry in the past.
 func (c *Ctx) DeleteExpired(i int, o *store.Obj) {
-	lazy := c.Env.Limits().LazyExpire
+	lazy := c.Limits().LazyExpire
 	o.DB().DeleteIn(o, lazy)
 	if c.Env.Valkey {
 		c.ExpiredKeys++
@@ -134,7 +134,7 @@ const (
 // DelName returns the command that propagates a deletion which is a side effect of another
 // command.
 func (c *Ctx) DelName() []byte {
-	if c.Env.Limits().LazyServerDel {
+	if c.Limits().LazyServerDel {
 		return []byte("UNLINK")
 	}
 	return []byte("DEL")

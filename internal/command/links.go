@@ -41,7 +41,7 @@ func (c *Ctx) AddLinks(db *store.DB, k Key, name []byte, set *store.StripeSet) {
 
 func (c *Ctx) addCompactions(db *store.DB, name []byte, set *store.StripeSet) {
 	var room [128]byte
-	for _, rule := range c.Env.Limits().Modules.SeriesCompactions {
+	for _, rule := range c.Env.Limits().Modules.SeriesCompactions { // the command is not admitted yet
 		set.Add(db.SlotOf(append(append(room[:0], name...), rule.Suffix...)))
 	}
 }
@@ -55,7 +55,7 @@ func (c *Ctx) ReachLinks(o *store.Obj) bool {
 			return false
 		}
 	}
-	if c.Client == nil || c.Expire == ExpireIgnore || !c.Env.Limits().ClusterMode || c.Client.Owns(o.Slot()) {
+	if c.Client == nil || c.Expire == ExpireIgnore || !c.Limits().ClusterMode || c.Client.Owns(o.Slot()) {
 		return true
 	}
 	// Like a command with several keys, this one waits until all are on one node. A replica owns no slot, but serves reads.
@@ -66,7 +66,7 @@ func (c *Ctx) ReachLinks(o *store.Obj) bool {
 	return true
 }
 
-func (c *Ctx) moving(slot uint16) bool { return c.Env.Shards != nil && c.Env.Shards.Moving(slot) }
+func (c *Ctx) moving(slot uint16) bool { return c.Env.Shards != nil && c.Env.Shards.Moving(c, slot) }
 
 // lacksLink reports whether o's value names a key of its own slot that is not on this node.
 func (c *Ctx) lacksLink(db *store.DB, o *store.Obj) bool {

@@ -28,10 +28,8 @@ func (c *Ctx) overrunBy(n int) bool {
 // replyLimit returns the configured limit of the reply, 0 if there is none.
 func (c *Ctx) replyLimit() int64 {
 	switch {
-	case c.Scripted && c.Env.ScriptLimit == nil:
-		return 0
 	case c.Scripted:
-		return c.Env.ScriptLimit()
+		return c.Limits().ScriptMemory
 	case c.Subscriber:
 		return c.Env.SubscriberReplyLimit.Load()
 	}

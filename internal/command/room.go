@@ -53,7 +53,7 @@ func (c *Ctx) fitsHeadroom(n int64) bool {
 }
 
 func (c *Ctx) fitsGoHeap(n int64) bool {
-	if most := c.Env.Limits().MaxString; most > 0 && n > most && c.Priority() != store.Replaying {
+	if most := c.Limits().MaxString; most > 0 && n > most && c.Priority() != store.Replaying {
 		c.Error(ErrNoRoom)
 		return false
 	}
@@ -141,8 +141,8 @@ func (c *Ctx) ClaimSized(n int64) bool {
 		c.Error(ErrNoRoom)
 		return false
 	}
-	if room := c.Env.MemoryLimit(); room > 0 && c.Priority() != store.Replaying {
-		if !c.Env.Limits().EvictsAllKeys {
+	if room := c.MemoryLimit(); room > 0 && c.Priority() != store.Replaying {
+		if !c.Limits().EvictsAllKeys {
 			room -= heap.Used()
 		}
 		if n > room {
@@ -154,8 +154,8 @@ func (c *Ctx) ClaimSized(n int64) bool {
 }
 
 // MemoryLimit returns the lower of maxmemory and the room in the container, 0 if there is neither.
-func (e *Env) MemoryLimit() int64 {
-	most, room := e.Limits().MaxMemory, e.ContainerRoom.Load()
+func (c *Ctx) MemoryLimit() int64 {
+	most, room := c.Limits().MaxMemory, c.Env.ContainerRoom.Load()
 	if most == 0 || room > 0 && room < most {
 		return room
 	}
@@ -169,7 +169,7 @@ func (c *Ctx) MaxExpansion() int64 {
 	if c.Priority() == store.Replaying {
 		return math.MaxInt64
 	}
-	if most := c.Env.MemoryLimit(); most > 0 {
+	if most := c.MemoryLimit(); most > 0 {
 		return max(most, 1<<20)
 	}
 	return int64(len(c.DB.Store().Heap.Region()) / 2)

@@ -37,7 +37,7 @@ type Shards interface {
 	// that would raise the offset by which the two are compared.
 	Unverified() bool
 	// Moving reports whether a slot moves key by key, so that some of its keys may be on another node.
-	Moving(slot uint16) bool
+	Moving(c *Ctx, slot uint16) bool
 }
 
 // Scope is the slots that a node answers for.

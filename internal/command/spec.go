@@ -184,17 +184,10 @@ type Spec struct {
 	// GlobalIf reports whether these arguments need every slot lock, as if the
 	// Global flag were set (SORT ... BY reads keys that no argument names).
 	GlobalIf func(argv [][]byte) bool
-	// UndeclaredKeys reports whether the call may touch keys that its arguments do not name, as a
-	// script does that builds key names itself.
-	UndeclaredKeys func(argv [][]byte) bool
-	// StaysInSlot reports whether such a call is refused all other slots than that of its declared keys, in a
-	// cluster of several shards. It may be nil.
-	StaysInSlot func(argv [][]byte) bool
+	// Program is set for a command that runs a script or a function. It returns nil if that is unknown.
+	Program func(argv [][]byte) *Program
 	// Search, if set, finds this node's part of the answer to a command that asks all shards (search.go).
 	Search func(*Search) (errText string)
-	// Says returns the flags that hold for a call, if its arguments say more than Flags: a
-	// script may declare that it writes nothing.
-	Says func(argv [][]byte) Flags
 	// LocksLateIf reports whether a call behaves as if the LocksLate flag were set.
 	LocksLateIf func(argv [][]byte) bool
 	// KeyUse returns what a call does to a key that has VariableFlags, or 0 for all that Keys lists.
@@ -229,18 +222,10 @@ func SecretFrom(first int) func([][]byte) (from, to int) {
 	return func(argv [][]byte) (int, int) { return first, len(argv) }
 }
 
-// CallFlags returns the flags that hold for a call.
-func (s *Spec) CallFlags(argv [][]byte) Flags {
-	if s.Says != nil {
-		return s.Says(argv)
-	}
-	return s.Flags
-}
-
 // NeedsGlobal reports whether the command, with these arguments, runs under the
 // global lock.
 func (s *Spec) NeedsGlobal(argv [][]byte) bool {
-	return s.Flags&Global != 0 || s.GlobalIf != nil && s.GlobalIf(argv) || s.UndeclaredKeys != nil && s.UndeclaredKeys(argv)
+	return s.Flags&Global != 0 || s.GlobalIf != nil && s.GlobalIf(argv)
 }
 
 // ArityOK reports whether n arguments, the name included, are acceptable.

@@ -264,8 +264,8 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	}
 	s.search = ft.New(s.engine, cfg, s.shards.OwnSlots)
 	s.data.Indexes = s.search.Catalog
-	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, s.memory.ScriptLimit
-	s.functions.Added = s.engine.RulesChanged
+	s.functions.Table, s.functions.Log = func() *command.Table { return s.engine.Table }, log
+	s.functions.Changed = s.engine.RulesChanged
 	s.functions.Deprecated, s.functions.Env = cfg.LuaEnableDeprecatedAPI.Get, s.cmdEnv
 	s.functions.Seconds = func() float64 { return s.env.Clock.Now().Sub(s.engine.Started()).Seconds() }
 	moves := bykey.Options{Dial: s.dialer.MigrationTarget, Cluster: cfg.ClusterEnabled.Get(), Replicas: moveReplicas{s}}

@@ -25,7 +25,7 @@ func (s *Server) followConfig() {
 	// there is no list of those that are read.
 	follow(func() error {
 		l := tunables.Limits(c)
-		l.MaxString = s.memory.BufferLimit(0)
+		l.MaxString, l.ScriptMemory = s.memory.BufferLimit(0), s.memory.BufferLimit(c.ScriptMemory.Get())
 		l.ActiveExpire = s.cmdEnv.Limits().ActiveExpire // set by DEBUG SET-ACTIVE-EXPIRE
 		s.cmdEnv.SetLimits(l)
 		s.store.SetLazyDelete(l.LazyServerDel)

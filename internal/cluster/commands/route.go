@@ -48,6 +48,12 @@ func (r *router) View() *model.View { return r.v }
 // Unserved implements route.Router.
 func (r *router) Unserved(slot uint16) bool { return !r.v.NoRedirect && r.v.Owner(int(slot)) == nil }
 
+// Foreign implements route.Router.
+func (r *router) Foreign(slot uint16) bool {
+	owner := r.v.Owner(int(slot))
+	return !r.v.NoRedirect && owner != nil && owner != r.v.Myself()
+}
+
 // Route implements route.Router.
 func (r *router) Route(q *route.Query) string {
 	reply := r.route(q)

@@ -15,7 +15,7 @@ var slotMetrics = [...]string{"key-count", "cpu-usec", "network-bytes-in", "netw
 
 // enabledMetrics returns the indexes in slotMetrics that cluster-slot-stats-enabled selects.
 func enabledMetrics(c *command.Ctx) []int {
-	metrics, l := []int{0}, c.Env.Limits()
+	metrics, l := []int{0}, c.Limits()
 	if l.SlotCPU {
 		metrics = append(metrics, 1)
 	}

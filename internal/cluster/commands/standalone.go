@@ -19,12 +19,11 @@ func (cl *Cluster) standalone(v *model.View) bool {
 // span slots meanwhile.
 func (r *router) SpansSlots() bool {
 	v, cl := r.v, r.cl
-	if !cl.standalone(v) || !v.Open.Empty() || len(v.Safe.Moves) > 0 || cl.opt.Moving != nil && cl.opt.Moving() != "" {
-		return false
-	}
-	cl.crossSlot.Add(1)
-	return true
+	return cl.standalone(v) && v.Open.Empty() && len(v.Safe.Moves) == 0 && (cl.opt.Moving == nil || cl.opt.Moving() == "")
 }
+
+// CountSpan implements route.Router.
+func (r *router) CountSpan() { r.cl.crossSlot.Add(1) }
 
 // Standalone implements route.Router.
 func (r *router) Standalone() bool { return r.cl.standalone(r.v) }

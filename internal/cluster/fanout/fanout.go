@@ -25,6 +25,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/route"
 )
 
 // Options are what Shards needs.
@@ -89,16 +90,19 @@ func (s *Shards) Search(c *command.Ctx, argv [][]byte) ([]command.Found, string)
 	}
 }
 
+// viewOf returns the state of the cluster that the engine's view was made from.
+func viewOf(v *route.View) *model.View { return v.Router.(bus.Router).View() }
+
 // Moving implements command.Shards.
-func (s *Shards) Moving(slot uint16) bool {
-	v := s.o.Bus.View()
+func (s *Shards) Moving(c *command.Ctx, slot uint16) bool {
+	v := viewOf(engine.SessionOf(c).View())
 	return v.MigratingTo(int(slot)) != nil || v.ImportingFrom(int(slot)) != nil || v.DividedWith(int(slot)) != nil
 }
 
 // round asks for the slots in left, and removes those from it that it has a whole answer for.
 func (s *Shards) round(c *command.Ctx, q question, left *model.SlotSet) ([]command.Found, string) {
-	v := s.o.Bus.View()
-	s.conns.forget(v)
+	v := viewOf(engine.SessionOf(c).View())
+	s.conns.forget(s.o.Bus.View())
 	owners, assigned := plan{}, 0
 	for _, n := range v.Nodes {
 		if n.Slots.Overlaps(left) {

@@ -113,7 +113,8 @@ func (s *Shards) serve(c *command.Ctx) {
 func (s *Shards) answer(c *command.Ctx, q *question) (a answer, errText string) {
 	a.found, errText = c.SearchHere(q.spec, q.argv, q.db, func() command.Scope {
 		a.served, a.shared = new(model.SlotSet), map[int]model.NodeID{}
-		routes, v := s.o.Engine.View(), s.o.Bus.View()
+		routes := engine.SessionOf(c).View()
+		v := viewOf(routes)
 		query := route.Query{Asking: q.asking, ReadOnly: q.readOnly, LeaseOver: engine.SessionOf(c).LeaseOver() && !routes.Replica,
 			Present: func() (existing, missing int) { return 1, 0 }}
 		for i, asked := range q.slots {
@@ -135,7 +136,7 @@ func (s *Shards) answer(c *command.Ctx, q *question) (a answer, errText string) 
 		}
 		// Keys leave only after the views have changed, and a slot is served only after its keys have arrived.
 		scope := command.Scope{FollowUp: q.asking || q.again, Has: func(slot uint16) bool { return a.served.Has(int(slot)) },
-			Current: func() bool { return s.o.Engine.View() == routes && s.o.Bus.View() == v }}
+			Current: func() bool { return engine.SessionOf(c).View() == routes }}
 		if scope.FollowUp {
 			scope.Shared = scope.Has
 		} else if len(a.shared) > 0 {

@@ -116,7 +116,10 @@ const (
 // slotOf returns the slot of a command's keys.
 func (c *Client) slotOf(r request) int { return c.slotIn(c.pin, r) }
 
-func (p *Proxy) pinOf(db int) int { return p.o.Engine.Store.DB(db).DemandedPin() }
+func (p *Proxy) pinOf(db int) int {
+	st := p.o.Engine.Store
+	return st.Demands().Pin(st.DB(db))
+}
 
 // slotIn is slotOf for a database with the given pin.
 func (c *Client) slotIn(pin int, r request) int {

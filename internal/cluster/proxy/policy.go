@@ -107,7 +107,7 @@ func newPolicies(t *command.Table) []policy {
 			p, ok = named[spec.Parent.Full]
 		}
 		p.local = p.local || !ok && spec.Group == command.Connection
-		p.onDB = p.onDB || spec.UndeclaredKeys != nil || spec.Search != nil || spec.Flags&command.OnDatabase != 0
+		p.onDB = p.onDB || spec.Program != nil || spec.Search != nil || spec.Flags&command.OnDatabase != 0
 		policies[spec.ID] = p
 	}
 	return policies

@@ -130,7 +130,7 @@ func checkSize(c *command.Ctx) {
 }
 
 func internalSecret(c *command.Ctx) {
-	if !c.Env.Limits().ClusterMode {
+	if !c.Limits().ClusterMode {
 		c.Error("ERR Internal secret is missing")
 		return
 	}

@@ -39,7 +39,7 @@ func (a *admin) object(c *command.Ctx) {
 // layoutText returns what the layout of o says to a subcommand, or "".
 func layoutText(c *command.Ctx, o *store.Obj, subcommand string) string {
 	if l, ok := o.Impl().(store.DebugLayout); ok {
-		return l.Debug(subcommand, o, &c.Env.Limits().Limits)
+		return l.Debug(subcommand, o, &c.Limits().Limits)
 	}
 	return ""
 }

@@ -33,7 +33,7 @@ func (a *admin) populate(c *command.Ctx) {
 			return
 		}
 	}
-	if size > c.Env.Limits().MaxBulk {
+	if size > c.Limits().MaxBulk {
 		c.Error(command.ErrTooLong)
 		return
 	}

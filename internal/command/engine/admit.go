@@ -8,10 +8,10 @@ import (
 	"github.com/skeindb/skein/internal/command"
 )
 
-// A transaction or a script keeps the rights that it was admitted with until it ends; only its own
-// ACL commands change them. A script on undeclared keys may wait again, and then reads the database
-// and the clock again (Script.catchUp). If it has seen keys by then, expiry still goes by the old
-// time, and only new TTLs count from the new one (Ctx.TTLStart).
+// A transaction or a script keeps the terms and the rights that it was admitted with until it ends; only its
+// own commands change them. A script on undeclared keys may wait again, and then reads the clock again
+// (Script.catchUp). If it has seen keys by then, expiry still goes by the old time, and only new TTLs count
+// from the new one (Ctx.TTLStart).
 
 // admit decides whether the planned command may run. It does so for every command that can
 // wait: one on its own, one that a transaction queues, and EXEC, which stands for its whole
@@ -25,19 +25,20 @@ import (
 // has moved even from a node that would refuse them, and then the gates. A command that has to
 // wait does so without locks, and is then checked from the start.
 //
-// If ok is true, the command holds its locks and must use the view v and the gates g. Otherwise it has
+// If ok is true, the command holds its locks and runs under s.terms. Otherwise it has
 // been answered, or the session must end. A command that is only queued takes just the locks of its
 // own keys.
-func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32, ok bool) {
+func (s *Session) admit(spec *command.Spec, queue bool) (ok bool) {
 	c, e, l := &s.ctx, s.e, &s.held
 	patient := spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
 	plain := len(c.Keys) == 1 && locksOnlyKeys(spec) && plainCommand(spec)
 	s.deferral.allowed = plain && !queue
-	alone := false // the command must not run beside a script on undeclared keys
+	alone := false          // the command must not run beside a script on undeclared keys
+	var settled *route.View // no script uses an older view than this
 	for evicted, again := false, false; ; again = true {
 		if e.scripts.Load() != 0 && !patient && s.toldBusy(spec) {
 			s.refuse(spec, errBusy)
-			return nil, 0, false
+			return false
 		}
 		pins := e.Store.PinChanges()
 		if pins != 0 {
@@ -50,7 +51,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			s.flushDeferred()
 			if waited, ok = s.lockFor(spec, queue, patient, alone); !ok {
 				s.refuse(spec, errBusy)
-				return nil, 0, false
+				return false
 			}
 		}
 		if !queue && (spec.Flags&command.Linked != 0 || l.scripts != nil || spec == e.exec) && e.Env.MayLink(e.Store) {
@@ -58,7 +59,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			if !ok {
 				l.unlock(e.Store)
 				s.refuse(spec, errBusy)
-				return nil, 0, false
+				return false
 			}
 			waited = waited || widened
 		}
@@ -71,7 +72,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			if !ok {
 				l.unlock(e.Store)
 				s.refuse(spec, errBusy)
-				return nil, 0, false
+				return false
 			}
 			waited = waited || widened
 		}
@@ -82,7 +83,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 		if e.rules.Load() != s.login.rules {
 			l.unlock(e.Store)
 			if !s.checkRights(spec, s.sent(spec)) {
-				return nil, 0, false
+				return false
 			}
 			if spec == e.exec {
 				s.planExec()
@@ -91,7 +92,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 		}
 		if waited || again {
 			now := max(s.lap(), s.began)
-			c.Now, s.asleep = e.nowAt(now), e.Lease.Lapsed(now)
+			c.Now, s.terms.leaseOver = e.nowAt(now), e.Lease.Lapsed(now)
 		}
 		if at := e.scriptTime.Load(); at != 0 && at < c.Now && !queue && !patient && s.overtakesScript(spec, at) {
 			l.unlock(e.Store)
@@ -103,36 +104,46 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 		} else {
 			c.DB = s.db()
 		}
-		era := e.era.Load()
-		v = e.view.Load()
+		e.readTerms(&s.terms)
+		v := s.terms.view
+		if v.Cluster && (l.scripts != nil || spec == e.exec) {
+			s.terms.fixShape(s.dispatch.Load())
+		}
 		c.Global = l.global
 		if s.kill.Load() && s.special&(specialPrimary|specialImport) != specialPrimary { // commands that the primary sent count as done
 			l.unlock(e.Store)
 			s.tally.idle = true
-			return nil, 0, false
+			return false
 		}
 		if v.Safe && s.special&specialPrimary == 0 {
-			s.noteEra(era)
+			s.noteEra()
 			if len(c.Keys) == 0 && !queue {
-				if text := s.refuseKeyless(v, spec); text != "" {
+				if text := s.refuseKeyless(spec); text != "" {
 					l.unlock(e.Store)
 					if spec == e.exec {
 						s.discardMulti()
 					}
 					s.reject(spec, text)
-					return nil, 0, false
+					return false
 				}
 			}
 		}
 		if v.Cluster && (len(c.Keys) > 0 || pins != 0 || v.Replica) && s.special&specialPrimary == 0 {
-			if text := s.route(v, spec, c.Keys); text != "" {
+			if text := s.route(spec, c.Keys); text != "" {
 				l.unlock(e.Store)
 				if strings.HasPrefix(text, "ASK ") || strings.HasPrefix(text, "TRYAGAIN ") {
+					if v != settled && e.scripts.Load() != 0 {
+						// A script that began before the slot was opened may yet create the key here.
+						if settled = v; e.awaitUndeclared(e.busy) {
+							continue
+						}
+						text = errBusy
+					}
 					s.touched |= command.ReadOnly // its reply reveals that keys are gone, so it waits like a read
 				}
 				if text == route.Later {
 					if !s.sitOutPause() {
-						return nil, 0, false
+						return false
 					}
 					evicted = false
 					continue
@@ -141,15 +152,14 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 					s.discardMulti()
 				}
 				s.reject(spec, text)
-				return nil, 0, false
+				return false
 			}
 		}
-		g = e.gates.Load()
+		g := s.terms.gates
 		// GateReadOnly alone means nothing: it is a setting of replicas.
 		if g&^GateReadOnly == 0 && s.special == 0 {
-			return v, g, true
+			return true
 		}
-		g = gatesFor(v, g)
 		if g&GateStall != 0 {
 			l.unlock(e.Store)
 			e.waitStall()
@@ -163,20 +173,20 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			evicted = true
 			continue // another node may own the slot by now
 		}
-		text, wait := s.gate(g, spec, queue)
+		text, wait := s.gate(spec, queue)
 		switch {
 		case wait:
 			l.unlock(e.Store)
 			if !s.sitOutPause() {
-				return nil, 0, false
+				return false
 			}
 			evicted = false
 		case text != "":
 			l.unlock(e.Store)
 			s.refuse(spec, text)
-			return nil, 0, false
+			return false
 		default:
-			return v, g, true
+			return true
 		}
 	}
 }
@@ -191,7 +201,7 @@ func (s *Session) sent(spec *command.Spec) [][]byte {
 
 // mayGrow reports whether the planned command may use more memory.
 func (s *Session) mayGrow(spec *command.Spec) bool {
-	return spec.Flags&command.DenyOOM != 0 || spec.UndeclaredKeys != nil || spec == s.e.exec && s.multi.flags&command.DenyOOM != 0
+	return spec.Flags&command.DenyOOM != 0 || spec.Program != nil || spec == s.e.exec && (s.multi.scripts || s.multi.flags&command.DenyOOM != 0)
 }
 
 // refuse replies with an error instead of running the command. If it is EXEC, its

@@ -30,7 +30,7 @@ func (e *Engine) setInterest(bit uint32, on bool) {
 func (s *Session) after() {
 	c, e := &s.ctx, s.e
 	s.tally.dirty += c.Dirty
-	if s.multi.running && c.Spec.Flags&command.Write != 0 && s.plans != nil {
+	if s.multi.running && c.Spec.Flags&command.Write != 0 {
 		s.nested.note(c.Keys)
 	}
 	if c.ExpiredKeys|c.ExpiredFields != 0 {
@@ -42,7 +42,7 @@ func (s *Session) after() {
 	if c.LogOn && s.logEffects() {
 		s.deferral.marked = true
 	}
-	if len(c.Changes) != 0 && c.Expire == command.ExpireDelete && e.gates.Load()&GateReplica != 0 {
+	if len(c.Changes) != 0 && c.Expire == command.ExpireDelete && s.terms.gates&GateReplica != 0 {
 		e.localKeys.add(c.Changes)
 	}
 	if in := e.interest.Load(); in != 0 && len(c.Changes) != 0 {
@@ -166,7 +166,7 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 	case len(changed) == 0:
 	case by != nil && by.multi.running:
 		for _, key := range changed {
-			by.multi.changed = append(by.multi.changed, bytes.Clone(key))
+			by.changed = append(by.changed, bytes.Clone(key))
 		}
 	default:
 		e.Tracking.Broadcast(by.Cache(), changed)

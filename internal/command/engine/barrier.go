@@ -19,7 +19,7 @@ import (
 //   - the locks of the slots that it names. Expiry and eviction check the gates under the
 //     slot's lock too;
 //   - the store's lock for undeclared keys (store.LockUndeclared), if it is a script that may
-//     take further slot locks later, and may hold none yet;
+//     take further slot locks later;
 //   - a place in keylessWriters, if it has no keys at all, like PUBLISH.
 //
 // So once a gate is closed, a writer has either seen it or holds something that the
@@ -34,14 +34,31 @@ func (e *Engine) Running() <-chan struct{} {
 		for _, done := range keyless {
 			<-done
 		}
-		e.Store.LockUndeclared()
-		e.Store.UnlockUndeclared()
 		var every store.StripeSet
 		every.AddAll()
-		e.Store.Pass(&every)
+		e.AwaitSlots(&every)
 		close(over)
 	}()
 	return over
+}
+
+// AwaitSlots returns when every command has ended that is running now and may use a slot under these locks.
+// The caller holds no locks.
+func (e *Engine) AwaitSlots(locks *store.StripeSet) {
+	if *locks != (store.StripeSet{}) {
+		e.awaitUndeclared(nil)
+		e.Store.Pass(locks)
+	}
+}
+
+// awaitUndeclared waits for the running script on undeclared keys, which may come to any slot. It returns
+// false if it gives up (store.Store.LockUnless).
+func (e *Engine) awaitUndeclared(giveUp func() bool) bool {
+	ok := e.Store.LockUndeclaredUnless(giveUp)
+	if ok {
+		e.Store.UnlockUndeclared()
+	}
+	return ok
 }
 
 // exclude calls f at a moment when no running command can access the slots. The caller
@@ -85,8 +102,8 @@ func (e *Engine) ScriptBusy() bool { return e.Watchdog != nil && e.Watchdog.Slow
 // halfway: one that freezes its slots, one that subscribes, and a transaction that takes the global
 // lock, since it may contain CLIENT PAUSE.
 func (s *Session) excludesScripts(spec *command.Spec) bool {
-	if spec.UndeclaredKeys != nil {
-		return spec.UndeclaredKeys(s.ctx.Argv)
+	if spec.Program != nil {
+		return s.ctx.Program != nil && s.ctx.Program.Undeclared
 	}
 	return spec.Flags&(command.Freezes|command.Subscribes) != 0 || spec == s.e.exec && (s.multi.global || s.multi.flags&command.Subscribes != 0)
 }
@@ -94,9 +111,9 @@ func (s *Session) excludesScripts(spec *command.Spec) bool {
 // staysInSlot reports whether the planned script needs only the lock of its declared keys' slot.
 // On a node that has all slots, scripts may use any key.
 func (s *Session) staysInSlot(spec *command.Spec) bool {
-	v := s.e.view.Load()
+	v, p := s.e.view.Load(), s.ctx.Program
 	return v.Cluster && v.Held != nil && s.held.kind == heldSlot && s.special&specialPrimary == 0 &&
-		spec.StaysInSlot != nil && spec.StaysInSlot(s.ctx.Argv) &&
+		spec.Program != nil && !p.AnySlot && (p.OneSlot || s.e.Env.Limits().ScriptsOneSlot) &&
 		slices.ContainsFunc(v.Held[:], func(word uint64) bool { return word != ^uint64(0) })
 }
 

@@ -46,8 +46,9 @@ type parked struct {
 	s *Session
 	planned
 	db        int
-	deadline  int64 // nanos, 0: none
-	retryAt   int64 // nanos: when the command runs again although no key has changed; 0: never
+	deadline  int64  // nanos, 0: none
+	retryAt   int64  // nanos: when the command runs again although no key has changed; 0: never
+	demotions uint32 // of the view with which it was admitted
 	nullArray bool
 	spent     time.Duration           // running time, without the waiting
 	asking    bool                    // the command came with ASKING
@@ -85,7 +86,8 @@ func (s *Session) park(b *command.Block) bool {
 	bs, c := &s.blocked, &s.ctx
 	argv := copyArgs(c.Argv)
 	p := &parked{s: s, planned: planned{spec: c.Spec, argv: argv}, db: s.dbIndex, deadline: s.e.deadline(b.DeadlineMs, c.Now),
-		retryAt: s.e.deadline(b.RetryAtMs, c.Now), nullArray: b.NullArray, gone: b.Gone, idle: b.Idle, asking: s.flags&flagAsking != 0}
+		retryAt: s.e.deadline(b.RetryAtMs, c.Now), nullArray: b.NullArray, gone: b.Gone, idle: b.Idle, asking: s.flags&flagAsking != 0,
+		demotions: s.terms.view.Demotions}
 	for _, k := range c.Keys {
 		p.locks.Add(k.Slot)
 	}
@@ -161,7 +163,8 @@ func (s *Session) ParkUntil(deadlineMs int64, reply func(timedOut bool)) Parking
 	bs := &s.blocked
 	bs.own.Lock()
 	defer bs.own.Unlock()
-	bs.cmd = &parked{s: s, planned: planned{spec: s.ctx.Spec}, deadline: s.e.deadline(deadlineMs, s.e.Now()), custom: reply}
+	bs.cmd = &parked{s: s, planned: planned{spec: s.ctx.Spec}, deadline: s.e.deadline(deadlineMs, s.e.Now()), custom: reply,
+		demotions: s.terms.view.Demotions}
 	bs.arming, bs.early = true, ending{}
 	s.e.waiters.addCustom(bs.cmd)
 	return Parking{bs.cmd}
@@ -344,7 +347,7 @@ func (s *Session) parkedUntil() int64 {
 
 // retry runs a parked command again and reports whether it has replied. l has all locks
 // that the command needs, and the caller holds own.
-func (s *Session) retry(p *parked, l *held) bool {
+func (s *Session) retry(p *parked, l *held, t *terms) bool {
 	c, e := &s.ctx, s.e
 	defer s.reportPanic()
 	s.holdPushes()
@@ -360,25 +363,23 @@ func (s *Session) retry(p *parked, l *held) bool {
 	}
 	st := e.slotStats.on.Load()
 	mark, began := s.replied(), e.nanos()
-	era := e.era.Load()
-	v := e.view.Load()
-	if v.Safe {
-		s.noteEra(era)
+	s.terms = *t
+	s.terms.fixed = false // the shape depends on the client's port
+	if t.view.Safe {
+		s.noteEra()
 	}
-	g := gatesFor(v, e.gates.Load()) &^ GateStall // the command that changed the key has already passed the gates
 	text, wait := "", false
 	if s.fixRights(); s.limited() {
 		text = s.lacks(p.spec, p.argv)
 	}
-	if text == "" && v.Cluster {
-		s.asleep = e.Lease.Lapsed(e.nanos())
-		if text = s.route(v, p.spec, c.Keys); text == route.Later {
+	if text == "" && t.view.Cluster {
+		if text = s.route(p.spec, c.Keys); text == route.Later {
 			text, wait = "", true
 			e.freezes.deferred.Store(true)
 		}
 	}
-	if text == "" && !wait && g != 0 {
-		text, wait = s.gate(g, p.spec, false)
+	if text == "" && !wait && t.gates != 0 {
+		text, wait = s.gate(p.spec, false)
 	}
 	switch {
 	case text != "":
@@ -388,7 +389,7 @@ func (s *Session) retry(p *parked, l *held) bool {
 	case wait:
 		c.Blocked = &command.Block{} // checked again after the pause
 	default:
-		if s.carryOut(v, g); c.TooLong {
+		if s.carryOut(); c.TooLong {
 			s.dropTooLong()
 			s.blocked.thenClose = true
 		}
@@ -426,8 +427,7 @@ func (s *Session) recheck() {
 	if p == nil || p.custom != nil || !v.Cluster || len(p.places) == 0 {
 		return
 	}
-	asleep := e.Lease.Lapsed(e.nanos())
-	owned := !asleep
+	owned := !e.Lease.Lapsed(e.nanos())
 	for i := range p.places {
 		owned = owned && v.Owns(p.places[i].list.slot)
 	}
@@ -445,12 +445,12 @@ func (s *Session) recheck() {
 	c.Reset(p.spec, p.argv)
 	c.DB = e.Store.DB(p.db)
 	c.PlanKeys()
-	s.asleep = asleep
+	s.terms = e.presentTerms()
 	s.flags |= flagAsking // commands that wait for an importing slot may stay
 	text := ""
 	for i, k := range c.Keys { // the only shard lets a command wait for keys in several slots
 		if (i == 0 || k.Slot != c.Keys[0].Slot) && (text == "" || text == route.Later) {
-			text = s.route(e.View(), p.spec, c.Keys[i:i+1])
+			text = s.route(p.spec, c.Keys[i:i+1])
 		}
 	}
 	s.flags &^= flagAsking
@@ -460,15 +460,14 @@ func (s *Session) recheck() {
 }
 
 // RecheckBlocked ends blocked commands that can no longer be answered here because of the cluster's
-// state or this node's role. roleLost says that the node has become a replica; then it ends all
-// commands except those that outlastsRole selects. The caller holds no locks.
+// state or this node's role. roleLost says that the node has become a replica; then it ends the
+// commands that endsWithRole selects. The caller holds no locks.
 func (e *Engine) RecheckBlocked(roleLost bool) {
 	for _, s := range e.waiters.all() {
 		if !roleLost {
 			s.recheck()
-		} else if !s.outlastsRole() {
-			why := s.roleEnding()
-			s.Unblock(why.text, why.closing)
+		} else if p := s.endsWithRole(); p != nil {
+			s.endIf(p, s.roleEnding())
 		}
 	}
 }

@@ -202,6 +202,8 @@ func (r router) Route(q *route.Query) string { return r.answer }
 func (r router) Unserved(uint16) bool        { return false }
 func (router) Standalone() bool              { return false }
 func (router) ReportsStandalone() bool       { return false }
+func (router) Foreign(uint16) bool           { return false }
+func (router) CountSpan()                    {}
 func (router) SpansSlots() bool              { return false }
 
 func clusterView(answer string, own func(slot int) bool) *route.View {

@@ -40,8 +40,9 @@ func dataFlags(spec *command.Spec, replica bool) command.Flags {
 
 // refuseKeyless returns the error for a command without keys that would use data which this
 // node cannot vouch for, or "". Commands with keys are refused by route.
-func (s *Session) refuseKeyless(v *route.View, spec *command.Spec) string {
-	flags, script := dataFlags(spec, v.Replica), spec.UndeclaredKeys != nil
+func (s *Session) refuseKeyless(spec *command.Spec) string {
+	v := s.terms.view
+	flags, script := dataFlags(spec, v.Replica), spec.Program != nil
 	if spec == s.e.exec && !s.multi.dirty {
 		for _, q := range s.multi.queue {
 			flags |= dataFlags(q.spec, v.Replica)
@@ -49,19 +50,19 @@ func (s *Session) refuseKeyless(v *route.View, spec *command.Spec) string {
 		script = s.multi.scripts
 	}
 	switch {
-	case v.Replica && flags == command.ReadOnly && s.e.Gate(GateUnconfirmed):
+	case v.Replica && flags == command.ReadOnly && s.terms.gates&GateUnconfirmed != 0:
 		return errUnconfirmed
-	case !v.Replica && (flags != 0 || script) && (s.asleep || v.Refusal != ""):
+	case !v.Replica && (flags != 0 || script) && (s.terms.leaseOver || v.Refusal != ""):
 		return cmp.Or(v.Refusal, route.ErrClusterDown)
 	}
 	return ""
 }
 
-// noteEra makes the batch wait for confirmation if it turns out to use data. era was read
+// noteEra makes the batch wait for confirmation if it turns out to use data. The era was read
 // before the view that says that writes are safe.
-func (s *Session) noteEra(era uint32) {
+func (s *Session) noteEra() {
 	if s.era == 0 {
-		s.era = era
+		s.era = s.terms.era
 	}
 }
 

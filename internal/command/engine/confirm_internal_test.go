@@ -12,14 +12,16 @@ import (
 func TestCommandsThatShowDataWait(t *testing.T) {
 	parent := &command.Spec{}
 	for _, spec := range []*command.Spec{
-		{Full: "fcall", Flags: command.ShowsData, UndeclaredKeys: func(argv [][]byte) bool { panic("not called") }},
+		{Full: "fcall", Flags: command.ShowsData, Program: func([][]byte) *command.Program { panic("not called") }},
 		{Full: "function|stats", Flags: command.ShowsData, Parent: parent},
 		{Full: "cluster|slot-stats", Flags: command.ShowsData, Parent: parent},
 		{Full: "cluster|getkeysinslot", Flags: command.ShowsData, Parent: parent},
 	} {
 		var direct, nested Session
-		direct.markTouched(&route.View{Safe: true}, spec)
-		nested.markFlags(&route.View{Safe: true}, spec)
+		direct.terms.view = &route.View{Safe: true}
+		direct.markTouched(spec)
+		nested.terms.view = &route.View{Safe: true}
+		nested.markFlags(spec)
 		if !direct.usedData() || !nested.usedData() {
 			t.Errorf("%s waits: without keys %v, with keys or in a script %v", spec.Full, direct.usedData(), nested.usedData())
 		}

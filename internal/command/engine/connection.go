@@ -64,7 +64,7 @@ func pingRun(c *command.Ctx) {
 // primary, which may have more, and for all clients while it behaves like a standalone server.
 func (s *Session) usableDBs() int {
 	st := s.e.Store
-	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.e.View().Standalone() || s.OneShard()) {
+	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.Standalone() || s.OneShard()) {
 		return st.MaxDBs()
 	}
 	return st.DBs()
@@ -86,7 +86,7 @@ func selectRun(c *command.Ctx) {
 	switch {
 	case !ok:
 		c.Error(command.ErrNotInteger)
-	case s.e.View().Cluster && s.e.Store.DBs() == 1 && n != 0:
+	case s.View().Cluster && s.e.Store.DBs() == 1 && n != 0:
 		c.Error("ERR SELECT is not allowed in cluster mode")
 	case n < 0 || n >= int64(s.e.Store.DBs()):
 		c.Error(command.ErrDBIndex)

@@ -63,12 +63,6 @@ func (s *Session) Dispatcher() Dispatcher {
 	return nil
 }
 
-// OneShard implements command.Client.
-func (s *Session) OneShard() bool {
-	d := s.dispatch.Load()
-	return d != nil && d.OneShard()
-}
-
 func (s *Session) forwarded() bool {
 	d := s.dispatch.Load()
 	return d != nil && d.Forwarded

@@ -37,7 +37,7 @@ func (s *Session) Detach(fn func()) (primary bool) {
 	e, keys := s.e, s.ctx.Keys
 	if !s.ctx.MayBlock {
 		fn()
-		return !e.View().Replica
+		return !s.terms.view.Replica
 	}
 	f := &e.freezes
 	f.mu.Lock()
@@ -68,8 +68,8 @@ func (s *Session) Detach(fn func()) (primary bool) {
 		f.slots[k.Slot>>6] &^= 1 << (k.Slot & 63)
 	}
 	e.endFreeze()
-	s.ctx.Now = e.Now()
-	return !e.View().Replica && !over
+	s.ctx.Now, s.terms = e.Now(), e.presentTerms()
+	return !s.terms.view.Replica && !over
 }
 
 // Yield runs fn, which may take long, without the locks of the command that s runs, and lets other
@@ -82,14 +82,14 @@ func (s *Session) Yield(fn func()) (primary bool) {
 	fn()
 	for {
 		s.held.lock(e.Store)
-		s.ctx.Now = e.Now()
+		s.ctx.Now, s.terms = e.Now(), e.presentTerms()
 		f.mu.Lock()
 		frozen := f.anyOf(s.ctx.Keys)
 		f.mu.Unlock()
-		if e.View().Replica || s.kill.Load() {
+		if s.terms.view.Replica || s.kill.Load() {
 			return false
 		}
-		if !frozen && e.gates.Load()&(GatePauseWrite|GatePauseAll) == 0 {
+		if !frozen && s.terms.gates&(GatePauseWrite|GatePauseAll) == 0 {
 			return true
 		}
 		s.held.unlock(e.Store)
@@ -124,9 +124,9 @@ func (f *freezes) wakeAll() {
 // frozen reports whether the command of s must wait for a thaw. The caller holds the locks
 // of its slots, so none of them can become frozen meanwhile.
 func (s *Session) frozen(spec *command.Spec) bool {
-	flags := spec.CallFlags(s.ctx.Argv)
+	flags := spec.CallFlags(s.ctx.Program)
 	writes := flags&(command.Write|command.MayReplicate) != 0 && flags&command.PubSubFlag == 0
-	anyKey := spec.UndeclaredKeys != nil && s.held.undeclared || writes && flags&command.Global != 0
+	anyKey := spec.Program != nil && s.held.undeclared || writes && flags&command.Global != 0
 	if m := &s.multi; spec == s.e.exec {
 		writes = m.writes
 		anyKey = m.scripts && m.global || slices.ContainsFunc(m.queue, func(q queued) bool {

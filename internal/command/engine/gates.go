@@ -78,9 +78,9 @@ func (e *Engine) SetMisconf(source int, text string) {
 		e.misconf[source].Store(nil)
 	}
 	// With concurrent calls, the one that checks last leaves the gate in the right state.
-	for closed := e.misconfText() != ""; ; {
+	for closed := e.misconfText() != nil; ; {
 		e.SetGate(GateMisconf, closed)
-		if now := e.misconfText() != ""; now == closed {
+		if now := e.misconfText() != nil; now == closed {
 			return
 		} else {
 			closed = now
@@ -88,15 +88,15 @@ func (e *Engine) SetMisconf(source int, text string) {
 	}
 }
 
-// misconfText returns the reply to writes while the data set cannot be kept, "" when it
+// misconfText returns the reply to writes while the data set cannot be kept, nil when it
 // can.
-func (e *Engine) misconfText() string {
+func (e *Engine) misconfText() *string {
 	for i := range e.misconf {
 		if p := e.misconf[i].Load(); p != nil {
-			return *p
+			return p
 		}
 	}
-	return ""
+	return nil
 }
 
 // Error replies, without the leading dash (documented texts).
@@ -138,8 +138,8 @@ func (s *Session) gateSession(spec *command.Spec) string {
 // refuse it, or wait to try again once the pause is over. It runs under the command's slot
 // locks, after the check for redirects. queue is set for a command that goes into a
 // transaction, whose queue uses memory whatever the command.
-func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string, wait bool) {
-	f := spec.CallFlags(s.ctx.Argv)
+func (s *Session) gate(spec *command.Spec, queue bool) (refuse string, wait bool) {
+	g, f := s.terms.gates, spec.CallFlags(s.ctx.Program)
 	write := f&command.Write != 0
 	if spec == s.e.exec {
 		write = s.multi.flags&command.Write != 0
@@ -150,7 +150,7 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 		return errStuck, false
 	}
 	if s.special&specialImport != 0 {
-		return s.gateImport(g, spec)
+		return s.gateImport(spec)
 	}
 	if s.special&specialPrimary != 0 {
 		return "", false
@@ -171,9 +171,7 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 	}
 	if write || spec.Flags&command.HealthCheck != 0 {
 		if g&GateMisconf != 0 && g&GateReplica == 0 {
-			if text := s.e.misconfText(); text != "" { // if "", the error has just been lifted
-				return text, false
-			}
+			return *s.terms.misconf, false
 		}
 	}
 	if write {
@@ -183,7 +181,7 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 			}
 			return errNoReplicas, false
 		}
-		if g&(GateReplica|GateReadOnly) == GateReplica|GateReadOnly {
+		if s.terms.readOnly() {
 			if g&GatePauseWrite != 0 && !s.multi.running && s.e.PausedFor("failover") {
 				return "", true // the failover's target may still refuse, which makes this node the primary again
 			}

@@ -57,6 +57,10 @@ const (
 	heldGlobal
 )
 
+// anchorSlot is locked by a script that declares no keys but uses some. What happens under the global lock,
+// such as a change of role, a load or SWAPDB, then cannot come between its admission and its first call.
+const anchorSlot = store.Slots - 1
+
 // lockFor takes the locks that the planned command needs and records them in held. If queue is set, it
 // takes only those of the command's keys. If alone is set, it also takes the lock for undeclared keys.
 // It reports whether it had to wait. Unless the command is patient, it fails when a script that may
@@ -66,6 +70,9 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 	e, l := s.e, &s.held
 	st := e.Store
 	l.kind, l.global = heldNone, false
+	if spec.Program != nil {
+		s.ctx.Program = spec.Program(s.ctx.Argv)
+	}
 	switch {
 	case queue:
 		l.name(s.ctx.Keys)
@@ -86,8 +93,11 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 		if undeclared && s.staysInSlot(spec) {
 			undeclared, l.confined = false, true
 		}
+		if undeclared && spec.Program != nil && l.kind == heldNone {
+			l.kind, l.slot = heldSlot, anchorSlot
+		}
 		undeclared = undeclared || alone
-		if spec.UndeclaredKeys != nil || spec == e.exec && s.multi.scripts {
+		if spec.Program != nil || spec == e.exec && s.multi.scripts {
 			l.scripts, own = &e.scripts, 1
 			e.scripts.Add(1)
 			if waited = e.plain.all.Load() != 0; waited {
@@ -122,7 +132,7 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 
 // locksOnlyKeys reports whether the locks of its keys are all that a command needs.
 func locksOnlyKeys(spec *command.Spec) bool {
-	return spec.Flags&(command.Global|command.Freezes|command.Subscribes) == 0 && spec.GlobalIf == nil && spec.UndeclaredKeys == nil
+	return spec.Flags&(command.Global|command.Freezes|command.Subscribes) == 0 && spec.GlobalIf == nil && spec.Program == nil
 }
 
 // name notes in l which locks the keys need.

@@ -151,8 +151,8 @@ func helloRun(c *command.Ctx) {
 	}
 	s.out.Proto = proto
 	s.publishState()
-	v := s.e.View()
-	zone, fields := c.Env.Limits().Zone, 7
+	v := s.View()
+	zone, fields := c.Limits().Zone, 7
 	if zone != "" {
 		fields++
 	}

@@ -45,6 +45,8 @@ type Watchdog interface {
 	// says the same, up to one tick of the cron later. With keyless, only scripts that declare no
 	// keys count.
 	SlowScript(keyless bool) bool
+	// Threshold returns busy-reply-threshold in milliseconds; 0 means that no script is slow.
+	Threshold() int64
 }
 
 // Node is what the engine needs from the server's files, connections, replication and cluster.

@@ -20,7 +20,8 @@ type plans struct {
 
 	deferred store.Deferred // the batch's entries for the change log
 	nested   nestedWrites
-	lane     uint8 // where its users count
+	changed  [][]byte // keys that the running transaction has changed, for broadcasting clients
+	lane     uint8    // where its users count
 }
 
 // takePlans makes the session ready to plan commands.
@@ -98,7 +99,7 @@ func (s *Session) letGo() {
 	}
 	s.parser.Trim()
 	s.argv, s.scratch, s.out.Buf = nil, nil, nil
-	s.multi.effects, s.script = nil, nil
+	s.multi.effects, s.script, s.terms.view = nil, nil, nil
 	s.ctx.LetGo()
 	s.countHeld()
 }

@@ -96,7 +96,8 @@ func (s *Session) RanAt() int64 { return s.shown.active.Load() }
 func (s *Session) IsImport() bool { return s.shown.state.Load()>>16&specialImport != 0 }
 
 // gateImport does the work of gate for an import session.
-func (s *Session) gateImport(g uint32, spec *command.Spec) (refuse string, wait bool) {
+func (s *Session) gateImport(spec *command.Spec) (refuse string, wait bool) {
+	g := s.terms.gates
 	f, functions := spec.Flags, s.special&specialFunctions != 0 && spec.Flags&command.RestoresFunctions != 0
 	switch {
 	case f&(command.SyncsSlots|command.SelectsDB) != 0:
@@ -109,11 +110,8 @@ func (s *Session) gateImport(g uint32, spec *command.Spec) (refuse string, wait 
 		return ErrLoading, false
 	case g&GateOOM != 0 && f&command.DenyOOM != 0:
 		return errOOM, false
-	}
-	if g&GateMisconf != 0 {
-		if text := s.e.misconfText(); text != "" {
-			return text, false
-		}
+	case g&GateMisconf != 0:
+		return *s.terms.misconf, false
 	}
 	for _, k := range s.ctx.Keys {
 		if !s.e.Store.SlotHidden(k.Slot) {

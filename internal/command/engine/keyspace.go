@@ -25,7 +25,7 @@ func keyspaceSpecs() []*command.Spec {
 
 func flushRun(c *command.Ctx) {
 	s := SessionOf(c)
-	async := c.Env.Limits().LazyFlush
+	async := c.Limits().LazyFlush
 	switch {
 	case len(c.Argv) > 2:
 		c.Error(command.ErrSyntax)
@@ -44,7 +44,7 @@ func flushRun(c *command.Ctx) {
 		s.e.flushAlls.Add(1)
 	}
 	var n int
-	if async || !c.MayBlock || s.e.Gate(GateCheckOOM) { // with maxmemory, other clients would find the memory still in use
+	if async || !c.MayBlock || s.terms.gates&GateCheckOOM != 0 { // with maxmemory, other clients would find the memory still in use
 		n = s.e.flush(s, db, async)
 	} else { // only this client waits for it
 		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(s, db, true) }))
@@ -119,7 +119,7 @@ func (e *Engine) present(db int, key string, now int64) (is, expired bool) {
 
 func swapdbRun(c *command.Ctx) {
 	s := SessionOf(c)
-	if replayed := s.special&(specialPrimary|specialImport) == specialPrimary; s.e.View().Cluster && !replayed {
+	if replayed := s.special&(specialPrimary|specialImport) == specialPrimary; s.View().Cluster && !replayed {
 		refusal := "ERR SWAPDB is not allowed in cluster mode"
 		if d := s.Dispatcher(); d != nil {
 			refusal = d.RefuseSwap()

@@ -121,7 +121,7 @@ func (st *Stats) CommandNanos() int64 { return st.sum(func(l *lane) *atomic.Int6
 
 // addTime adds to the time of a command, whose counters are c.
 func (l *lane) addTime(spec *command.Spec, c *commandCounters, nanos int64) {
-	if c.nanos.Add(nanos); spec.UndeclaredKeys == nil && spec.Flags&command.RunsQueue == 0 {
+	if c.nanos.Add(nanos); spec.Program == nil && spec.Flags&command.RunsQueue == 0 {
 		l.nanos.Add(nanos)
 	}
 }

@@ -40,7 +40,7 @@ func (s *Session) addQueuedLinks(set *store.StripeSet) {
 		return
 	}
 	s.eachQueued(func(q queued, db int) {
-		if q.spec.Flags&command.Linked != 0 || q.spec.UndeclaredKeys != nil {
+		if q.spec.Flags&command.Linked != 0 || q.spec.Program != nil {
 			q.spec.EachKey(q.argv, func(arg int, _ command.KeyFlags) {
 				s.ctx.AddLinks(s.e.Store.DB(db), command.KeyIn(s.e.Store.DB(db), arg, q.argv[arg]), q.argv[arg], set)
 			})

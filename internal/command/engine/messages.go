@@ -111,10 +111,10 @@ func (e trackingHost) Tell(writer, to *tracking.Client, keys ...[]byte) {
 	if writer != nil {
 		by = writer.Conn().(trackingConn).Session
 	}
-	switch {
-	case e.View().Safe && len(keys) == 0: // a flush, which enters the log later
+	switch safe := e.safeFor(by); {
+	case safe && len(keys) == 0: // a flush, which enters the log later
 		e.post(true, e.invalidation(to, nil))
-	case e.View().Safe:
+	case safe:
 		e.hold(by, e.invalidation(to, copyArgs(keys)))
 	case by != nil && by.multi.running:
 		by.keepInvalidation(to, keys)
@@ -129,6 +129,14 @@ func (e trackingHost) Tell(writer, to *tracking.Client, keys ...[]byte) {
 		}
 		to.Invalidate(keys...)
 	}
+}
+
+// safeFor reports whether notices wait for confirmation. by is the session that causes them, or nil.
+func (e *Engine) safeFor(by *Session) bool {
+	if by != nil {
+		return by.View().Safe
+	}
+	return e.View().Safe
 }
 
 // invalidation returns the notice for a client. If nobody knows whether the keys have changed, the
@@ -209,6 +217,13 @@ func (s *Session) kept() *keptMessages {
 		s.multi.kept = new(keptMessages)
 	}
 	return s.multi.kept
+}
+
+// dropMessages forgets the messages that were held back. Invalidations stay, since they claim nothing.
+func (s *Session) dropMessages() {
+	if k := s.multi.kept; k != nil {
+		k.list = slices.DeleteFunc(k.list, func(m keptMessage) bool { return m.cache == nil })
+	}
 }
 
 // sendMessages sends what was held back. A transaction also does so before it changes its own

@@ -24,19 +24,40 @@ type multiState struct {
 	global  bool    // EXEC needs all locks
 	scripts bool    // one of the commands is a script
 	users   bool    // one of them changes users or settings
+	wrote   bool    // a command of the running transaction or script may have changed something
 	unheard Readers // the log readers that must not get the running command's effects
 	later   []func()
 
 	kept    *keptMessages // nil unless the commands that ran have published some (messages.go)
 	replyAt int           // where the reply to EXEC begins in the buffer
 
-	changed [][]byte // changed by the commands that ran, for broadcasting clients
 	gathered
-	file *gathered // if not nil, what the append-only file gets instead (readers.go)
-	slot int32     // of the queued commands' keys, -1 if none has one
-	db   int32     // where the next command to be queued will run
+	file      *gathered // if not nil, what the append-only file gets instead (readers.go)
+	wroteSlot int16     // of the first write; -1 if that has no keys
+	slot      int16     // of the queued commands' keys, -1 if none has one
+	db        int32     // where the next command to be queued will run
 
-	locks *store.StripeSet // the locks that EXEC needs, unless it needs all; nil until the first EXEC
+	*execPlan // nil until the first EXEC
+}
+
+// execPlan is what planExec finds out.
+type execPlan struct {
+	locks store.StripeSet // that EXEC needs, unless it needs all
+	own   command.OwnScripts
+}
+
+// begin starts a transaction or a script.
+func (m *multiState) begin() {
+	m.running, m.wrote, m.effects, m.neffects = true, false, m.effects[:0], 0
+}
+
+// noteCommand comes before each of their commands.
+func (m *multiState) noteCommand(c *command.Ctx) {
+	if !m.wrote && c.Spec.Flags&command.Write != 0 {
+		if m.wrote, m.wroteSlot = true, -1; len(c.Keys) > 0 {
+			m.wroteSlot = int16(c.Keys[0].Slot)
+		}
+	}
 }
 
 // gathered holds the effects of a transaction until it ends.
@@ -47,14 +68,15 @@ type gathered struct {
 }
 
 type queued struct {
-	db   int // in which it will run, unless a SELECT before it fails
-	spec *command.Spec
-	argv [][]byte
+	db      int // in which it will run, unless a SELECT before it fails
+	spec    *command.Spec
+	argv    [][]byte
+	program *command.Program // if it runs one
 }
 
 // queuedCost is about what a queued command takes besides its arguments: its entry in the queue,
 // and the rounding of two allocations.
-const queuedCost = 48
+const queuedCost = 56
 
 // queuePart is the size of the parts of a long queue. One slice that grows by copying would leave
 // more garbage than the commands themselves take.
@@ -113,12 +135,12 @@ func (s *Session) queueCommand(p *planned) {
 	c.Reset(spec, argv)
 	c.DB = s.e.Store.DB(int(s.multi.db))
 	c.PlanKeys()
-	if _, _, ok := s.admit(spec, true); !ok {
+	if !s.admit(spec, true) {
 		return
 	}
 	s.held.unlock(s.e.Store)
 	m := &s.multi
-	m.enqueue(queued{int(m.db), spec, argv})
+	m.enqueue(queued{db: int(m.db), spec: spec, argv: argv})
 	size := queuedCost
 	for _, a := range argv {
 		size += len(a) + int(unsafe.Sizeof(a))
@@ -128,7 +150,7 @@ func (s *Session) queueCommand(p *planned) {
 			m.db = int32(n)
 		}
 	}
-	m.noteFlags(spec.CallFlags(argv))
+	m.noteFlags(spec.CallFlags(c.Program))
 	if spec.NeedsGlobal(argv) {
 		m.flags |= command.Global
 	}
@@ -234,10 +256,10 @@ func unwatchRun(c *command.Ctx) {
 func (s *Session) planExec() {
 	c, m := &s.ctx, &s.multi
 	c.Keys = c.Keys[:0]
-	if m.locks == nil {
-		m.locks = new(store.StripeSet)
+	if m.execPlan == nil {
+		m.execPlan = new(execPlan)
 	}
-	*m.locks, m.global, m.scripts, m.users = store.StripeSet{}, false, false, false
+	*m.execPlan, m.global, m.scripts, m.users = execPlan{}, false, false, false
 	if s.special&specialMulti == 0 || m.dirty {
 		return
 	}
@@ -245,14 +267,15 @@ func (s *Session) planExec() {
 		m.queue, m.earlier = slices.Concat(append(*m.earlier, m.queue)...), nil
 	}
 	exec, all, argv := c.Spec, []command.Key(nil), c.Argv[:1:1]
-	m.global = m.flags&(command.Global|command.OwnLocks) != 0
+	m.findPrograms()
+	m.global = m.flags&(command.Global|command.OwnLocks) != 0 || m.own.Missing // it may load that script itself
 	for _, q := range m.queue {
 		c.Spec, c.Argv, c.DB = q.spec, q.argv, s.e.Store.DB(q.db)
 		c.PlanKeys()
-		if q.spec.UndeclaredKeys != nil {
+		if q.spec.Program != nil {
 			m.scripts = true
-			m.global = m.global || q.spec.UndeclaredKeys(q.argv)
-			m.noteFlags(q.spec.CallFlags(q.argv)) // a function may have been replaced since it was queued
+			m.global = m.global || q.program.Undeclared
+			m.noteFlags(q.spec.CallFlags(q.program)) // a function may have been replaced since it was queued
 		}
 		if changesRules(q.spec) {
 			m.users, m.global = true, true
@@ -268,6 +291,29 @@ func (s *Session) planExec() {
 		m.locks.Add(command.KeyIn(s.e.Store.DB(w.DB), 0, []byte(w.Name)).Slot)
 	}
 	c.Spec, c.Argv, c.Keys = exec, argv, all
+}
+
+// findPrograms looks up the scripts and functions of the queue. If some are unknown, it repeats that until
+// nothing changes, because another client may have loaded or deleted them between two lookups.
+func (m *multiState) findPrograms() {
+	for changed := true; changed; changed = changed && m.own.Missing {
+		changed, m.own.Missing = false, false
+		for i := range m.queue {
+			if q := &m.queue[i]; q.spec.Program != nil {
+				p := q.spec.Program(q.argv)
+				changed = changed || (p == nil) != (q.program == nil)
+				q.program, m.own.Missing = p, m.own.Missing || p == nil
+			}
+		}
+	}
+}
+
+// OwnScripts returns what the running transaction has done to the script cache, or nil if none is running.
+func (s *Session) OwnScripts() *command.OwnScripts {
+	if !s.multi.running || s.ctx.Scripted {
+		return nil
+	}
+	return &s.multi.own
 }
 
 // onlyChannels reports whether all names in the transaction are of shard channels, which
@@ -286,8 +332,8 @@ func (m *multiState) needs(l *held) {
 	switch {
 	case m.global:
 		l.kind, l.global = heldGlobal, true
-	case *m.locks != store.StripeSet{}:
-		l.kind, l.set = heldSet, *m.locks
+	case m.locks != store.StripeSet{}:
+		l.kind, l.set = heldSet, m.locks
 	}
 }
 
@@ -312,7 +358,6 @@ func execRun(c *command.Ctx) {
 		c.NullArray()
 		return
 	}
-	v := e.view.Load()
 	queue := m.queue
 	s.e.Watches.Remove(&s.watcher)
 	if m.users {
@@ -320,7 +365,7 @@ func execRun(c *command.Ctx) {
 		defer e.rules.Add(rulesChanging)
 	}
 	s.special &^= specialMulti
-	m.running, m.effects, m.neffects = true, m.effects[:0], 0
+	m.begin()
 	m.replyAt = len(s.out.Buf)
 	c.Array(len(queue))
 	began, tooLong := time.Now(), false
@@ -328,8 +373,8 @@ func execRun(c *command.Ctx) {
 		c.Reset(q.spec, q.argv)
 		c.DB = s.db()
 		c.PlanKeys()
-		c.MayBlock, c.Global = false, global
-		c.Expire, c.LogOn = s.expireMode(v), e.logOn.Load() && s.special&specialPrimary == 0
+		c.MayBlock, c.Global, c.Program = false, global, q.program
+		c.Expire, c.LogOn = s.expireMode(), e.logOn.Load() && s.special&specialPrimary == 0
 		if m.users {
 			s.fixRights() // the transaction's own changes count at once
 		}
@@ -344,8 +389,12 @@ func execRun(c *command.Ctx) {
 			continue
 		}
 		mark := s.replied()
-		s.markTouched(v, q.spec)
-		q.spec.Run(c)
+		s.markTouched(q.spec)
+		if m.noteCommand(c); q.spec.Flags&command.Admin != 0 {
+			s.runAdmin(q.spec)
+		} else {
+			q.spec.Run(c)
+		}
 		s.after()
 		if big := e.volume.Load(); big != nil {
 			s.noteVolume(big, q.spec, q.argv, s.replied()-mark)
@@ -367,6 +416,7 @@ func execRun(c *command.Ctx) {
 		began = now
 	}
 	s.endTransaction()
+	m.own = command.OwnScripts{}
 	c.Reset(exec, execArgv)
 	c.NoVerbatim, c.TooLong = true, tooLong
 	s.discardMulti()
@@ -376,6 +426,10 @@ func execRun(c *command.Ctx) {
 func (s *Session) endTransaction() {
 	m := &s.multi
 	m.running, s.ctx.Waited = false, 0
+	if s.writesDiscarded() {
+		s.dropMessages()
+		s.discarded = true
+	}
 	publishes := m.kept != nil
 	if publishes {
 		s.e.PubSub.Publishing.Lock()
@@ -391,10 +445,10 @@ func (s *Session) endTransaction() {
 		s.sendMessages()
 		s.e.PubSub.Publishing.Unlock()
 	}
-	if len(m.changed) > 0 {
+	if len(s.changed) > 0 {
 		s.held.publish(s.e.Store)
-		changed := m.changed
-		m.changed = nil
+		changed := s.changed
+		s.changed = nil
 		s.e.Tracking.Broadcast(&s.cache, changed)
 	}
 }

@@ -145,10 +145,10 @@ func (e *Engine) notifyFields(by *Session, f uint32, ch *command.Change) {
 
 // announce publishes a keyspace event. It keeps channel.
 func (e *Engine) announce(by *Session, channel, text []byte) {
-	switch {
-	case !e.View().Safe && by != nil && by.multi.running:
+	switch safe := e.safeFor(by); {
+	case !safe && by != nil && by.multi.running:
 		by.keepMessage(pubsub.Message{Channel: channel, Text: text, Event: true})
-	case !e.View().Safe:
+	case !safe:
 		e.PubSub.Send(pubsub.Message{Channel: channel, Text: text, Event: true})
 	case e.PubSub.EventListeners(channel) > 0:
 		text := bytes.Clone(text)

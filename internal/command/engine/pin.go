@@ -5,7 +5,6 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -93,44 +92,42 @@ func (s *Session) pinRefusal(spec *command.Spec) (text string) {
 	case spec == s.e.exec:
 		s.eachQueued(func(q queued, db int) {
 			if text == "" && q.spec.NamesKeys() {
-				text = s.e.Store.DB(db).Refusal()
+				text = s.DBRefusal(s.e.Store.DB(db))
 			}
 		})
 		return text
 	case !spec.NamesKeys() || len(c.Keys) == 0:
 		return ""
-	case c.Scripted && c.Keys[0].Slot != c.DB.SlotOf(c.Argv[c.Keys[0].Arg]): // while the script waited for a lock
-		return errPinChanged
 	}
-	return c.DB.Refusal()
+	return s.DBRefusal(c.DB)
 }
 
 // routeKeyless is route for a command or transaction of the proxy port that uses a database without naming keys.
-func (s *Session) routeKeyless(v *route.View, spec *command.Spec) (text string) {
+func (s *Session) routeKeyless(spec *command.Spec) (text string) {
 	d := s.dispatch.Load()
 	switch {
 	case d == nil:
 	case spec == s.e.exec && !s.multi.dirty:
 		s.eachQueued(func(q queued, db int) {
 			if text == "" && d.OnDatabase(q.spec) {
-				text = s.routeDatabase(v, spec, s.e.Store.DB(db))
+				text = s.routeDatabase(spec, s.e.Store.DB(db))
 			}
 		})
 	case d.OnDatabase(spec):
-		text = s.routeDatabase(v, spec, s.ctx.DB)
+		text = s.routeDatabase(spec, s.ctx.DB)
 	}
 	return text
 }
 
 // routeDatabase returns an error reply unless this node is a primary and, if db is unsharded, serves it.
-func (s *Session) routeDatabase(v *route.View, spec *command.Spec, db *store.DB) string {
+func (s *Session) routeDatabase(spec *command.Spec, db *store.DB) string {
 	switch {
-	case v.Replica:
+	case s.terms.view.Replica:
 		return errReadOnly
-	case db.DemandedPin() == store.NoPin:
+	case s.terms.demands.Pin(db) == store.NoPin:
 		return ""
-	case db.Pin() != db.DemandedPin():
-		return db.Refusal()
+	case db.Pin() != s.terms.demands.Pin(db):
+		return s.DBRefusal(db)
 	}
-	return s.route(v, spec, []command.Key{{Slot: uint16(db.Pin())}})
+	return s.route(spec, []command.Key{{Slot: uint16(db.Pin())}})
 }

@@ -110,20 +110,24 @@ func (e *Engine) SetPrimary(host string, port int) {
 	e.redirect.Store(&text)
 }
 
-// outlastsRole reports whether a blocked command keeps waiting when this node becomes a replica. It
-// does if a replica may answer it, or while the outcome of a FAILOVER is open.
-func (s *Session) outlastsRole() bool {
+// endsWithRole returns the blocked command if it must end because this node has become a replica. It
+// keeps waiting if it began after that, if a replica may answer it, or while the outcome of a FAILOVER is open.
+func (s *Session) endsWithRole() *parked {
 	undecided := s.e.redirect.Load() == nil && s.e.PausedFor("failover") // the target of FAILOVER may refuse
 	s.blocked.own.Lock()
 	defer s.blocked.own.Unlock()
-	p, st := s.blocked.cmd, s.shown.state.Load()
+	p, st, v := s.blocked.cmd, s.shown.state.Load(), s.e.View()
 	switch {
-	case p == nil || p.custom != nil:
-		return false
-	case s.e.View().Cluster:
-		return s.e.Env.Valkey // recheck says MOVED
+	case p == nil || p.demotions == v.Demotions:
+		return nil
+	case p.custom != nil, v.Cluster && !s.e.Env.Valkey:
+		return p
+	case v.Cluster: // recheck says MOVED
+		return nil
+	case undecided, st&FlagRedirect != 0 && st&FlagReadOnly != 0 && p.spec.Flags&command.Write == 0:
+		return nil
 	}
-	return undecided || st&FlagRedirect != 0 && st&FlagReadOnly != 0 && p.spec.Flags&command.Write == 0
+	return p
 }
 
 // IsPrimary reports whether this is the link from the primary. Any goroutine may call it.

@@ -10,14 +10,14 @@ import (
 
 // LastServed implements command.Client. No reply may depend on it: the node may lose slots.
 func (s *Session) LastServed(slot uint16) int {
-	return s.e.View().LastServed(slot, s.flags&FlagReadOnly != 0)
+	return s.View().LastServed(slot, s.flags&FlagReadOnly != 0)
 }
 
 // Owns reports whether this node serves slot unconditionally. If so, an admitted command may read the
 // slot's keys while it holds the slot's lock.
-func (s *Session) Owns(slot uint16) bool { return s.e.View().Owns(slot) }
+func (s *Session) Owns(slot uint16) bool { return s.View().Owns(slot) }
 
-// View returns the present view.
+// View returns the present view. Handlers use Session.View.
 func (e *Engine) View() *route.View { return e.view.Load() }
 
 // SetView replaces the view for commands that have not loaded it yet, and sets the gates
@@ -26,23 +26,20 @@ func (e *Engine) View() *route.View { return e.view.Load() }
 func (e *Engine) SetView(v *route.View) {
 	old := e.view.Load()
 	if v.Replica {
-		e.gates.Or(GateReplica) // before the view: see gatesFor
+		e.gates.Or(GateReplica) // before the view: see terms.settleGates
+	}
+	demotions := old.Demotions
+	if v.Replica && !old.Replica {
+		demotions++
+	}
+	if v.Demotions != demotions { // v may be in use already
+		v.Demotions = demotions
 	}
 	e.view.Store(v)
 	if !v.Replica {
 		e.gates.And(^uint32(GateReplica))
 	}
 	e.lost.Note(old, v, e.nanos())
-}
-
-// gatesFor returns the gates for a command that has loaded v and then the gates g, so that
-// it keeps to one role until its end. If v is a replica's view but the gate is already
-// open, the node has become a primary since.
-func gatesFor(v *route.View, g uint32) uint32 {
-	if !v.Replica {
-		g &^= GateReplica
-	}
-	return g
 }
 
 // nestedWrites records where the commands within a batch's transactions and scripts have written.
@@ -100,11 +97,12 @@ func (s *Session) lostSince(began int64, ran []planned) bool {
 }
 
 // route returns the error reply for a command whose keys are planned, or "" to serve it.
-func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) string {
+func (s *Session) route(spec *command.Spec, keys []command.Key) string {
+	t, v := &s.terms, s.terms.view
 	if len(keys) == 0 {
-		return s.routeKeyless(v, spec)
+		return s.routeKeyless(spec)
 	}
-	if s.e.Store.PinChanges() != 0 {
+	if t.demands != nil {
 		if text := s.pinRefusal(spec); text != "" {
 			return text
 		}
@@ -117,14 +115,14 @@ func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) s
 		return ""
 	case v.Replica:
 		return errReadOnly
-	case len(keys) > 1 && d.OneShard():
+	case len(keys) > 1 && (t.fixed && t.oneShard || !t.fixed && d.OneShard()):
 		checked = keys[:1]
 	}
-	if reply, ask := v.Check(checked, s.asleep); !ask {
+	if reply, ask := v.Check(checked, t.leaseOver, t.spansSlots); !ask {
 		return reply
 	}
-	slot, leaseOver := keys[0].Slot, s.asleep && !v.Replica
-	flags := spec.CallFlags(s.ctx.Argv)
+	slot, leaseOver := keys[0].Slot, t.leaseOver && !v.Replica
+	flags := spec.CallFlags(s.ctx.Program)
 	q := route.Query{
 		Slot: slot, Write: flags&command.Write != 0 || spec == s.e.exec && s.multi.flags&command.Write != 0,
 		MayWrite: flags&(command.MayReplicate|command.ReadOnly) == command.MayReplicate,
@@ -150,7 +148,7 @@ func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) s
 		}
 		o := s.ctx.Obj(0)
 		for _, k := range keys {
-			if s.ctx.DB.Find(k.Slot, k.Hash, s.ctx.Argv[k.Arg], o) && !o.Expired(s.ctx.Now) {
+			if s.ctx.Scripted && s.script.declares(k) || s.ctx.DB.Find(k.Slot, k.Hash, s.ctx.Argv[k.Arg], o) && !o.Expired(s.ctx.Now) {
 				existing++
 			} else {
 				missing++
@@ -217,10 +215,6 @@ func (s *Session) crossesDBs(spec *command.Spec) (crosses bool) {
 // when the time in lease has passed, and stores the new time there.
 func (s *Session) slept(began, now int64, lease *int64, ran []planned) bool {
 	*lease = s.e.Lease.Look(now)
-	s.asleep = now > *lease
-	return s.asleep || s.e.Lease.WokeAfter(began) || s.e.Lease.Past(s.until, now) && s.wrote && s.lostSince(began, ran)
+	s.terms.leaseOver = now > *lease
+	return s.terms.leaseOver || s.e.Lease.WokeAfter(began) || s.e.Lease.Past(s.until, now) && s.wrote && s.lostSince(began, ran)
 }
-
-// LeaseOver reports whether this node was paused for so long before the running command that it may have
-// been replaced (route.Lease).
-func (s *Session) LeaseOver() bool { return s.e.Lease.Lapsed(s.e.nanos()) }

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -26,7 +24,7 @@ func (s *Session) runBatch(from, cmds int) int {
 	}
 	began := t
 	s.nested.reset()
-	s.asleep, s.until = t > lease, s.e.Lease.Whole()
+	s.terms.leaseOver, s.until = t > lease, s.e.Lease.Whole()
 	s.ctx.Now = s.e.nowAt(t)
 	s.holdPushes()
 	slots, costs := s.e.slotStats.on.Load(), s.e.Costs.Load()
@@ -73,8 +71,8 @@ func (s *Session) runBatch(from, cmds int) int {
 		}
 		s.measure(p, time.Duration(end-t))
 		t = end
-		if t > lease && s.slept(began, t, &lease, s.batch[from:i+1]) && s.wrote {
-			// The node may have been replaced while it was paused, so its earlier writes may be lost.
+		if t > lease && s.slept(began, t, &lease, s.batch[from:i+1]) && s.wrote || s.discarded {
+			// The node was replaced, or may have been while it was paused, so the batch's writes may be lost.
 			s.out.Buf = s.out.Buf[:0]
 			s.closing = true
 			return i + 1
@@ -163,15 +161,14 @@ func (s *Session) runOne(p *planned) {
 func (s *Session) execute(spec *command.Spec) {
 	c, e, l := &s.ctx, s.e, &s.held
 	for {
-		v, g, ok := s.admit(spec, false)
-		if !ok {
+		if !s.admit(spec, false) {
 			s.deferral.allowed = false
 			return
 		}
-		s.carryOut(v, g)
+		s.carryOut()
 		s.endDeferring()
 		if len(l.ready) != 0 {
-			e.serveWaiting(l)
+			e.serveWaiting(l, s.waiterTerms())
 		}
 		if c.Blocked == nil {
 			if e.monitors.Active() && !s.tally.idle {
@@ -201,13 +198,12 @@ func (s *Session) execute(spec *command.Spec) {
 }
 
 // carryOut runs the planned command, which has its locks and has passed all checks.
-func (s *Session) carryOut(v *route.View, gates uint32) {
+func (s *Session) carryOut() {
 	c := &s.ctx
-	s.gates = gates
-	c.Expire = s.expireMode(v)
-	s.markTouched(v, c.Spec)
+	c.Expire = s.expireMode()
+	s.markTouched(c.Spec)
 	c.LogOn = s.e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
-	if len(c.Keys) > 1 && c.Env.Limits().CrossSlotPercent > 0 && command.InSeveralSlots(c.Keys) {
+	if len(c.Keys) > 1 && c.Limits().CrossSlotPercent > 0 && command.InSeveralSlots(c.Keys) {
 		c.CountCrossSlot()
 	}
 	c.Spec.Run(c)
@@ -223,18 +219,18 @@ func (s *Session) carryOut(v *route.View, gates uint32) {
 }
 
 // markTouched notes a command of the batch, for endBatch.
-func (s *Session) markTouched(v *route.View, spec *command.Spec) {
-	if v.Safe && len(s.ctx.Keys) == 0 {
+func (s *Session) markTouched(spec *command.Spec) {
+	if v := s.terms.view; v.Safe && len(s.ctx.Keys) == 0 {
 		s.touched |= spec.Flags&(command.MayReplicate|command.Global) | dataFlags(spec, v.Replica)
 	} else {
-		s.markFlags(v, spec)
+		s.markFlags(spec)
 	}
 }
 
 // markFlags does the work of markTouched for a command that has keys or is called by a script.
-func (s *Session) markFlags(v *route.View, spec *command.Spec) {
+func (s *Session) markFlags(spec *command.Spec) {
 	s.touched |= spec.Flags
-	if v.Safe && spec.Flags&command.ShowsData != 0 {
+	if s.terms.view.Safe && spec.Flags&command.ShowsData != 0 {
 		s.touched |= command.ReadOnly
 	}
 }
@@ -248,7 +244,7 @@ func (s *Session) pauseBatch(wait func()) bool {
 	if !s.begin() || s.closing {
 		return false
 	}
-	s.asleep = s.e.Lease.Lapsed(s.e.nanos())
+	s.terms.leaseOver = s.e.Lease.Lapsed(s.e.nanos())
 	s.holdPushes()
 	s.ctx.Now = s.e.Now()
 	return true
@@ -257,12 +253,12 @@ func (s *Session) pauseBatch(wait func()) bool {
 // expireMode returns what happens to expired keys. While writes are paused nothing may
 // enter the log, not even because of a read. A write never just hides an expired key, even
 // if the node's role has changed since it was admitted: it would create the key a second time.
-func (s *Session) expireMode(v *route.View) command.ExpireMode {
-	gates := s.gates
+func (s *Session) expireMode() command.ExpireMode {
+	v, gates := s.terms.view, s.terms.gates
 	switch {
 	case s.special&specialPrimary != 0:
 		return command.ExpireIgnore
-	case (v.Replica || s.asleep || gates&(GatePauseAll|GatePauseWrite) != 0) && s.ctx.Spec.Flags&command.Write == 0:
+	case (v.Replica || s.terms.leaseOver || gates&(GatePauseAll|GatePauseWrite) != 0) && s.ctx.Spec.Flags&command.Write == 0:
 		return command.ExpireHide
 	case gates&GateImport != 0 && s.flags&FlagImportSource != 0:
 		return command.ExpireIgnore

@@ -17,7 +17,7 @@ import (
 // A Script is a command that runs others: EVAL, FCALL. It holds the locks of the keys that
 // its call names from beginning to end, so nobody sees it half done, and its effects enter
 // the log as one transaction. If it needs the locks of other keys it takes them as it goes
-// (command.Spec.UndeclaredKeys, store.LockMore), and keeps them too.
+// (command.Program.Undeclared, store.LockMore), and keeps them too.
 type Script struct {
 	s    *Session
 	spec *command.Spec
@@ -27,8 +27,10 @@ type Script struct {
 	out    resp.Writer // for replies to its calls
 	keys   []command.Key
 	db     int
-	nested bool // within EXEC, which logs the effects of all its commands
+	nested bool  // within EXEC, which logs the effects of all its commands
+	began  int64 // nanos
 	last   int64
+	blind  bool         // it has declared no keys, and has used none yet
 	apart  bool         // counted as one that a cluster would refuse
 	spans  bool         // may use several slots, because this node behaves like a standalone server
 	pinned bool         // it has set Engine.scriptTime
@@ -42,8 +44,6 @@ type Script struct {
 	// the script run on a replica that must not show old data. AllowCross allows keys in
 	// several slots of a cluster.
 	ReadOnly, AllowOOM, AllowStale, AllowCross bool
-	// Wrote is set once a call may have changed something.
-	Wrote bool
 	// AwaitsLock, unless it is nil, is true while the script waits for the lock of an undeclared key.
 	AwaitsLock *atomic.Bool
 }
@@ -74,16 +74,16 @@ func (s *Session) BeginScript(c *command.Ctx) *Script {
 	r.keys = append(r.keys[:0], c.Keys...)
 	r.db, r.nested = s.dbIndex, s.multi.running
 	r.startClock()
+	r.began, r.blind = r.last, len(r.keys) == 0
 	r.told, r.apart, r.spans, r.home = time.Time{}, false, false, -1
 	if len(r.keys) > 0 {
 		r.home = int(r.keys[0].Slot)
 	}
-	r.ReadOnly, r.AllowOOM, r.AllowStale, r.AllowCross, r.Wrote = false, false, false, false, false
+	r.ReadOnly, r.AllowOOM, r.AllowStale, r.AllowCross = false, false, false, false
 	r.out.Proto = 2
 	c.Writer = &r.out
 	if !r.nested {
-		m := &s.multi
-		m.running, m.effects, m.neffects = true, m.effects[:0], 0
+		s.multi.begin()
 	}
 	return r
 }
@@ -119,14 +119,23 @@ const keepReply = 64 << 10
 // before the first step.
 func (s *Session) Told(now time.Time) time.Time {
 	const step = 100 * time.Millisecond
-	if s.script.told.IsZero() || s.e.Gate(GateBusy) && now.Sub(s.script.told) >= step {
+	if s.script.told.IsZero() || now.Sub(s.script.told) >= step && s.script.slow() {
 		s.script.told = now
 	}
 	return s.script.told
 }
 
-// Began returns when the script began, as a reading of Elapsed. Ask before its first call.
-func (r *Script) Began() int64 { return r.last / 1e6 }
+// slow reports whether the script has run for longer than busy-reply-threshold.
+func (r *Script) slow() bool {
+	w := r.s.e.Watchdog
+	return w != nil && w.Threshold() > 0 && r.s.Elapsed()-r.Began() >= w.Threshold()
+}
+
+// Began returns when the script began, as a reading of Elapsed.
+func (r *Script) Began() int64 { return r.began / 1e6 }
+
+// Wrote reports whether the script, or the transaction that it is part of, may have changed something.
+func (r *Script) Wrote() bool { return r.s.multi.wrote }
 
 // Elapsed returns what the engine's Elapsed does.
 func (s *Session) Elapsed() int64 { return s.e.Elapsed() }
@@ -199,7 +208,7 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 	if spec.Run == nil || !spec.ArityOK(len(argv)) {
 		return errScriptArity
 	}
-	if spec.Flags&(command.NoScript|command.Peers) != 0 && !e.AnyInScripts.Load() {
+	if spec.Flags&(command.NoScript|command.Peers) != 0 && (!e.AnyInScripts.Load() || spec.Program != nil) {
 		return errScriptNo
 	}
 	if e.Table.Renamed() {
@@ -215,7 +224,7 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 		return text
 	}
 	switch {
-	case r.holdsOnlyKey(spec) && !e.view.Load().Cluster && s.gates&GateFrozen == 0 && len(r.keys) == 1 && c.Keys[0].Slot == r.keys[0].Slot:
+	case r.holdsOnlyKey(spec) && !s.terms.view.Cluster && s.terms.gates&GateFrozen == 0 && len(r.keys) == 1 && c.Keys[0].Slot == r.keys[0].Slot:
 		// The usual case, in which reach has nothing to do.
 	case len(c.Keys) > 0 || spec.Flags&(command.Global|command.OwnLocks) != 0 || spec.GlobalIf != nil:
 		if text := r.reach(spec); text != "" {
@@ -223,14 +232,11 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 		}
 	}
 	c.MayBlock, c.Global = false, s.held.kind == heldGlobal
-	v := e.view.Load()
-	c.Expire = s.expireMode(v)
+	c.Expire = s.expireMode()
 	c.LogOn = e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
-	if spec.Flags&command.Write != 0 {
-		r.Wrote = true
-	}
+	s.multi.noteCommand(c)
 	s.MonitorCall(spec, argv)
-	s.markFlags(v, spec)
+	s.markFlags(spec)
 	spec.Run(c)
 	if c.Dirty != 0 || len(c.Changes) != 0 || len(c.Effects) != 0 {
 		s.after()
@@ -266,7 +272,7 @@ func (r *Script) plan(spec *command.Spec) {
 // refusal returns the error if the state of the server, the user's rights or the script's
 // flags forbid a call.
 func (r *Script) refusal(spec *command.Spec) string {
-	s, e := r.s, r.s.e
+	s, t := r.s, &r.s.terms
 	if s.limited() {
 		if text := s.lacks(spec, s.ctx.Argv); text != "" {
 			switch text {
@@ -284,11 +290,10 @@ func (r *Script) refusal(spec *command.Spec) string {
 	if spec.Flags&(command.Write|command.MayReplicate) != 0 && r.ReadOnly {
 		return errScriptWrite
 	}
-	g := e.gates.Load()
+	g := t.gates
 	if g&^GateReadOnly == 0 || s.special&specialPrimary != 0 {
 		return ""
 	}
-	g = gatesFor(e.view.Load(), g)
 	switch {
 	case g&GateStale != 0 && spec.Flags&command.Stale == 0:
 		return errScriptStale
@@ -296,15 +301,13 @@ func (r *Script) refusal(spec *command.Spec) string {
 		return ErrWitness
 	case g&(GateLoading|GateOtherData) != 0 && spec.Flags&command.Loading == 0:
 		return ErrLoading
-	case write && g&(GateReplica|GateReadOnly) == GateReplica|GateReadOnly:
+	case write && t.readOnly():
 		return errReadOnly
 	case write && r.effectsFull():
 		return command.ErrNoRoom
-	case r.Wrote: // a script that has begun to write may finish
-	case write && g&GateMisconf != 0 && g&GateReplica == 0 && e.misconfText() != "":
-		return e.misconfText()
-	case write && g&GateMinReplicas != 0 && g&GateReplica == 0:
-		return errNoReplicas
+	case r.Wrote(): // a script or transaction that has begun to write may finish
+	case write && t.unsafeToWrite() != "":
+		return t.unsafeToWrite()
 	case g&GateOOM != 0 && spec.Flags&command.DenyOOM != 0 && !r.AllowOOM:
 		return errOOM
 	}
@@ -315,7 +318,7 @@ func (r *Script) refusal(spec *command.Spec) string {
 // reached what fits into a limited address space. Their buffer is copied as it grows, and again
 // for each log.
 func (r *Script) effectsFull() bool {
-	most := r.s.e.Env.Limits().MaxString
+	most := r.s.terms.limits.MaxString
 	return most > 0 && int64(len(r.s.multi.effects)) > most/4
 }
 
@@ -335,17 +338,17 @@ func (r *Script) goesApart() bool {
 // maySpan reports whether the script may use keys in several slots as on a standalone server. The
 // router counts each such script once.
 func (r *Script) maySpan() bool {
-	if router := r.s.e.view.Load().Router; !r.spans && router != nil {
-		r.spans = command.InSeveralSlots(r.keys) || r.s.OneShard() || router.SpansSlots()
+	if !r.spans {
+		r.spans = command.InSeveralSlots(r.keys) || r.s.OneShard() || r.s.terms.spansSlots()
 	}
 	return r.spans
 }
 
-// reach makes sure that the script has the locks of a call's keys, and that this node serves
-// them. The locks come first: the node's role and slots may change while the script waits.
+// reach makes sure that the script has the locks of a call's keys, and that this node served
+// them when the script was admitted.
 func (r *Script) reach(spec *command.Spec) string {
-	s, e, c := r.s, r.s.e, &r.s.ctx
-	routed := e.view.Load().Cluster && s.special&specialPrimary == 0 && len(c.Keys) > 0
+	s, c := r.s, &r.s.ctx
+	routed := s.terms.view.Cluster && s.special&specialPrimary == 0 && len(c.Keys) > 0
 	if routed {
 		if r.home < 0 {
 			r.home = int(c.Keys[0].Slot)
@@ -364,8 +367,8 @@ func (r *Script) reach(spec *command.Spec) string {
 			return text
 		}
 	}
-	if routed {
-		switch refusal := s.route(e.view.Load(), spec, c.Keys); {
+	if r.blind = false; routed {
+		switch refusal := s.route(spec, c.Keys); {
 		case refusal == "":
 		case refusal == route.ErrClusterDown+" and only accepts read commands":
 			return errScriptReads
@@ -375,14 +378,22 @@ func (r *Script) reach(spec *command.Spec) string {
 			return errScriptRemote
 		}
 	}
-	if s.gates&GateFrozen != 0 && spec.Flags&command.Write != 0 && s.special&specialPrimary == 0 && r.undeclaredFrozen() {
+	if s.terms.gates&GateFrozen != 0 && spec.Flags&command.Write != 0 && s.special&specialPrimary == 0 && r.undeclaredFrozen() {
 		return errScriptUndeclared
 	}
-	if !r.apart && c.Env.Limits().CrossSlotPercent > 0 && r.goesApart() {
+	if !r.apart && c.Limits().CrossSlotPercent > 0 && r.goesApart() {
 		r.apart = true
 		c.CountCrossSlot()
 	}
 	return ""
+}
+
+// declares reports whether a key of the running call is one that the script was admitted with. While its
+// slot migrates, such a key belongs to this node until the script ends, even if the script deletes it.
+func (r *Script) declares(k command.Key) bool {
+	return r.s.dbIndex == r.db && slices.ContainsFunc(r.keys, func(own command.Key) bool {
+		return own.Hash == k.Hash && string(r.argv[own.Arg]) == string(r.s.ctx.Argv[k.Arg])
+	})
 }
 
 // leavesSlot reports whether a call needs another slot than that of the script's first key.
@@ -429,7 +440,7 @@ func (r *Script) lock(spec *command.Spec) string {
 	if l.covers(&set) {
 		return ""
 	}
-	first, waited := l.kind == heldNone, true
+	waited := true
 	switch l.kind {
 	case heldNone:
 		l.kind, l.set = heldSet, store.StripeSet{}
@@ -449,16 +460,15 @@ func (r *Script) lock(spec *command.Spec) string {
 		if l.undeclared, ok = e.Store.LockMoreLate(&l.set, &set); !ok {
 			return errScriptUndeclared
 		}
-		s.gates |= e.gates.Load() & GateFrozen // a freeze did not wait for this script
+		s.terms.gates |= e.gates.Load() & GateFrozen // a freeze did not wait for this script
 	}
 	if l.set.Len() == store.Stripes {
 		l.kind, l.global = heldGlobal, true
 	}
-	c.DB = s.db() // SWAPDB may have run until the script had its first lock
 	if waited {
-		r.catchUp(first)
+		r.catchUp()
 	}
-	return r.refusal(spec) // the node may have become a replica during the wait
+	return ""
 }
 
 // awaitsLock sets Script.AwaitsLock, if a script is running.
@@ -470,11 +480,9 @@ func (s *Session) awaitsLock(waits bool) {
 
 // catchUp reads the clock after a wait for a lock. A script that has seen neither keys nor the time
 // simply begins now. For any other, no key may expire halfway, so only its TTLs count from now.
-func (r *Script) catchUp(firstLock bool) {
+func (r *Script) catchUp() {
 	s, c := r.s, &r.s.ctx
-	at := s.nanos()
-	s.asleep = s.e.Lease.Lapsed(at)
-	if now := s.e.nowAt(at); firstLock && !r.nested && r.told.IsZero() {
+	if now := s.e.nowAt(s.nanos()); r.blind && !r.nested && r.told.IsZero() {
 		c.Now = now
 		if r.pinned {
 			s.e.scriptTime.Store(now)
@@ -495,7 +503,7 @@ func (s *Session) toldBusy(spec *command.Spec) bool {
 		return !e.Gate(GateLoading) && e.Watchdog.SlowScript(false)
 	case s.locksAllLater(spec):
 		return !e.awaitRunning()
-	case len(s.ctx.Keys) == 0 && spec.Flags&command.Global == 0 && spec.UndeclaredKeys == nil && spec != e.exec:
+	case len(s.ctx.Keys) == 0 && spec.Flags&command.Global == 0 && spec.Program == nil && spec != e.exec:
 		return false
 	}
 	return e.Gate(GateBusy) && e.Watchdog.SlowScript(true) // a script that declares no keys may use any key
@@ -524,21 +532,18 @@ func (e *Engine) LockOrSkip(slot uint16) bool {
 // script declares that it may write, as functions do, and scripts whose first line gives
 // flags.
 func (r *Script) Prepare(write bool) string {
-	s, e := r.s, r.s.e
-	g := e.gates.Load()
+	s, t := r.s, &r.s.terms
+	g := t.gates
 	if g&^GateReadOnly == 0 || s.special&specialPrimary != 0 {
 		return ""
 	}
-	g = gatesFor(e.view.Load(), g)
 	switch {
 	case g&GateStale != 0 && !r.AllowStale:
 		return errMasterDown
-	case write && g&(GateReplica|GateReadOnly) == GateReplica|GateReadOnly:
+	case write && t.readOnly():
 		return "READONLY Can not run script with write flag on readonly replica."
-	case write && g&GateMisconf != 0 && g&GateReplica == 0 && e.misconfText() != "":
-		return e.misconfText()
-	case write && g&GateMinReplicas != 0 && g&GateReplica == 0:
-		return errNoReplicas
+	case write && t.unsafeToWrite() != "":
+		return t.unsafeToWrite()
 	case write && g&GateOOM != 0 && !r.AllowOOM:
 		return "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
 	}

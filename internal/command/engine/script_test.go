@@ -51,7 +51,7 @@ func scriptedSpec() *command.Spec {
 		c.Buf = append(c.Buf, replies...)
 	}
 	return &command.Spec{Name: "scripted", Group: command.Scripting, Since: "1.0.0", Arity: -2, Summary: "Runs calls.", Complexity: "O(N)",
-		UndeclaredKeys: func([][]byte) bool { return true }, Run: scripted}
+		Program: func([][]byte) *command.Program { return &command.Program{Undeclared: true} }, Run: scripted}
 }
 
 // holding starts a script or a transaction, and returns when that has reached HOLD.
@@ -92,7 +92,7 @@ func TestScriptWaitsForFirstKey(t *testing.T) {
 	c.want("+OK +OK +OK")
 	l.Store.LockGlobal()
 	c.send("SCRIPTED SET,lock,new,NX,PX,500 GET,lock")
-	l.awaitUndeclared()
+	l.awaitCall("engine.(*Session).lockFor(")
 	now.Add(2000)
 	l.Store.SwapDB(0, 1)
 	l.Store.UnlockGlobal()

@@ -73,6 +73,7 @@ type Session struct {
 	argv    [][]byte // the arguments of all commands of the batch
 	scratch []byte
 	script  *Script // the state of the last script, kept for reuse
+	terms   terms   // under which the running command was admitted
 	held    held    // the slot locks that the running command holds
 
 	dbIndex    int
@@ -80,10 +81,9 @@ type Session struct {
 	special    uint32        // the special constants; 0 on the fast path
 	touched    command.Flags // union of the flags of the commands whose replies are in out
 	era        uint32        // with safe writes, the engine's era when those commands ran; else 0 (confirm.go)
-	gates      uint32        // the engine's gates when the running command, transaction or script was admitted
 	closing    bool          // close the connection after sending the replies
+	discarded  bool          // the writes of the running command will be dropped (discard.go)
 	wrote      bool          // the batch has appended to the change log
-	asleep     bool          // the node's lease has run out, so no slot is served
 	askingNext bool          // ASKING was the last command
 	noBlock    bool          // DispatchOptions.NoBlock
 	bigReply   bool          // the last batch's replies were longer than keepReplies
@@ -150,7 +150,8 @@ func (e *Engine) Open(conn Conn) *Session {
 	s.out.Proto = 2
 	s.ctx.Writer = &s.out
 	s.ctx.Env = e.Env
-	s.ctx.Client = s
+	s.ctx.Client, s.ctx.Admitted = s, &s.terms.limits
+	s.terms.limits = e.Env.Limits()
 	s.login.user = "default"
 	if e.Auth != nil {
 		s.login.account = e.Auth.First()

@@ -83,7 +83,7 @@ func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv
 	} else if len(c.Keys) > 0 {
 		slot = int(c.Keys[0].Slot)
 		effects = effectsSize(c.NEffects, len(c.Effects))
-	} else if spec.UndeclaredKeys != nil && s.script != nil { // a script counts for the first key that it has used
+	} else if spec.Program != nil && s.script != nil { // a script counts for the first key that it has used
 		slot, s.script.home = s.script.home, -1
 	}
 	if slot < 0 {
@@ -114,7 +114,7 @@ func (s *Session) countQueued(argv [][]byte, keys []command.Key) {
 	if len(keys) == 0 {
 		return
 	}
-	s.multi.slot = int32(keys[0].Slot)
+	s.multi.slot = int16(keys[0].Slot)
 	if st := s.e.slotStats.on.Load(); st != nil {
 		st[keys[0].Slot].In.Add(int64(commandSize(argv)))
 	}

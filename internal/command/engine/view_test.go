@@ -36,6 +36,8 @@ func (elsewhere) Route(*route.Query) string { return "MOVED 1 127.0.0.1:1" }
 func (elsewhere) Unserved(uint16) bool      { return false }
 func (elsewhere) Standalone() bool          { return false }
 func (elsewhere) ReportsStandalone() bool   { return false }
+func (elsewhere) Foreign(uint16) bool       { return false }
+func (elsewhere) CountSpan()                {}
 func (elsewhere) SpansSlots() bool          { return false }
 
 // A view counts for the next command on every slot while one is held.

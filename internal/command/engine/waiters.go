@@ -345,16 +345,17 @@ func (e *Engine) BlockingKeys() (all, gone int) {
 }
 
 // serveWaiting runs the commands again that wait for the keys made ready under l, and then
-// those that wait for keys that these make ready.
-func (e *Engine) serveWaiting(l *held) {
+// those that wait for keys that these make ready. All run under the terms t.
+func (e *Engine) serveWaiting(l *held, t terms) {
+	t.gates &^= GateStall // a command that has its locks does not wait for it
 	for i := 0; i < len(l.ready); i++ {
-		e.serveList(l, l.ready[i])
+		e.serveList(l, l.ready[i], &t)
 	}
 	clear(l.ready)
 	l.ready = l.ready[:0]
 }
 
-func (e *Engine) serveList(l *held, list *waitList) {
+func (e *Engine) serveList(l *held, list *waitList, t *terms) {
 	key := []byte(list.id.key)
 	id := command.Key{Slot: list.slot, Hash: list.hash}
 	var o store.Obj
@@ -384,20 +385,20 @@ func (e *Engine) serveList(l *held, list *waitList) {
 			e.waiters.mu.Unlock()
 			return
 		}
-		at.p.s.serve(at.p, l)
+		at.p.s.serve(at.p, l, t)
 	}
 }
 
 // serve runs a parked command again, under l, if it still waits and its client is not being
 // disconnected.
-func (s *Session) serve(p *parked, l *held) {
+func (s *Session) serve(p *parked, l *held, t *terms) {
 	bs := &s.blocked
 	bs.own.Lock()
 	defer bs.own.Unlock()
 	if bs.cmd != p || s.kill.Load() {
 		return
 	}
-	answered := s.retry(p, l)
+	answered := s.retry(p, l, t)
 	for _, list := range s.held.ready {
 		l.makeReady(list)
 	}
@@ -427,7 +428,7 @@ func (e *Engine) serveReady() {
 		l := held{kind: heldSlot, slot: list.slot}
 		e.waiters.widen(e.Store, &l, nil)
 		l.makeReady(list)
-		e.serveWaiting(&l)
+		e.serveWaiting(&l, e.presentTerms())
 		l.unlock(e.Store)
 	}
 }

@@ -22,21 +22,6 @@ func (l *Libraries) Specs() []*command.Spec {
 	)
 	all := []string{"request_policy:all_shards", "response_policy:all_succeeded"}
 	scripting := []string{"scripting"}
-	undeclared := func(argv [][]byte) bool {
-		_, k := l.find(argv[1])
-		// A call without keys holds no slot lock, so FUNCTION LOAD may still replace its function.
-		return k != nil && k.uses != declaredKeys || string(argv[2]) == "0"
-	}
-	stays := func(argv [][]byte) bool {
-		_, k := l.find(argv[1])
-		return l.staysInSlot(k)
-	}
-	says := func(f command.Flags) func([][]byte) command.Flags {
-		return func(argv [][]byte) command.Flags {
-			_, k := l.find(argv[1])
-			return k.says(f)
-		}
-	}
 	return append(l.evalSpecs(), []*command.Spec{
 		{Name: "function", Group: command.Scripting, Since: "7.0.0", Arity: -2, Complexity: "Depends on the subcommand.",
 			Summary: "A container for function commands.", Categories: []string{"-scripting"}, Subs: []*command.Spec{
@@ -67,10 +52,10 @@ func (l *Libraries) Specs() []*command.Spec {
 		l.scriptSpec(),
 		{Name: "fcall", Group: command.Scripting, Since: "7.0.0", Arity: -3, Complexity: "Depends on the function.",
 			Summary: "Runs a function.", Syntax: "function numkeys [key...] [arg...]",
-			Flags: scriptFlags | command.MayReplicate | command.ShowsData, Categories: scripting, Keys: scriptKeys(command.RW | command.Access | command.Update), UndeclaredKeys: undeclared, StaysInSlot: stays, Says: says(scriptFlags | command.MayReplicate), Run: l.fcall},
+			Flags: scriptFlags | command.MayReplicate | command.ShowsData, Categories: scripting, Keys: scriptKeys(command.RW | command.Access | command.Update), Program: l.find, Run: l.fcall},
 		{Name: "fcall_ro", Group: command.Scripting, Since: "7.0.0", Arity: -3, Complexity: "Depends on the function.",
 			Summary: "Runs a read-only function.", Syntax: "function numkeys [key...] [arg...]",
-			Flags: scriptFlags | command.ReadOnly, Categories: scripting, Keys: scriptKeys(command.RO | command.Access), UndeclaredKeys: undeclared, StaysInSlot: stays, Says: says(scriptFlags | command.ReadOnly), Run: l.fcall},
+			Flags: scriptFlags | command.ReadOnly, Categories: scripting, Keys: scriptKeys(command.RO | command.Access), Program: l.find, Run: l.fcall},
 	}...)
 }
 
@@ -152,7 +137,7 @@ func (l *Libraries) restore(c *command.Ctx) {
 		c.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 		return
 	}
-	if c.Env.Limits().AnyDumpVersion {
+	if c.Limits().AnyDumpVersion {
 		c.Argv[2] = rdb.WithKnownVersion(c.Argv[2])
 	}
 	var libs []*Library

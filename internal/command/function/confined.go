@@ -9,7 +9,7 @@ import (
 )
 
 // A script that builds key names can run at the same time as others if it is confined to the slot of its
-// declared keys (command.Spec.StaysInSlot). Whether it is must be known before it starts. A script that was only
+// declared keys (command.Program.OneSlot). Whether it is must be known before it starts. A script that was only
 // expected to stay in its slot could deadlock with another after both have written, and nothing can undo writes.
 
 // keyUse is what the text of a script proves about the keys that it uses.
@@ -20,15 +20,6 @@ const (
 	builtKeys                  // any that it names in a command
 	allKeys                    // it may call a command on all keys, such as SCAN
 )
-
-// staysInSlot reports whether k is confined to its slot in a cluster. Scripts with flags are anyway, unless
-// they call a command on all keys. cluster-scripts-one-slot confines the others. k may be nil.
-func (l *Libraries) staysInSlot(k *code) bool {
-	if k == nil || k.allowCross {
-		return false
-	}
-	return k.declared && k.uses != allKeys || l.Env != nil && l.Env.Limits().ScriptsOneSlot
-}
 
 // keyUseOf inspects a script. When in doubt it must return allKeys: only such a script can always get
 // further locks.

@@ -15,7 +15,10 @@ import (
 
 // code is a compiled script, or what is known of a function before it runs.
 type code struct {
-	name     string // its digest
+	command.Program // see describe
+
+	lib      *Library // of a function
+	name     string   // its digest
 	proto    *lua.Proto
 	err      string // why it cannot run
 	function bool
@@ -49,23 +52,33 @@ func (k *code) flags(names []string) (bad string, ok bool) {
 	return "", true
 }
 
-// says returns the flags of a call, given the command's own flags f. k may be nil.
-func (k *code) says(f command.Flags) command.Flags {
+// describe fills in what the engine must know of k. A script without flags is checked at each of its calls.
+func (k *code) describe() {
+	p := &k.Program
+	p.Code, p.Undeclared = k, k.uses != declaredKeys
+	if !k.declared || k.err != "" {
+		return
+	}
+	p.OneSlot, p.AnySlot = k.uses != allKeys, k.allowCross
 	switch {
-	case k == nil || !k.declared || k.err != "":
-		return f // checked when the script begins (engine.Script.Prepare)
 	case k.readOnly:
-		f &^= command.MayReplicate
+		p.Clear = command.MayReplicate
+	case k.allowOOM:
+		p.Set = command.Write
 	default:
-		f |= command.Write
-		if !k.allowOOM {
-			f |= command.DenyOOM
-		}
+		p.Set = command.Write | command.DenyOOM
 	}
 	if !k.allowStale {
-		f &^= command.Stale
+		p.Clear |= command.Stale
 	}
-	return f
+}
+
+// program returns k for the engine, or nil if k is nil.
+func (k *code) program() *command.Program {
+	if k == nil {
+		return nil
+	}
+	return &k.Program
 }
 
 // bodyText returns the body of a script, which never changes, as a string without a copy.
@@ -74,6 +87,7 @@ func bodyText(body []byte) string { return unsafe.String(unsafe.SliceData(body),
 // compile makes a script ready to run. The code refers to body, which must not change.
 func (l *Libraries) compile(body []byte, name string) *code {
 	k := &code{name: name}
+	defer k.describe()
 	src := bodyText(body)
 	if strings.HasPrefix(src, "#!") {
 		first, _, ok := strings.Cut(src, "\n")
@@ -263,22 +277,20 @@ func (l *Libraries) findDigest(sha []byte) *code {
 
 // evalSpecs returns EVAL and the related commands.
 func (l *Libraries) evalSpecs() []*command.Spec {
-	spec := func(name, since, what string, f command.Flags, keys command.KeyFlags, run func(*command.Ctx), find func(argv [][]byte) *code) *command.Spec {
+	spec := func(name, since, what string, f command.Flags, keys command.KeyFlags, run func(*command.Ctx), find func(argv [][]byte) *command.Program) *command.Spec {
 		return &command.Spec{Name: name, Group: command.Scripting, Since: since, Arity: -3, Complexity: "Depends on the script.", Summary: what,
 			Syntax: map[bool]string{true: "sha1", false: "script"}[strings.HasPrefix(name, "evalsha")] + " numkeys [key...] [arg...]",
-			Flags:  scriptFlags | f, Categories: []string{"scripting"}, Keys: scriptKeys(keys), Run: run,
-			UndeclaredKeys: func(argv [][]byte) bool {
-				k := find(argv)
-				return k == nil || k.uses != declaredKeys // an unknown script may be loaded before the call runs
-			},
-			StaysInSlot: func(argv [][]byte) bool { return l.staysInSlot(find(argv)) },
-			Says:        func(argv [][]byte) command.Flags { return find(argv).says(scriptFlags | f) }}
+			Flags:  scriptFlags | f, Categories: []string{"scripting"}, Keys: scriptKeys(keys), Run: run, Program: find}
 	}
-	byText := func(argv [][]byte) *code { return l.script(argv[1]) }
-	bySHA := func(argv [][]byte) *code { return l.digest(argv[1]) }
+	byText := func(argv [][]byte) *command.Program { return l.script(argv[1]).program() }
+	bySHA := func(argv [][]byte) *command.Program { return l.digest(argv[1]).program() }
 	eval := func(c *command.Ctx) {
 		engine.SessionOf(c).MonitorScript(c)
-		l.eval(c, l.script(c.Arg(1)))
+		k := c.Program.Code.(*code)
+		if own := engine.SessionOf(c).OwnScripts(); own != nil && k.err == "" {
+			own.Load(k.name, l.script(c.Arg(1)).program()) // the transaction may have flushed it
+		}
+		l.eval(c, k)
 	}
 	evalsha := func(c *command.Ctx) {
 		engine.SessionOf(c).MonitorScript(c)
@@ -287,13 +299,13 @@ func (l *Libraries) evalSpecs() []*command.Spec {
 				return
 			}
 		}
-		k := l.digest(c.Arg(1))
-		if k == nil {
+		p := engine.SessionOf(c).OwnScripts().Find(c.Arg(1), c.Program)
+		if p == nil {
 			c.Error("NOSCRIPT No matching script. Please use EVAL.")
 			engine.SessionOf(c).Decline(c.ErrorText)
 			return
 		}
-		l.eval(c, k)
+		l.eval(c, p.Code.(*code))
 	}
 	return []*command.Spec{
 		spec("eval", "2.6.0", "Runs a script.", command.MayReplicate, command.RW|command.Access|command.Update, eval, byText),
@@ -358,8 +370,8 @@ func (l *Libraries) may(c *command.Ctx, k *code) bool {
 	switch {
 	case k.err != "":
 		c.Error(k.err)
-	case k.declared && k.noCluster && c.Env.Limits().ClusterMode && !c.Client.OneShard() && c.DB.Pin() == store.NoPin &&
-		!engine.SessionOf(c).Engine().View().Standalone():
+	case k.declared && k.noCluster && c.Limits().ClusterMode && !c.Client.OneShard() && c.DB.Pin() == store.NoPin &&
+		!engine.SessionOf(c).Standalone():
 		c.Error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
 	case k.declared && !k.readOnly && c.Spec.Flags&command.ReadOnly != 0:
 		c.Error("ERR Can not execute a script with write flag using *_ro command.")

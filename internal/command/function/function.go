@@ -16,9 +16,8 @@
 // still kept, so that a save or a full sync does not drop it.
 //
 // A script counts as using only its declared keys if its text proves that every key comes from KEYS
-// (lua/inspect.go). Anything that the inspection cannot follow needs the lock for undeclared keys,
-// and so does an FCALL without keys, whose function may be replaced after it was admitted. A script
-// that was misjudged still gets more locks (Store.LockMoreLate), and fails only if that would
+// (lua/inspect.go). Anything that the inspection cannot follow needs the lock for undeclared keys.
+// A script that was misjudged still gets more locks (Store.LockMoreLate), and fails only if that would
 // deadlock.
 package function
 
@@ -47,6 +46,7 @@ type Library struct {
 
 	proto *lua.Proto
 	uses  keyUse
+	ran   bool // it has registered its functions within loadTime
 }
 
 func (lib *Library) bytes() int64 {
@@ -67,7 +67,7 @@ type Function struct {
 type Libraries struct {
 	mu         sync.Mutex
 	named      map[string]*Library
-	functions  map[string]place   // by name in lower case
+	functions  map[string]*code   // by name in lower case
 	scripts    map[string]*script // by digest (script.go)
 	bodies     map[string]*code   // by text
 	evals      []evaled           // scripts of EVAL, the oldest first
@@ -89,33 +89,32 @@ type Libraries struct {
 	settings [2]lualib.Settings // for scripts and for functions
 
 	// Set these before anything runs. Table returns the server's commands. The others are
-	// the server's log, how much memory a script may use (0: no limit), whether scripts have
+	// the server's log, whether scripts have
 	// getfenv, setfenv and newproxy, and the seconds that os.clock returns.
 	Table      func() *command.Table
 	Log        *slog.Logger
-	Memory     func() int64
 	Deprecated func() bool
 	Seconds    func() float64
 	// Env, if set, says in which dialect errors are.
 	Env *command.Env
-	// Added, if set, is called after functions were added or replaced.
-	Added func()
+	// Changed, if set, is called after functions were added, replaced or deleted.
+	Changed func()
 	// Sharing is set in a cluster.
 	Sharing *Sharing
 	taken   map[string]*Library // last changed by Take, nil if deleted; under the global lock
 }
 
-func (l *Libraries) memoryLimit() int {
-	if l.Memory == nil {
-		return 0
+// noteChange calls Changed.
+func (l *Libraries) noteChange() {
+	if l.Changed != nil {
+		l.Changed()
 	}
-	return int(l.Memory())
 }
 
 // runLimit returns the memory limit of the script that c runs. A script from a primary or a file must
 // have the result that it had before, so the container does not limit it.
 func (l *Libraries) runLimit(c *command.Ctx) int {
-	limit := l.memoryLimit()
+	limit := int(c.Limits().ScriptMemory)
 	if c.Env.ContainerRoom.Load() == 0 || c.NoReplyLimit {
 		return limit
 	}
@@ -180,11 +179,11 @@ func (l *Libraries) add(libs []*Library, replace bool) error {
 	}
 	for name, at := range functions {
 		if old, ok := l.functions[name]; ok && fresh[old.lib.Name] == nil {
-			return &ConflictError{at.code.name, old.lib.Name}
+			return &ConflictError{at.name, old.lib.Name}
 		}
 	}
 	if l.named == nil {
-		l.named, l.functions = map[string]*Library{}, map[string]place{}
+		l.named, l.functions = map[string]*Library{}, map[string]*code{}
 	}
 	for name, lib := range fresh {
 		l.drop(name)
@@ -192,9 +191,7 @@ func (l *Libraries) add(libs []*Library, replace bool) error {
 	}
 	maps.Copy(l.named, fresh)
 	maps.Copy(l.functions, functions)
-	if l.Added != nil {
-		l.Added()
-	}
+	l.noteChange()
 	return nil
 }
 
@@ -207,6 +204,7 @@ func (l *Libraries) drop(name string) {
 		}
 		delete(l.named, name)
 		l.libBytes -= lib.bytes()
+		l.noteChange()
 	}
 }
 
@@ -227,6 +225,7 @@ func (l *Libraries) Clear() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.named, l.functions, l.libBytes = nil, nil, 0
+	l.noteChange()
 }
 
 // All returns the libraries, sorted by name.

@@ -35,6 +35,7 @@ func (l *Libraries) prepare(lib *Library) error {
 	if _, err := r.load(lib); err != nil {
 		return err
 	}
+	lib.ran = true
 	delete(r.libs, lib) // it may still be refused
 	if len(lib.Functions) == 0 {
 		return errors.New("No functions registered")
@@ -50,6 +51,9 @@ func (r *runner) load(lib *Library) (map[string]lua.Value, error) {
 	script := r.script
 	r.script, r.loading, r.found, r.first = nil, lib, map[string]lua.Value{}, lib.Functions == nil
 	late := time.AfterFunc(loadTime, func() { r.st.Stop(errTimeout) })
+	if lib.ran { // a stalled process must not fail a call in the middle of a transaction
+		late.Stop()
+	}
 	// Functions defined now must see the usual globals when they run later.
 	g := r.st.Globals
 	*g, *r.loadTime = *r.loadTime, *g
@@ -150,10 +154,11 @@ func (r *runner) register(t *lua.Thread, args []lua.Value) []lua.Value {
 	if !validName(f.Name) {
 		r.fail("ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long")
 	}
-	f.code = &code{name: f.Name, function: true, declared: true, uses: r.loading.uses}
+	f.code = &code{name: f.Name, function: true, declared: true, uses: r.loading.uses, lib: r.loading}
 	if _, ok := f.code.flags(f.Flags); !ok {
 		r.fail("ERR unknown flag given")
 	}
+	f.code.describe()
 	if !r.found[f.Name].IsNil() {
 		r.fail("ERR Function already exists in the library")
 	}
@@ -164,32 +169,32 @@ func (r *runner) register(t *lua.Thread, args []lua.Value) []lua.Value {
 	return nil
 }
 
-// find returns the function with a name, and its library.
-func (l *Libraries) find(name []byte) (*Library, *code) {
+// find returns the function that FCALL names, or nil.
+func (l *Libraries) find(argv [][]byte) *command.Program {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	at, ok := l.functions[strings.ToLower(string(name))]
-	if !ok {
-		return nil, nil
-	}
-	return at.lib, at.code
+	return l.functions[strings.ToLower(string(argv[1]))].program()
 }
 
 // fcall runs FCALL and FCALL_RO.
 func (l *Libraries) fcall(c *command.Ctx) {
 	engine.SessionOf(c).MonitorScript(c)
-	lib, k := l.find(c.Arg(1))
-	if k == nil {
+	p := c.Program
+	if c.Global { // only its own transaction can have changed the functions
+		p = l.find(c.Argv)
+	}
+	if p == nil {
 		c.Error(errNotFound)
 		return
 	}
+	k := p.Code.(*code)
 	n, ok := keyCount(c, "ERR Bad number of keys provided")
 	if !ok || !l.may(c, k) {
 		return
 	}
 	r := l.takeRunner(forFunctions)
 	defer l.putRunner(r)
-	found, err := r.load(lib)
+	found, err := r.load(k.lib)
 	if err != nil {
 		c.Error("ERR " + err.Error())
 		return
@@ -206,22 +211,16 @@ func (l *Libraries) fcall(c *command.Ctx) {
 
 // index builds the table of functions. It returns an error if two libraries have a function
 // with the same name. The caller holds l.mu.
-func index(named map[string]*Library) (map[string]place, error) {
-	all := make(map[string]place)
+func index(named map[string]*Library) (map[string]*code, error) {
+	all := make(map[string]*code)
 	for _, lib := range named {
 		for _, f := range lib.Functions {
 			name := strings.ToLower(f.Name)
 			if old, twice := all[name]; twice && old.lib != lib {
 				return nil, &ConflictError{f.Name, old.lib.Name}
 			}
-			all[name] = place{lib, f.code}
+			all[name] = f.code
 		}
 	}
 	return all, nil
-}
-
-// place says where a function is.
-type place struct {
-	lib  *Library
-	code *code
 }

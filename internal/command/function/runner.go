@@ -539,7 +539,7 @@ func (l *Libraries) answer(c *command.Ctx, name string, results []lua.Value, err
 		return
 	}
 	mark := c.Defer()
-	w := replier{c: c, root: results[0], three: proto == 3, end: c.Len() + cmp.Or(l.memoryLimit(), maxReply)}
+	w := replier{c: c, root: results[0], three: proto == 3, end: c.Len() + cmp.Or(int(c.Limits().ScriptMemory), maxReply)}
 	if w.reply(results[0], 0); w.failed != "" {
 		c.Rewind(mark)
 		c.Mismatch(w.failed)

@@ -78,39 +78,43 @@ func (in invocation) ask(f func(*runner)) (called bool) {
 		if waits++; !r.awaitsLock.Load() {
 			waits = 0
 		}
-		ended := r.began.Load() == 0 || r.serial.Load() != in.serial
-		if (ended || waits >= blockedChecks) && decided.CompareAndSwap(false, true) {
+		if (in.ended() || waits >= blockedChecks) && decided.CompareAndSwap(false, true) {
 			return false
 		}
 	}
 }
 
-// KillOldest ends the script or function that has been running longest. It reports whether
-// it could: a script that has written cannot be ended.
-func (l *Libraries) KillOldest() bool {
-	return l.kill(false, false) == "" || l.kill(true, false) == ""
+func (in invocation) ended() bool { return in.r.began.Load() == 0 || in.r.serial.Load() != in.serial }
+
+// KillOldest ends the script or function that has been running longest, if it began no later than
+// beganBy (engine.Engine.Elapsed). It reports whether it could: a script that has written cannot be ended.
+func (l *Libraries) KillOldest(beganBy int64) bool {
+	old := func(in invocation) bool { return in.began <= beganBy }
+	return l.kill(false, false, old) == "" || l.kill(true, false, old) == ""
 }
 
 // CutOldest is KillOldest for a server that has to end: it also ends a script that has
 // written something, as if that had failed there.
 func (l *Libraries) CutOldest() bool {
-	return l.kill(false, true) == "" || l.kill(true, true) == ""
+	all := func(invocation) bool { return true }
+	return l.kill(false, true, all) == "" || l.kill(true, true, all) == ""
 }
 
 const errNotBusy = "NOTBUSY No scripts in execution right now."
 
-// kill ends the script, or function, that has been running longest, and returns the error
-// reply, "" if it succeeded. Only with force it ends one that has written something.
-func (l *Libraries) kill(function, force bool) string {
+// kill ends the oldest script, or function, among those that are due, and returns the error reply, "" if it
+// succeeded. Only with force it ends one that has written something, or whose transaction has.
+func (l *Libraries) kill(function, force bool, due func(invocation) bool) string {
 	why, spared := errKilled, false
 	if function {
 		why = errKilledFn
 	}
-	if !l.askOldest(function, func(r *runner) {
-		if spared = r.script.Wrote && !force; !spared {
+	end := func(r *runner) {
+		if spared = r.script.Wrote() && !force; !spared {
 			r.st.Fail(why)
 		}
-	}) {
+	}
+	if !slices.ContainsFunc(l.invocations(function), func(in invocation) bool { return due(in) && in.ask(end) }) {
 		return errNotBusy
 	}
 	if spared {
@@ -119,11 +123,28 @@ func (l *Libraries) kill(function, force bool) string {
 	return ""
 }
 
+// defaultSlowMillis is when a script may be killed if busy-reply-threshold is 0.
+const defaultSlowMillis = 1000
+
+// awaitSlow waits until the script is slow, which is when Redis would read a SCRIPT KILL. It returns
+// false if the script ends first or is blocked, or if the session is killed.
+func (in invocation) awaitSlow(s *engine.Session) bool {
+	for waits := 0; !in.ended() && !s.Closing() && waits < blockedChecks; <-s.Engine().Clock.After(askAgain) {
+		if w := s.Engine().Watchdog; w == nil || s.Elapsed()-in.began >= cmp.Or(w.Threshold(), defaultSlowMillis) {
+			return true
+		}
+		if waits++; !in.r.awaitsLock.Load() {
+			waits = 0
+		}
+	}
+	return false
+}
+
 // killed runs SCRIPT KILL and FUNCTION KILL.
 func (l *Libraries) killed(c *command.Ctx, function bool) {
 	text := errNotBusy
 	if !c.Scripted { // a script would wait for its own answer
-		text = l.kill(function, false)
+		text = l.kill(function, false, func(in invocation) bool { return in.awaitSlow(engine.SessionOf(c)) })
 	}
 	switch {
 	case text == "":

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // script is a script that can be called by its digest. saved is set if it came from a file
@@ -94,7 +95,7 @@ func (l *Libraries) scriptSpec() *command.Spec {
 						"DEBUG <YES|SYNC|NO>",
 						"    Run the next script of EVAL in the debugger; only with SYNC it may write.",
 						"KILL",
-						"    End the script that has run longest, if it has written nothing.",
+						"    End the script that has run longest, once it is slow, if it has written nothing.",
 						"SHOW <sha1>",
 						"    Return the text of a script.")
 				}},
@@ -126,6 +127,7 @@ func (l *Libraries) scriptFlush(c *command.Ctx) {
 		l.recentText[i].Store(nil)
 	}
 	l.mu.Unlock()
+	engine.SessionOf(c).OwnScripts().Flush()
 	l.settings[forScripts].Reset()
 	c.OK()
 }
@@ -148,6 +150,7 @@ func (l *Libraries) scriptLoad(c *command.Ctx) {
 	s.saved = s.saved || c.Expire == command.ExpireIgnore // it came from a log or the primary
 	l.setCode(s, k)
 	l.mu.Unlock()
+	engine.SessionOf(c).OwnScripts().Load(k.name, k.program())
 	c.BulkString(k.name)
 }
 

@@ -9,6 +9,9 @@ type Watchdog struct {
 	ThresholdMillis func() int64 // 0: no script is slow
 }
 
+// Threshold implements engine.Watchdog.
+func (w *Watchdog) Threshold() int64 { return w.ThresholdMillis() }
+
 // SlowScript reports whether a script has run for longer than the threshold. With keyless, only
 // scripts that declare no keys count.
 func (w *Watchdog) SlowScript(keyless bool) bool {

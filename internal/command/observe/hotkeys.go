@@ -91,7 +91,7 @@ func (h *hotKeys) start(c *command.Ctx) {
 			m.costs.Ratio = positive(a, math.MaxInt32, "ERR SAMPLE ratio must be positive")
 		case !a.Is("slots"):
 			a.Syntax()
-		case !c.Env.Limits().ClusterMode:
+		case !c.Limits().ClusterMode:
 			a.Fail("ERR SLOTS parameter cannot be used in non-cluster mode")
 		case m.costs.Slots != nil:
 			a.Fail("ERR SLOTS parameter already specified")

@@ -15,12 +15,12 @@ const ErrUnserved = "CLUSTERDOWN Hash slot not served"
 
 // Check decides about a command with at least one key, as far as the view alone can. It returns an
 // error reply, or "" to serve the command, or ask if the Router must decide. leaseOver says that the
-// Lease has run out.
-func (v *View) Check(keys []command.Key, leaseOver bool) (reply string, ask bool) {
+// Lease has run out. spans is asked whether keys of several slots may be used together.
+func (v *View) Check(keys []command.Key, leaseOver bool, spans func() bool) (reply string, ask bool) {
 	slot := keys[0].Slot
 	for i := 1; i < len(keys); i++ {
 		if keys[i].Slot != slot {
-			if v.Router != nil && v.Router.SpansSlots() {
+			if spans() {
 				break
 			}
 			// If nobody serves the first slot, that error comes first.

@@ -17,10 +17,12 @@ import (
 // mode, which slots it serves. It is immutable, and the engine replaces it without locks, so
 // that no command delays what the cluster has decided. A command loads it once, after it
 // has taken its slot locks, and uses it to its end. To be sure that no command still uses
-// an older view, pass over all locks afterwards (store.Pass).
+// an older view, wait for the running ones afterwards (engine.Engine.AwaitSlots).
 type View struct {
 	Replica bool // writes are refused, and keys do not expire by themselves
 	Cluster bool
+	// Demotions is how often the node has become a replica. The engine sets it.
+	Demotions uint32
 
 	// Own has a bit for each slot that this node serves unconditionally: it owns the slot,
 	// no migration is under way, and the cluster state is ok. Router decides about the
@@ -40,6 +42,9 @@ type View struct {
 
 // Owns reports whether this node serves slot unconditionally.
 func (v *View) Owns(slot uint16) bool { return v.Own[slot>>6]&(1<<(slot&63)) != 0 }
+
+// Foreign reports whether another node has the slot.
+func (v *View) Foreign(slot uint16) bool { return v.Router != nil && v.Router.Foreign(slot) }
 
 // Standalone reports whether this cluster node behaves like a standalone server.
 func (v *View) Standalone() bool { return v.Router != nil && v.Router.Standalone() }
@@ -84,13 +89,16 @@ type Router interface {
 	Route(q *Query) string
 	// Unserved reports whether no node has the slot.
 	Unserved(slot uint16) bool
+	// Foreign reports whether another node has the slot.
+	Foreign(slot uint16) bool
 	// Standalone reports whether one shard owns all slots and behaves like a standalone server.
 	Standalone() bool
 	// ReportsStandalone reports whether such a node also calls itself standalone.
 	ReportsStandalone() bool
-	// SpansSlots reports whether a command with keys in several slots may run, and counts it if so.
-	// All slots then have the same route.
+	// SpansSlots reports whether a command with keys in several slots may run. All slots then have
+	// the same route. CountSpan counts such a command.
 	SpansSlots() bool
+	CountSpan()
 }
 
 // Later is what a Router replies for a slot that is shut (engine.Engine.ShutSlots): the command waits for

@@ -79,7 +79,7 @@ func (c *Client) MemUsed() int64 {
 // calls count, not the script itself.
 func (c *Client) Remember(cmd *command.Ctx) {
 	o, spec := c.options.Load(), cmd.Spec
-	if o == nil || o.bcast || spec.Flags&command.ReadOnly == 0 || spec.Flags&command.PubSubFlag != 0 || spec.UndeclaredKeys != nil ||
+	if o == nil || o.bcast || spec.Flags&command.ReadOnly == 0 || spec.Flags&command.PubSubFlag != 0 || spec.Program != nil ||
 		o.optin && !c.caching || o.optout && c.caching {
 		return
 	}

@@ -13,10 +13,10 @@ import (
 type DB struct {
 	st           *Store
 	index        int // number that SELECT uses; changed under the global lock
+	place        int // its first index, which SwapDB does not change
 	table        *[Slots]slot
 	sizes        *dbSizes
-	pin          atomic.Int32 // Pin minus NoPin
-	demand       atomic.Pointer[Demand]
+	pin          atomic.Int32                    // Pin minus NoPin
 	_            [64]byte                        // every command reads the fields above, and many write those below
 	expiring     atomic.Int64                    // keys with an expiry
 	withFieldTTL atomic.Int64                    // hashes with fields that expire

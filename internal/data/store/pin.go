@@ -53,25 +53,46 @@ type Demand struct {
 	Refusal string
 }
 
-// SetDemand sets the database's Demand, or removes it. It needs no lock.
-func (db *DB) SetDemand(d *Demand) {
-	if old := db.demand.Load(); (old == nil) != (d == nil) || d != nil && *d != *old {
-		db.demand.Store(d)
-		db.st.pinChanges.Add(1)
+// Demands has the Demand of each database at one moment, by DB.place. It never changes, and may be nil.
+type Demands []*Demand
+
+// Demands returns the present demands.
+func (st *Store) Demands() *Demands { return st.demands.Load() }
+
+func (all *Demands) of(db *DB) *Demand {
+	if all == nil || db.place >= len(*all) {
+		return nil
 	}
+	return (*all)[db.place]
 }
 
-// Refusal returns the error reply for commands on the database's keys, or "".
-func (db *DB) Refusal() string {
-	if d := db.demand.Load(); d != nil && d.Pin != db.Pin() {
+// SetDemand sets the database's Demand, or removes it. It needs no lock, but only one goroutine may
+// call it at a time.
+func (db *DB) SetDemand(d *Demand) {
+	all := db.st.Demands()
+	if old := all.of(db); old == d || old != nil && d != nil && *d == *old {
+		return
+	}
+	next := make(Demands, max(db.st.DBs(), db.place+1))
+	if all != nil {
+		copy(next, *all)
+	}
+	next[db.place] = d
+	db.st.demands.Store(&next)
+	db.st.pinChanges.Add(1)
+}
+
+// Refusal returns the error reply for commands on the keys of a database, or "".
+func (all *Demands) Refusal(db *DB) string {
+	if d := all.of(db); d != nil && d.Pin != db.Pin() {
 		return d.Refusal
 	}
 	return ""
 }
 
-// DemandedPin returns the pin that the database has, or must get before it is used.
-func (db *DB) DemandedPin() int {
-	if d := db.demand.Load(); d != nil && d.Pin >= NoPin {
+// Pin returns the pin that a database has, or must get before it is used.
+func (all *Demands) Pin(db *DB) int {
+	if d := all.of(db); d != nil && d.Pin >= NoPin {
 		return d.Pin
 	}
 	return db.Pin()

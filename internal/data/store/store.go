@@ -63,6 +63,7 @@ type Store struct {
 	dbs        []atomic.Pointer[DB] // replaced only under the global lock
 	seen       atomic.Int32         // how many of them clients can use
 	pinChanges atomic.Uint32
+	demands    atomic.Pointer[Demands]
 	undeclared lock // see LockUndeclared
 	wanted     wantedLock
 	snap       snapshotState
@@ -81,7 +82,7 @@ func New(heap *mem.Heap, types *Types, n int) *Store {
 	tables := tablesOf(heap, n)
 	sizes := unsafe.Slice((*dbSizes)(unsafe.Pointer(unsafe.SliceData(heap.Zeroes(n*int(unsafe.Sizeof(dbSizes{})), 0)))), n)
 	for i := range st.dbs {
-		st.dbs[i].Store(&DB{st: st, index: i, table: &tables[i], sizes: &sizes[i]})
+		st.dbs[i].Store(&DB{st: st, index: i, place: i, table: &tables[i], sizes: &sizes[i]})
 	}
 	st.published.dbs = make([]keyCounter, n)
 	st.seen.Store(int32(n))

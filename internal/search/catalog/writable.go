@@ -28,8 +28,9 @@ func (cat *Catalog) unverified() bool {
 // BeginWrite is Writable for a command without keys. The engine has not asked the cluster about it and, unless it has
 // the global lock, has admitted it before it took any lock.
 func (cat *Catalog) BeginWrite(c *command.Ctx) error {
-	switch {
-	case engine.SessionOf(c).IsPrimary():
+	switch s := engine.SessionOf(c); {
+	case s.IsPrimary():
+	case s.InTransaction() && s.View().Held != nil: // the node was serving when it admitted the transaction
 	case !c.Global:
 		c.LogOn = cat.e.LogOn()
 		return cat.Writable()

@@ -50,7 +50,7 @@ func (s *Search) openCursor(c *command.Ctx, name string, plan *aggregate.Plan, r
 		count: cmp.Or(plan.CursorCount, cursorRows), maxIdle: time.Duration(min(cmp.Or(plan.MaxIdleMs, idleMs), idleMs)) * time.Millisecond}
 	n, id := min(cur.count, len(rows)), 0
 	if n < len(rows) {
-		if id, err = s.cursors.add(cur, rows[n:], c.Env.MemoryLimit()); err != nil {
+		if id, err = s.cursors.add(cur, rows[n:], c.MemoryLimit()); err != nil {
 			return err
 		}
 	}

@@ -54,7 +54,7 @@ func New(cfg *config.Config, log *slog.Logger, clock *clock.Clock, heap *mem.Hea
 // Attach gives the Limiter the other users of memory.
 func (l *Limiter) Attach(e *engine.Engine, clients *netio.Server) {
 	l.engine, l.net = e, clients
-	e.Env.Headroom, e.Env.ScriptLimit = l.freeHeadroom, l.ScriptLimit
+	e.Env.Headroom = l.freeHeadroom
 }
 
 // Refresh reads the limits from the configuration. Eviction cannot be undone, so call it only
@@ -227,9 +227,6 @@ func (l *Limiter) LimitClients() {
 	}
 	l.engine.LimitClients(lowerLimit(limit, l.clientMemoryLimit()))
 }
-
-// ScriptLimit returns how many bytes one script may take.
-func (l *Limiter) ScriptLimit() int64 { return l.BufferLimit(l.cfg.ScriptMemory.Get()) }
 
 // collapseTime is roughly how much of each second is spent on turning small memory pages
 // into huge ones.

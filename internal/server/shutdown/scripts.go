@@ -17,7 +17,7 @@ func (c *Coordinator) endScripts(over <-chan struct{}) {
 			return
 		case <-time.After(scriptPoll):
 		}
-		if c.o.Engine.ScriptBusy() && !c.o.Scripts.KillOldest() && !told {
+		if c.o.Engine.ScriptBusy() && !c.o.Scripts.KillOldest(c.o.Engine.Elapsed()-c.o.Config.BusyReplyThreshold.Get()) && !told {
 			told = true
 			c.o.Log.Warn("Waiting for a script that has written. SHUTDOWN NOSAVE aborts the script and discards its writes.")
 		}
@@ -43,7 +43,7 @@ func (c *Coordinator) awaitCommands(over <-chan struct{}) {
 			return
 		case <-time.After(scriptPoll):
 		}
-		if !c.o.Scripts.KillOldest() && time.Since(began) >= patience && c.o.Scripts.CutOldest() {
+		if !c.o.Scripts.KillOldest(c.o.Engine.Elapsed()) && time.Since(began) >= patience && c.o.Scripts.CutOldest() {
 			c.o.Log.Warn("A running script was aborted. The writes that it had already made are kept")
 		}
 	}

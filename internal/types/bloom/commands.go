@@ -51,7 +51,7 @@ type options struct {
 }
 
 func defaults(c *command.Ctx) options {
-	m := &c.Env.Limits().Modules
+	m := &c.Limits().Modules
 	return options{rate: m.BloomErrorRate, capacity: m.BloomCapacity, expansion: m.BloomExpansion}
 }
 

@@ -52,7 +52,7 @@ type options struct {
 }
 
 func defaults(c *command.Ctx) options {
-	m := &c.Env.Limits().Modules
+	m := &c.Limits().Modules
 	return options{capacity: max(m.CuckooCapacity, 2*m.CuckooBucketSize), bucketSize: m.CuckooBucketSize, iterations: m.CuckooIterations, expansion: m.CuckooExpansion}
 }
 
@@ -144,7 +144,7 @@ func add(c *command.Ctx, opt options, first int) {
 		return
 	}
 	f, start, i := handleOf(c), c.Defer(), first
-	if !created && c.Priority() != store.Replaying && !prob.CheckData(c, int64(f.Len()) < c.Env.Limits().Modules.CuckooMaxLayers, "Maximum expansions reached") {
+	if !created && c.Priority() != store.Replaying && !prob.CheckData(c, int64(f.Len()) < c.Limits().Modules.CuckooMaxLayers, "Maximum expansions reached") {
 		return
 	}
 	for ; i < len(c.Argv); i++ {

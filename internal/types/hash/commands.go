@@ -215,7 +215,7 @@ func hashSet(c *command.Ctx, o *store.Obj, field, value []byte) (added bool) {
 		return added
 	}
 	if o.Layout() == listpack {
-		l := c.Env.Limits()
+		l := c.Limits()
 		if len(field) <= l.HashValue && len(value) <= l.HashValue &&
 			ds.LPSafeToAdd(ds.LP(o.Bytes()), ds.LPSizeAtMost(field)+ds.LPSizeAtMost(value)) {
 			added = ds.LPSetPair(o, field, value)
@@ -243,7 +243,7 @@ func hashSetTimed(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (
 		_, lives = Get(c, o, field)
 	}
 	if o.Layout() == listpackTTL {
-		l := c.Env.Limits()
+		l := c.Limits()
 		if len(field) > l.HashValue || len(value) > l.HashValue ||
 			!ds.LPSafeToAdd(ds.LP(o.Bytes()), ds.LPElemSize(field)+ds.LPElemSize(value)+ds.LPIntSize(at)) {
 			hashConvertTimed(o, hashLen(o)+1)
@@ -251,7 +251,7 @@ func hashSetTimed(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (
 	}
 	if o.Layout() == listpackTTL {
 		added = ttlpack.Set(o, field, value, at)
-		if n := hashLen(o); n > c.Env.Limits().HashEntries {
+		if n := hashLen(o); n > c.Limits().HashEntries {
 			hashConvertTimed(o, n)
 		}
 	} else {
@@ -406,7 +406,7 @@ func hset(c *command.Ctx) {
 		createHash(c, o)
 	}
 	pairs := (len(c.Argv) - 2) / 2
-	if o.Layout() == listpack && (pairs > c.Env.Limits().HashEntries || anyLonger(c.Argv[2:], c.Env.Limits().HashValue)) {
+	if o.Layout() == listpack && (pairs > c.Limits().HashEntries || anyLonger(c.Argv[2:], c.Limits().HashValue)) {
 		hashConvert(o, pairs)
 	}
 	added := int64(0)

@@ -94,7 +94,7 @@ func importSet(c *command.Ctx) {
 		c.Propagate(c.DelName(), c.Arg(2))
 	}
 	c.Create(2, o, listpack, ds.LPEmptySize)
-	if ds.LPInit(o); len(values) > c.Env.Limits().HashEntries || anyLonger(pairs, c.Env.Limits().HashValue) {
+	if ds.LPInit(o); len(values) > c.Limits().HashEntries || anyLonger(pairs, c.Limits().HashValue) {
 		hashConvert(o, len(values))
 	}
 	for i := 0; i < len(pairs); i += 2 {

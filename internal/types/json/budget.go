@@ -27,7 +27,7 @@ const uncheckedBytes = 1 << 20
 // budget returns how many bytes of working memory the command may use.
 func (c *call) budget() int {
 	most := c.MaxExpansion()
-	if scratch := c.Env.Limits().MaxString; scratch > 0 && !c.replaying() {
+	if scratch := c.Limits().MaxString; scratch > 0 && !c.replaying() {
 		most = min(most, scratch)
 	}
 	return int(most)
@@ -38,7 +38,7 @@ func (c *call) fitsBudget(n int) bool {
 	switch {
 	case int64(n) <= c.MaxExpansion():
 		return c.FitsScratch(int64(n))
-	case c.Env.MemoryLimit() > 0:
+	case c.MemoryLimit() > 0:
 		c.Error(command.ErrOverMaxMemory)
 	default:
 		c.Error(command.ErrNoRoom)

@@ -87,7 +87,7 @@ func (c *call) depthLimit() int {
 	if c.replaying() {
 		return maxStoredDepth
 	}
-	return int(c.Env.Limits().Modules.JSONMaxDepth)
+	return int(c.Limits().Modules.JSONMaxDepth)
 }
 
 // replaying reports whether the command comes from a primary or a log.
@@ -304,7 +304,7 @@ func (c *call) replyEach(last bool, reply func(result int64)) {
 
 // sizeLimit returns the most text that a document may have.
 func (c *call) sizeLimit() int {
-	if most := c.Env.Limits().Modules.JSONMaxBytes; most > 0 && !c.replaying() {
+	if most := c.Limits().Modules.JSONMaxBytes; most > 0 && !c.replaying() {
 		return int(min(most, maxDocument))
 	}
 	return maxDocument

@@ -83,7 +83,7 @@ func get(c *call) {
 		n := st.length(c.out)
 		if !c.fitsBudget(n - c.d.size) {
 			return
-		} else if int64(n) > min(c.Env.Limits().MaxBulk, maxDocument) {
+		} else if int64(n) > min(c.Limits().MaxBulk, maxDocument) {
 			c.Error(command.ErrTooLong)
 		} else if c.FitsScratch(int64(n)) && c.Fits(n) {
 			c.text(st.append(make([]byte, 0, n), c.out))

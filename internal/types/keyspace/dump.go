@@ -120,7 +120,7 @@ func restore(c *command.Ctx) {
 	if c.Env.AnyChecksum.Load() {
 		c.Argv[3] = rdb.FixChecksum(c.Argv[3])
 	}
-	if c.Env.Limits().AnyDumpVersion {
+	if c.Limits().AnyDumpVersion {
 		c.Argv[3] = rdb.WithKnownVersion(c.Argv[3])
 	}
 	build := c.Payloads()
@@ -141,7 +141,7 @@ func restore(c *command.Ctx) {
 		value.RefuseWrongLength()
 	}
 	key := command.KeyIn(c.DB, 1, c.Arg(1))
-	build.Limits = c.Env.Limits().Limits
+	build.Limits = c.Limits().Limits
 	build.Priority, build.MaxBytes = c.Priority(), c.MaxExpansion()
 	if err := build.Build(value, c.DB.Store(), store.StripeOf(key.Slot)); errors.Is(err, store.ErrFull) {
 		c.Error(command.ErrNoRoom)

@@ -73,7 +73,7 @@ func genericSpecs() []*command.Spec {
 func del(c *command.Ctx) {
 	o := c.Obj(0)
 	n := int64(0)
-	lazy := c.Spec.Name == "unlink" || c.Env.Limits().LazyUserDel
+	lazy := c.Spec.Name == "unlink" || c.Limits().LazyUserDel
 	for i := 1; i < len(c.Argv); i++ {
 		if c.Peek(i, o) {
 			o.DB().DeleteIn(o, lazy)
@@ -198,7 +198,7 @@ func reachDB(c *command.Ctx, arg []byte) {
 }
 
 // oneDB reports whether this is a cluster node without numbered databases.
-func oneDB(c *command.Ctx) bool { return c.Env.Limits().ClusterMode && c.DB.Store().DBs() == 1 }
+func oneDB(c *command.Ctx) bool { return c.Limits().ClusterMode && c.DB.Store().DBs() == 1 }
 
 func copyKey(c *command.Ctx) {
 	db, replace := c.DB, false
@@ -273,8 +273,8 @@ func mayCross(c *command.Ctx, to *store.DB) bool {
 	switch {
 	case to.Pin() != c.DB.Pin():
 		c.Error(command.ErrUnsharded)
-	case to.Refusal() != "" && c.Expire != command.ExpireIgnore:
-		c.Error(to.Refusal())
+	case c.Client != nil && c.Client.DBRefusal(to) != "" && c.Expire != command.ExpireIgnore:
+		c.Error(c.Client.DBRefusal(to))
 	default:
 		return true
 	}
@@ -415,7 +415,7 @@ func copyBytes(src *store.Obj) int64 {
 func copyValue(c *command.Ctx, src *store.Obj, db *store.DB, key []byte, dst *store.Obj) {
 	v := src.Bytes()
 	to := c.CreateIn(db, key, dst, src.Layout(), len(v), src.ExpireAt())
-	src.Impl().Copy(dst.Arena(), to, src.Arena(), v, &c.Env.Limits().Limits)
+	src.Impl().Copy(dst.Arena(), to, src.Arena(), v, &c.Limits().Limits)
 	dst.NoteFieldTime()
 	dst.Index()
 }

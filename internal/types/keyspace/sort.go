@@ -108,7 +108,7 @@ func sortNeedsGlobal(argv [][]byte) bool {
 // sortConfined reports whether patterns must stay in the slot of the key. With STORE that holds in a cluster
 // of one shard too, because replicas run the command again.
 func sortConfined(c *command.Ctx) bool {
-	if !c.Env.Limits().ClusterMode || c.DB.Pin() != store.NoPin {
+	if !c.Limits().ClusterMode || c.DB.Pin() != store.NoPin {
 		return false
 	}
 	return len(c.Keys) > 1 || c.Client == nil || !c.Client.OneShard()
@@ -177,7 +177,7 @@ func sort(c *command.Ctx) {
 		c.Error(fault)
 		return
 	}
-	if c.Env.Limits().CrossSlotPercent > 0 {
+	if c.Limits().CrossSlotPercent > 0 {
 		elsewhere := func(pattern []byte) bool { return sortLeaves(c.Argv[1], pattern) }
 		if opt.by != nil && !opt.noSort && elsewhere(opt.by) || slices.ContainsFunc(opt.gets, elsewhere) {
 			c.CountCrossSlot()

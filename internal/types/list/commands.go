@@ -129,7 +129,7 @@ func listPushAll(c *command.Ctx, head, onlyOld bool) {
 		}
 		listCreate(c, 1, o)
 	}
-	fill := c.Env.Limits().ListSize
+	fill := c.Limits().ListSize
 	bytes := 0
 	for _, e := range c.Argv[2:] {
 		bytes += len(e)
@@ -174,7 +174,7 @@ func listSettle(c *command.Ctx, i int, o *store.Obj) {
 		c.Notify(i, "del")
 		return
 	}
-	listShrink(o, c.Env.Limits().ListSize)
+	listShrink(o, c.Limits().ListSize)
 	listCompress(c, o)
 }
 
@@ -341,7 +341,7 @@ func lset(c *command.Ctx) {
 		c.Mismatch(command.ErrIndexRange)
 		return
 	}
-	fill := c.Env.Limits().ListSize
+	fill := c.Limits().ListSize
 	listReserve(o, fill, len(c.Argv[3]), 1)
 	l := listAt(o, i, false)
 	l.replace(c.Argv[3], fill)
@@ -375,7 +375,7 @@ func linsert(c *command.Ctx) {
 		c.Int(-1)
 		return
 	}
-	fill := c.Env.Limits().ListSize
+	fill := c.Limits().ListSize
 	if was := o.Layout(); was == listpack {
 		if listReserve(o, fill, len(c.Argv[4]), 1); o.Layout() != was {
 			l = listAt(o, i, false)

@@ -63,7 +63,7 @@ func listMove(c *command.Ctx, from, to bool) {
 
 // listMoveFrom is listMove with a source that exists. It returns false after an error.
 func listMoveFrom(c *command.Ctx, src *store.Obj, from, to bool) bool {
-	fill := c.Env.Limits().ListSize
+	fill := c.Limits().ListSize
 	dst := src
 	if string(c.Argv[1]) != string(c.Argv[2]) {
 		dst = c.Obj(1)

@@ -110,7 +110,7 @@ func (m *batchMove) move(c *command.Ctx, src, dst *store.Obj) {
 	if listDrop(src, m.fromHead, n); !dst.Exists() {
 		listCreate(c, 2, dst)
 	}
-	fill := c.Env.Limits().ListSize
+	fill := c.Limits().ListSize
 	listReserve(dst, fill, size, n)
 	for _, e := range pushed {
 		listPush(dst, m.toHead, e, fill)

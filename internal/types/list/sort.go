@@ -38,7 +38,7 @@ func Each(o *store.Obj, backward bool, visit func(e ds.Elem)) {
 // Store replaces the key in argument i by a list of the elements, which may be views of its old
 // value, and replies with their number. Without elements it deletes the key.
 func Store(c *command.Ctx, i int, event string, elements iter.Seq[[]byte]) {
-	fill := c.Env.Limits().ListSize
+	fill := c.Limits().ListSize
 	var lp ds.SliceBuf
 	ds.LPInit(&lp)
 	var hdr [quicklist.HeaderSize]byte
@@ -78,7 +78,7 @@ func Store(c *command.Ctx, i int, event string, elements iter.Seq[[]byte]) {
 	}
 	v := lp.B
 	if layout == linked {
-		q.Compress(c.Env.Limits().ListCompress)
+		q.Compress(c.Limits().ListCompress)
 		v = hdr[:]
 	}
 	if exists {

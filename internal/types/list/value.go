@@ -72,7 +72,7 @@ func listShrink(o *store.Obj, fill int) {
 
 // listCompress follows list-compress-depth after a change.
 func listCompress(c *command.Ctx, o *store.Obj) {
-	if depth := c.Env.Limits().ListCompress; depth > 0 && o.Layout() == linked {
+	if depth := c.Limits().ListCompress; depth > 0 && o.Layout() == linked {
 		quicklist.Open(o.Arena(), o.Bytes()).Compress(depth)
 	}
 }

@@ -421,7 +421,7 @@ func (r *setResult) store(c *command.Ctx, i int) {
 		}
 	}
 	var tmp [20]byte
-	l := c.Env.Limits()
+	l := c.Limits()
 	var b ds.SliceBuf
 	switch {
 	case r.notInts == 0 && r.n <= l.SetIntset:

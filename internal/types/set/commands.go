@@ -74,7 +74,7 @@ func findSet(c *command.Ctx, i int, o *store.Obj) bool {
 // createSet makes the key in argument i an empty set, in the encoding that suits n members
 // like member, the first.
 func createSet(c *command.Ctx, i int, o *store.Obj, member []byte, n int) {
-	l := c.Env.Limits()
+	l := c.Limits()
 	_, isInt := ds.ParseInt(member)
 	switch {
 	case isInt && n <= l.SetIntset:
@@ -124,7 +124,7 @@ func setHas(o *store.Obj, m []byte) bool {
 // setAdd adds m and reports whether it was missing. It converts the set if a limit requires
 // it. m must not be a view of the set.
 func setAdd(c *command.Ctx, o *store.Obj, m []byte) bool {
-	l := c.Env.Limits()
+	l := c.Limits()
 	switch o.Layout() {
 	case intset:
 		if n, ok := ds.ParseInt(m); ok {
@@ -254,7 +254,7 @@ func sadd(c *command.Ctx) {
 	n := len(c.Argv) - 2
 	if !exists {
 		createSet(c, 1, o, c.Argv[2], n)
-	} else if l := c.Env.Limits(); o.Layout() == intset && n > l.SetIntset || o.Layout() == listpack && n > l.SetEntries {
+	} else if l := c.Limits(); o.Layout() == intset && n > l.SetIntset || o.Layout() == listpack && n > l.SetEntries {
 		setToTable(o, n)
 	}
 	added := int64(0)
@@ -433,7 +433,7 @@ func spopCount(c *command.Ctx) {
 		c.Dirty += int64(size) - 1
 		c.Notify(1, "del")
 		name := "DEL"
-		if c.Env.Limits().LazyServerDel {
+		if c.Limits().LazyServerDel {
 			name = "UNLINK"
 		}
 		c.Propagate([]byte(name), c.Argv[1])

@@ -57,7 +57,7 @@ func bitOffset(c *command.Ctx, arg []byte, width int) (int64, bool) {
 		return 0, false
 	}
 	n *= scale
-	if c.Expire != command.ExpireIgnore && n>>3 >= c.Env.Limits().MaxBulk {
+	if c.Expire != command.ExpireIgnore && n>>3 >= c.Limits().MaxBulk {
 		c.Error(errBitOffset)
 		return 0, false
 	}

@@ -137,7 +137,7 @@ func deleteIf(c *command.Ctx, o *store.Obj, holds bool) {
 		c.Int(0)
 		return
 	}
-	if c.Env.Limits().LazyUserDel {
+	if c.Limits().LazyUserDel {
 		o.DB().DeleteIn(o, true)
 	} else {
 		c.Delete(o)

@@ -79,7 +79,7 @@ func pfadd(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	limit := c.Env.Limits().HLLSparse
+	limit := c.Limits().HLLSparse
 	n := command.BoolInt(changed)
 	for _, elem := range c.Argv[2:] {
 		n += command.BoolInt(hll.Add(o, elem, limit))
@@ -153,7 +153,7 @@ func pfmerge(c *command.Ctx) {
 	if dense {
 		hll.ToDense(o)
 	}
-	limit := c.Env.Limits().HLLSparse
+	limit := c.Limits().HLLSparse
 	for i, v := range max {
 		if v != 0 {
 			hll.Raise(o, i, v, limit)
@@ -233,7 +233,7 @@ func pfselftest(c *command.Ctx) {
 		return
 	}
 	hll.Init(&b)
-	limit := c.Env.Limits().HLLSparse
+	limit := c.Limits().HLLSparse
 	var elem [8]byte
 	for n, next := 1, 10; n <= 100000; n++ {
 		for i := range elem {

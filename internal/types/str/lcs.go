@@ -53,7 +53,7 @@ func lcs(c *command.Ctx) {
 		return
 	}
 	cells := (uint64(len(a)) + 1) * (uint64(len(b)) + 1)
-	if cells*4 > uint64(c.Env.Limits().MaxBulk) {
+	if cells*4 > uint64(c.Limits().MaxBulk) {
 		c.Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
 	}

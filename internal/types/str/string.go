@@ -595,7 +595,7 @@ func msetex(c *command.Ctx) {
 // stringTooLong reports whether a string of n bytes would pass proto-max-bulk-len. If so,
 // it has replied with an error. Commands from the primary are not limited.
 func stringTooLong(c *command.Ctx, n int64) bool {
-	if n <= c.Env.Limits().MaxBulk || c.Expire == command.ExpireIgnore {
+	if n <= c.Limits().MaxBulk || c.Expire == command.ExpireIgnore {
 		return false
 	}
 	c.Error(command.ErrTooLong)

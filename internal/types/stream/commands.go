@@ -64,7 +64,7 @@ func writeStream(c *command.Ctx, arg int, o *store.Obj) bool {
 // createStream makes the key at arg, which must not exist, an empty stream.
 func createStream(c *command.Ctx, arg int, o *store.Obj) {
 	hdr := c.Create(arg, o, tree, ds.StreamHeader)
-	m, l := ds.InitStream(o.Arena(), hdr).Idempotence(), c.Env.Limits()
+	m, l := ds.InitStream(o.Arena(), hdr).Idempotence(), c.Limits()
 	m.SetInfo(ds.IdmpInfo{Duration: uint64(l.StreamIdmpDuration), MaxSize: uint64(l.StreamIdmpSize)})
 	if m.Used() {
 		usesIdempotence(o)
@@ -207,7 +207,7 @@ func (t *trimArgs) strategy(c *command.Ctx, a *command.Args) {
 // trimLimit returns the most entries that one approximate trimming removes if the client
 // gives no limit: a hundred nodes, within bounds.
 func trimLimit(c *command.Ctx) int {
-	n := 100 * c.Env.Limits().StreamEntries
+	n := 100 * c.Limits().StreamEntries
 	if n <= 0 {
 		return 10000
 	}
@@ -300,7 +300,7 @@ func xadd(c *command.Ctx) {
 		createStream(c, 1, o)
 	}
 	s := streamAt(o)
-	l := c.Env.Limits()
+	l := c.Limits()
 	s.Append(id, pairs, ds.StreamLimits{Bytes: l.StreamBytes, Entries: l.StreamEntries})
 	mark := len(c.Buf)
 	var text [41]byte

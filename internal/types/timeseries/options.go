@@ -107,7 +107,7 @@ func parseValue(b []byte) (float64, bool) {
 }
 
 func defaults(c *command.Ctx) settings {
-	m := &c.Env.Limits().Modules
+	m := &c.Limits().Modules
 	return settings{retention: m.SeriesRetention, ignoreTime: m.SeriesIgnoreTime, ignoreValue: m.SeriesIgnoreValue,
 		chunkBytes: uint32(m.SeriesChunkBytes), duplicates: policy(slices.Index(policyNames[:], m.SeriesDuplicates)), plain: m.SeriesUncompressed}
 }

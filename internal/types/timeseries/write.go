@@ -55,7 +55,7 @@ func (set *settings) encoding() string {
 // createImplicitly creates the first key for a command that adds a sample, with the rules of ts-compaction-policy
 // and their targets. If it returns false, it has replied with an error.
 func createImplicitly(c *command.Ctx, o *store.Obj, options words) bool {
-	set, key, rules := defaults(c), c.Arg(1), c.Env.Limits().Modules.SeriesCompactions
+	set, key, rules := defaults(c), c.Arg(1), c.Limits().Modules.SeriesCompactions
 	l, errText := parseOptions(options, &set)
 	if refuse(c, errText) {
 		return false
@@ -63,7 +63,7 @@ func createImplicitly(c *command.Ctx, o *store.Obj, options words) bool {
 	var locks store.StripeSet
 	for _, r := range rules {
 		slot := c.DB.SlotOf(append(bytes.Clone(key), r.Suffix...))
-		if locks.Add(slot); c.Env.Limits().ClusterMode && slot != c.DB.SlotOf(key) {
+		if locks.Add(slot); c.Limits().ClusterMode && slot != c.DB.SlotOf(key) {
 			rules = nil // without a hash tag, the targets would belong to other nodes
 		}
 	}

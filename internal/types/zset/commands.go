@@ -139,7 +139,7 @@ func zaddFrom(c *command.Ctx, at, flags int) {
 		longest = max(longest, len(pairs[i+1]))
 	}
 
-	o, l := c.Obj(0), c.Env.Limits()
+	o, l := c.Obj(0), c.Limits()
 	if !writeZSet(c, 1, o) {
 		return
 	}

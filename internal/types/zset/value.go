@@ -30,7 +30,7 @@ func zsetLen(o *store.Obj) int {
 // zsetCreate makes an empty sorted set at the key in argument i, in the form that suits n
 // members of at most longest bytes.
 func zsetCreate(c *command.Ctx, i int, o *store.Obj, n, longest int) {
-	if l := c.Env.Limits(); n > l.ZSetEntries || longest > l.ZSetValue {
+	if l := c.Limits(); n > l.ZSetEntries || longest > l.ZSetValue {
 		c.Create(i, o, skiplist, ds.ZSetHeader)
 		ds.InitZSet(o.Arena(), o.Bytes())
 		return
@@ -252,7 +252,7 @@ func (r *zsetResult) add(e ds.Elem, score float64) {
 // result is empty, and replies with the number of members. The new value is built
 // separately, as the key may be one of the sources.
 func (r *zsetResult) store(c *command.Ctx, i int, event string) {
-	l, o := c.Env.Limits(), c.Obj(0)
+	l, o := c.Limits(), c.Obj(0)
 	var lp ds.SliceBuf
 	var hdr [ds.ZSetHeader]byte
 	enc, v := listpack, []byte(nil)

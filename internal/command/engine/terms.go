@@ -1,0 +1,158 @@
+package engine
+
+import (
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/route"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// terms is the state of the server under which a command was admitted. In Redis nothing changes while
+// a command runs. Here much does, so the state is read once, and the commands of a transaction, the calls
+// of a script and the blocked clients that they serve are all judged by that reading. Otherwise a script
+// could be refused its second write.
+//
+// terms has no pointer to the engine, so its methods cannot read anything newer. TestLiveStateIsReadOnce
+// lists the functions that may. The user's rights (login) and the script (Ctx.Program) are fixed at
+// admission too.
+//
+// Whoever changes the state and must be sure that no command has older terms waits for the running
+// commands (barrier.go). If the cluster has replaced this node without waiting, see discard.go.
+type terms struct {
+	view    *route.View
+	limits  *command.Limits
+	demands *store.Demands // on the databases
+	misconf *string        // the reply to writes, if gates has GateMisconf
+	gates   uint32
+	era     uint32 // see confirm.go
+
+	leaseOver bool // the node's lease has run out, so no slot is served
+
+	// Whether the cluster acts as one server depends on more than the view. These are set only for
+	// a transaction or a script; a single command asks at most once anyway.
+	fixed      bool
+	standalone bool // route.Router.Standalone
+	spans      bool // route.Router.SpansSlots
+	oneShard   bool // Dispatcher.OneShard
+}
+
+// readTerms reads the present state into t, all but the lease, which depends on the caller's clock. The
+// caller holds the command's locks.
+func (e *Engine) readTerms(t *terms) {
+	t.era, t.fixed = e.era.Load(), false
+	if v, limits := e.view.Load(), e.Env.Limits(); v != t.view || limits != t.limits {
+		t.view, t.limits = v, limits
+	}
+	if demands := e.Store.Demands(); demands != t.demands {
+		t.demands = demands
+	}
+	if t.gates = e.gates.Load(); t.gates&(GateReplica|GateMisconf) != 0 {
+		t.settleGates(e.misconfText())
+	}
+}
+
+// settleGates makes the gates agree with the view, which was read before them, and with the reply
+// to writes, which was read after them.
+func (t *terms) settleGates(misconf *string) {
+	if !t.view.Replica {
+		t.gates &^= GateReplica
+	}
+	if t.misconf = misconf; misconf == nil {
+		t.gates &^= GateMisconf
+	}
+}
+
+// presentTerms returns the terms of a command that would be admitted now.
+func (e *Engine) presentTerms() (t terms) {
+	e.readTerms(&t)
+	t.leaseOver = e.Lease.Lapsed(e.nanos())
+	return t
+}
+
+// fixShape decides for a whole transaction or script whether the cluster acts as one server. d may be nil.
+func (t *terms) fixShape(d *dispatch) {
+	t.fixed, t.standalone = true, t.view.Standalone()
+	t.spans = t.standalone && t.view.Router.SpansSlots()
+	t.oneShard = d != nil && d.OneShard()
+}
+
+// spansSlots reports whether keys of several slots may be used together, and counts the use if so.
+func (t *terms) spansSlots() bool {
+	router := t.view.Router
+	if router == nil || t.fixed && !t.spans || !t.fixed && !router.SpansSlots() {
+		return false
+	}
+	router.CountSpan()
+	return true
+}
+
+// readOnly reports whether the node is a replica that takes no writes.
+func (t *terms) readOnly() bool {
+	return t.gates&(GateReplica|GateReadOnly) == GateReplica|GateReadOnly
+}
+
+// unsafeToWrite returns the error of a primary that cannot save or replicate a write, or "".
+func (t *terms) unsafeToWrite() string {
+	switch {
+	case t.gates&GateReplica != 0:
+	case t.gates&GateMisconf != 0:
+		return *t.misconf
+	case t.gates&GateMinReplicas != 0:
+		return errNoReplicas
+	}
+	return ""
+}
+
+// settingGates are the gates that CONFIG SET opens and closes.
+const settingGates = GateReadOnly | GateStale | GateMisconf | GateMinReplicas | GateImport
+
+// runAdmin runs an administrative command of a transaction. Settings that it changes apply to the
+// commands after it.
+func (s *Session) runAdmin(spec *command.Spec) {
+	before := s.e.presentTerms()
+	spec.Run(&s.ctx)
+	if t, after := &s.terms, s.e.presentTerms(); after.limits != before.limits {
+		changed := (before.gates ^ after.gates) & settingGates
+		t.limits, t.gates = after.limits, t.gates&^changed|after.gates&changed
+		if after.misconf != nil {
+			t.misconf = after.misconf
+		}
+	}
+}
+
+// View returns the view for the running command. In a transaction or a script, that is the one with
+// which it was admitted.
+func (s *Session) View() *route.View {
+	if s.multi.running {
+		return s.terms.view
+	}
+	return s.e.view.Load()
+}
+
+// LeaseOver reports whether this node was paused for so long before the running command, transaction or
+// script that it may have been replaced (route.Lease).
+func (s *Session) LeaseOver() bool {
+	if s.multi.running {
+		return s.terms.leaseOver
+	}
+	return s.e.Lease.Lapsed(s.e.nanos())
+}
+
+// Standalone reports whether this cluster node behaves like a standalone server for the running command.
+func (s *Session) Standalone() bool {
+	if s.multi.running && s.terms.fixed {
+		return s.terms.standalone
+	}
+	return s.View().Standalone()
+}
+
+// OneShard implements command.Client.
+func (s *Session) OneShard() bool {
+	if s.multi.running && s.terms.fixed {
+		return s.terms.oneShard
+	}
+	d := s.dispatch.Load()
+	return d != nil && d.OneShard()
+}
+
+// DBRefusal implements command.Client.
+func (s *Session) DBRefusal(db *store.DB) string { return s.terms.demands.Refusal(db) }
