@@ -80,11 +80,11 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 			continue
 		}
 		h, proved := a.hello, a.keys[i]
-		check := func(v *model.View) string {
+		check := func(v *model.View, needsKey bool) string {
 			if errText := l.checkEnds(v, &h); errText != "" {
 				return errText
 			}
-			if !slices.Contains(l.keysFor(&h), proved) {
+			if needsKey && !slices.Contains(l.keysFor(&h), proved) {
 				return errWrongProof
 			}
 			if !l.entitled(&h) {
@@ -93,7 +93,7 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 			return ""
 		}
 		s, account := engine.SessionOf(c), l.o.ACL.ByName(h.user)
-		if errText := check(l.o.View()); errText != "" {
+		if errText := check(l.o.View(), true); errText != "" {
 			return errText
 		}
 		switch {
@@ -104,7 +104,10 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 		default:
 			s.LogIn(account)
 		}
-		l.grant(s, func(v *model.View) bool { return check(v) == "" })
+		// A login that gives no more than AUTH outlasts its password, as AUTH does. So replicas stay
+		// connected when requirepass is changed before their masterauth.
+		likeAuth := h.method == byPassword && h.user == h.owner
+		l.grant(s, func(v *model.View) bool { return check(v, !likeAuth) == "" })
 		c.OK()
 		return ""
 	}

@@ -5,6 +5,7 @@
 // IDs, and is accepted only from a current member. It gives the connection the rights of an ACL user,
 // or makes it an internal connection, which may run the commands with the flag command.Peers. The
 // connection is closed when the member is forgotten, or when the secret or password is no longer accepted.
+// But as after AUTH, a connection of the password's own user stays open when only the password changes.
 // Whoever has that secret or password can pose as any member. The login does not encrypt what follows it.
 //
 // Redis, Valkey and older Skein nodes do not have this login. Logins.AsReplicationUser decides which of

@@ -195,7 +195,11 @@ func TestOpenConnectionsEnd(t *testing.T) {
 			if name == "FORGET" {
 				tt.change += " " + l.from.String()
 			}
-			do, err := l.logIn(tt.settings, nodelogin.Of("default"))
+			rights := nodelogin.Of("default")
+			if name == "new password" { // see TestLoginOfThePasswordsUserOutlastsThePassword
+				rights = nodelogin.Internal
+			}
+			do, err := l.logIn(tt.settings, rights)
 			l.must(tt.harmless)
 			if got := do("PING"); err != nil || got != "PONG" {
 				t.Fatalf("before the change: %v, %s", err, got)
@@ -210,6 +214,22 @@ func TestOpenConnectionsEnd(t *testing.T) {
 				t.Error("a new login succeeds")
 			}
 		})
+	}
+}
+
+func TestLoginOfThePasswordsUserOutlastsThePassword(t *testing.T) {
+	l := newLab(t, nil)
+	do, err := l.logIn("masterauth password", nodelogin.Of("default"))
+	internal, _ := l.logIn("masterauth password", nodelogin.Internal)
+	l.must("CONFIG SET requirepass new")
+	for internal("PING") == "PONG" { // until the logins have been checked again, or the connection's deadline
+		time.Sleep(10 * time.Millisecond)
+	}
+	if got := do("PING"); err != nil || got != "PONG" {
+		t.Fatalf("after the change of the password: %v, %s", err, got)
+	}
+	if l.must("CLUSTER FORGET " + l.from.String()); do("PING") != "closed" {
+		t.Error("a forgotten node is still served")
 	}
 }
 
