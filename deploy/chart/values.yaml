@@ -22,7 +22,8 @@ resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# A volume for each node.
+# A volume for each node. A full node whose values do not compress needs 4 times its memory limit,
+# and 7 times to keep its old files after a failover has discarded writes.
 storage:
   size: 4Gi
   class: ""

@@ -59,7 +59,7 @@ func (r replStorage) KeepSnapshot(received io.Reader) func(bool) {
 }
 
 func (r replStorage) describe(with repl.Replacement) aside.FullSync {
-	return aside.FullSync{SameHistory: with.SameHistory, Keys: with.Keys, Logged: r.s.aof.Current()}
+	return aside.FullSync{Ancestry: with.Ancestry, Keys: with.Keys, Logged: r.s.aof.Current()}
 }
 
 func (r replStorage) Protect(ctx context.Context, with repl.Replacement) error {

@@ -416,9 +416,10 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.wg.Wait()
 	stopCtx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	unsaved := s.shutdown.Finish()
+	onDisk, unsaved := s.shutdown.Finish()
+	newest := !s.repl.IsReplica() && (!s.changes.InRecovery() || s.aside.Complete()) // no replica can be ahead
 	s.closeServices()
-	s.aside.Stopped(s.aof.OnDisk())
+	s.aside.Stopped(s.aof.OnDisk(), onDisk && newest)
 	return errors.Join(unsaved, s.closeClients(stopCtx))
 }
 

@@ -195,6 +195,29 @@ func TestRestoredSnapshotIsNotUndone(t *testing.T) {
 	}
 }
 
+// An older copy of an append-only file can have the same manifest as the present one.
+func TestRestoredAOFIsNotUndone(t *testing.T) {
+	t.Parallel()
+	_, p, r := formFirstShard(t, withAOF...)
+	incr := p.Path("appendonlydir/appendonly.aof.1.incr.aof")
+	backup := readWhole(t, incr)
+	p.Must("FLUSHALL")
+	proc.WaitForSync(t, p, r)
+	r.Stop()
+	p.Stop()
+	writeWhole(t, incr, backup)
+	r.Start()
+	p.Launch()
+	proc.Wait(t, proc.Patience, "the primary asks for a choice", func() string {
+		if info, err := p.ClusterInfo(); info["cluster_reason_code"] != "restored" {
+			return fmt.Sprint(info, err)
+		}
+		return ""
+	})
+	p.Must("CLUSTER", "ACCEPTDATA")
+	awaitKeys(t, 1, p, r)
+}
+
 // A replica gets no write before it is in its primary's append-only file. So a primary that is killed
 // under load has lost nothing, and needs neither a failover nor an operator.
 func TestKilledPrimaryIsNotBehindItsReplica(t *testing.T) {

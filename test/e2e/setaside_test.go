@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/test/proc"
 )
@@ -154,6 +155,59 @@ func TestFullSyncSetsTheOldDataAside(t *testing.T) {
 				return strings.Join(found, " ")
 			})
 		})
+	}
+}
+
+func TestNothingIsSetAsideUnlessWritesAreLost(t *testing.T) {
+	t.Parallel()
+	expire := func(p, r *proc.Node) {
+		p.Must("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+		p.Must("EVAL", "for i = 0, 99 do redis.call('PEXPIRE', 'k' .. i, 200) end return redis.call('SET', 'k0', 1, 'PX', 200)", 0)
+		p.Must("WAIT", 1, 20000)
+		r.Must("SAVE")
+		r.Stop()
+		time.Sleep(250 * time.Millisecond)
+	}
+	for name, away := range map[string]func(p, r *proc.Node){
+		"the primary restarts twice and deletes the keys": func(p, r *proc.Node) {
+			r.Stop()
+			for range 2 {
+				p.Stop()
+				p.Start()
+				p.Must("FLUSHDB")
+				p.Must("SET", "new", 1)
+			}
+		},
+		"the keys expire, and the primary restarts": func(p, r *proc.Node) {
+			expire(p, r)
+			p.Stop()
+			p.Start()
+		},
+		"the keys expire, and the primary loses its files": func(p, r *proc.Node) {
+			expire(p, r)
+			p.Kill()
+			os.Remove(p.Path("dump.rdb"))
+			p.Start()
+		},
+	} {
+		for files, args := range map[string][]string{"AOF": withAOF, "snapshot": withSaves} {
+			t.Run(name+", "+files, func(t *testing.T) {
+				t.Parallel()
+				p := proc.StartNode(t, proc.Skein(t), append([]string{"--repl-diskless-sync-delay", "0"}, withSaves...)...)
+				setKeys(p, "k", 100)
+				r := proc.StartNode(t, proc.Skein(t), append([]string{"--replicaof", fmt.Sprint("127.0.0.1 ", p.Port)}, args...)...)
+				proc.WaitForSync(t, p, r)
+				awaitFiles(t, r)
+				away(p, r)
+				r.Start()
+				proc.WaitForSync(t, p, r)
+				for _, n := range []*proc.Node{p, r} {
+					awaitFiles(t, n)
+					n.Must("SAVE")
+					wantNothingSetAside(t, n)
+				}
+			})
+		}
 	}
 }
 

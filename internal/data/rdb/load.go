@@ -244,7 +244,7 @@ func (l *recordLoader) load(s *source, v *Value, k *Key, slot uint16, hash uint6
 	if s.scratch != nil {
 		defer s.scratch.Free()
 	}
-	if o.DropExpired && k.ExpireAtMs != 0 && k.ExpireAtMs <= o.NowMs {
+	if o.drops(k.ExpireAtMs) {
 		l.stats.Expired++
 		if o.Dropped != nil {
 			o.Dropped(k.DB, k.Name)
@@ -292,6 +292,11 @@ func (l *recordLoader) load(s *source, v *Value, k *Key, slot uint16, hash uint6
 	return nil
 }
 
+// drops reports whether a key with this expiry is left out.
+func (o *LoadOptions) drops(expireAtMs int64) bool {
+	return o.DropExpired && expireAtMs != 0 && expireAtMs <= o.NowMs
+}
+
 // clip shortens a key for a message.
 func clip(key []byte) []byte { return key[:min(len(key), 128)] }
 
@@ -319,6 +324,8 @@ func (i *Info) set(name, value []byte) {
 		i.SlotTask = string(value)
 	case "skein-origin":
 		i.Origin = string(value)
+	case "skein-repl-ancestors":
+		i.Ancestors = string(value)
 	case "skein-import-position":
 		r := ReplInfo{Importing: true}
 		if _, err := fmt.Sscan(string(value), &r.ID, &r.Offset, &r.DB, &r.Quiet); err == nil && len(r.ID) == 40 && r.Quiet >= 0 {

@@ -48,6 +48,7 @@ type Info struct {
 	SlotStates    string // open slots of a full sync's primary; "" for none
 	SlotTask      string // the task of CLUSTER MIGRATION that a full sync's primary takes part in; "" for none
 	Origin        string // the shard whose data this is, as package bus names it; "" for none
+	Ancestors     string // the replication histories that led to this data (changelog.Ancestry); "" for none
 	Repl          *ReplInfo
 }
 
@@ -71,6 +72,9 @@ func (w *Writer) Info(i *Info) error {
 	w.Aux("used-mem", strconv.FormatInt(i.UsedMemory, 10))
 	if i.Origin != "" {
 		w.Aux("skein-origin", i.Origin)
+	}
+	if i.Ancestors != "" {
+		w.Aux("skein-repl-ancestors", i.Ancestors)
 	}
 	if r := i.Repl; r != nil && r.Importing {
 		w.Aux("skein-import-position", fmt.Sprint(r.ID, " ", r.Offset, " ", r.DB, " ", r.Quiet))

@@ -1,17 +1,19 @@
 // Package aside keeps a node's data files when the node replaces them on evidence that may be
 // wrong: after a full sync, after a restart, or when it has lost slots. It sets them aside, as
-// dump.rdb.aside and appendonlydir.aside, so that an operator can go back.
+// dump.rdb.aside and appendonlydir.aside, so that an operator can go back. It keeps no files whose
+// writes are all part of the new data, or whose keys have all expired.
 //
 // Files are set aside at the last moment, just before the save or the rewrite that replaces them.
 // Until then they stay in place, so a crash leaves the node with the data that it had. If they cannot
 // be set aside, that save or rewrite fails.
 //
 // Read aside.go (when files are kept), shelf.go (how, and for how long), stamp.go (which files the
-// node has written itself), imports.go and info.go. Any goroutine may call the methods of Keeper. Its
+// node has written itself), count.go, imports.go and info.go. Any goroutine may call the methods of Keeper. Its
 // locks are held during disk operations, so nobody takes them under slot locks.
 package aside
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -21,9 +23,9 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
+	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
@@ -41,6 +43,8 @@ type Keeper struct {
 	o        Options
 	drops    atomic.Int64 // how often the data in memory was dropped for a full sync
 	restored atomic.Bool  // see Restored
+	complete atomic.Bool  // see Complete
+	expired  atomic.Bool  // all keys had expired before the latest full sync
 	wg       sync.WaitGroup
 
 	// deleting is held while a copy is made before keys are deleted, so that a second deletion which
@@ -54,17 +58,18 @@ type Keeper struct {
 	// Why the present files are at risk; nil: the next save or rewrite continues them.
 	rdbRisk, aofRisk *risk
 	own              ownFiles
-	firstSave        bool // the RDB file has not been replaced since the start
-	oldLog           bool // the append-only file on disk was not loaded, so saves leave it behind
+	backup           changelog.Point // of the loaded data, if that may be a backup
+	shortLog         bool            // the append-only file that was loaded had far fewer keys than the present RDB file
+	oldLog           bool            // the append-only file on disk was not loaded, so saves leave it behind
 }
 
-// risk describes files whose data the node has dropped from memory.
+// risk describes files whose data the node has dropped from memory. It is immutable.
 type risk struct {
 	reason string
-	keys   int   // in the files
-	memory int64 // as in note
-	always bool  // they are kept even if their replacement has as many keys
-	drops  int64 // Keeper.drops from which on saves show the new data
+	keys   int             // that were dropped; 0 if all had expired
+	memory int64           // as in note
+	point  changelog.Point // of the data that a full sync has dropped; zero if no later data makes up for it
+	drops  int64           // Keeper.drops from which on saves show the new data
 }
 
 // Reasons, as the log and INFO give them. They complete "The data was set aside because".
@@ -85,7 +90,7 @@ func manyOf(part, all int) bool { return part > 0 && 10*part >= all }
 
 // New returns a Keeper. Call Open before the node loads its data.
 func New(o Options) *Keeper {
-	k := &Keeper{o: o, firstSave: true}
+	k := &Keeper{o: o}
 	k.rdb.o, k.aof.o, k.imports.o = &k.o, &k.o, &k.o
 	return k
 }
@@ -95,24 +100,16 @@ func (k *Keeper) Close() { k.wg.Wait() }
 
 func (k *Keeper) enabled() bool { return k.o.Config.SetAsideTTL.Get() > 0 }
 
-// persistent reports whether the node is meant to have its data on disk.
-func (k *Keeper) persistent() bool {
+// Persistent reports whether the node is meant to have its data on disk.
+func (k *Keeper) Persistent() bool {
 	return len(k.o.Config.Save.Get()) > 0 || k.o.Config.AppendOnly.Get()
-}
-
-func (k *Keeper) keys() (n int) {
-	st := k.o.Data.Engine.Store
-	for i := range st.DBs() {
-		n += st.DB(i).Keys()
-	}
-	return n
 }
 
 // FullSync describes a snapshot that is about to replace the data in memory.
 type FullSync struct {
-	SameHistory bool // it has the replication ID of the present data, and no smaller offset
-	Keys        int  // -1 if it is loaded while it arrives
-	Logged      bool // the append-only file has the present data
+	Ancestry changelog.Ancestry // as far as it is known before the load
+	Keys     int                // -1 if it is loaded while it arrives
+	Logged   bool               // the append-only file has the present data
 }
 
 // BeforeFullSync is called while the node still has its old data. If the files lack most of that, or
@@ -120,7 +117,9 @@ type FullSync struct {
 // After an error the data must not be dropped.
 func (k *Keeper) BeforeFullSync(ctx context.Context, s FullSync) error {
 	keys := k.keys()
-	if !k.enabled() || !k.persistent() || s.Logged || keys == 0 || k.o.Data.Engine.Dirty() == 0 {
+	continued := s.Ancestry.Includes(k.o.Data.Changes.DataPoint())
+	k.expired.Store(k.enabled() && !continued && k.allExpired(ctx))
+	if !k.enabled() || !k.Persistent() || s.Logged || continued || k.expired.Load() || k.o.Data.Engine.Dirty() == 0 {
 		return nil
 	}
 	k.mu.Lock()
@@ -133,7 +132,7 @@ func (k *Keeper) BeforeFullSync(ctx context.Context, s FullSync) error {
 	switch {
 	case n.Shrunk && s.Keys >= 0:
 		n.Reason = fewerSynced
-	case s.SameHistory || !farMore(keys, saved) && !manyOf(n.Lost, keys):
+	case !farMore(keys, saved) && !manyOf(n.Lost, keys):
 		return nil
 	}
 	return k.keepMemory(ctx, n)
@@ -145,26 +144,26 @@ func (k *Keeper) Dropping(s FullSync) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	drops := k.drops.Add(1)
-	threaten := func(r **risk, keys int) {
-		if *r == nil { // else the files still hold what an earlier sync has dropped
-			*r = &risk{reason: fewerSynced, keys: keys, memory: k.o.Data.Engine.Store.Heap.Used(), drops: drops}
-		}
-		if !s.SameHistory {
-			(*r).reason, (*r).always = otherHistory, true
-		}
+	dropped := &risk{reason: otherHistory, keys: k.keys(), memory: k.o.Data.Engine.Store.Heap.Used(), point: k.o.Data.Changes.DataPoint(), drops: drops}
+	if k.expired.Load() {
+		dropped.keys = 0
 	}
-	threaten(&k.aofRisk, k.keys()) // also while appendonly is off: switching it on replaces the files
+	if dropped.point == k.backup { // it was restored because it lacks the later writes
+		dropped.point = changelog.Point{}
+	}
+	// After an earlier sync the files may still hold what that one has dropped.
+	k.aofRisk = cmp.Or(k.aofRisk, dropped) // also while appendonly is off: switching it on replaces the files
 	if s.Logged && !farMore(k.own.rdbKeys(), k.keys()) || k.own.superseded {
-		k.firstSave = false // a better copy is kept
+		k.shortLog = false // a better copy is kept
 	} else {
-		threaten(&k.rdbRisk, k.own.rdbKeys())
+		k.rdbRisk = cmp.Or(k.rdbRisk, dropped)
 	}
 }
 
 // BeforeDelete is called before the node deletes so many keys, of slots that it has lost without a
 // migration. It keeps the whole data set. The caller holds no slot locks.
 func (k *Keeper) BeforeDelete(ctx context.Context, deleted int) {
-	if !k.enabled() || !k.persistent() || deleted == 0 {
+	if !k.enabled() || !k.Persistent() || deleted == 0 {
 		return
 	}
 	k.deleting.Lock()
@@ -182,8 +181,8 @@ func (k *Keeper) BeforeDelete(ctx context.Context, deleted int) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.rdbRisk == nil {
-		k.rdbRisk = &risk{reason: slotsLost, keys: k.own.rdbKeys(), always: true}
+	if !k.loses(k.rdbRisk) {
+		k.rdbRisk = &risk{reason: slotsLost}
 	}
 }
 
@@ -198,7 +197,7 @@ func (k *Keeper) keepMemory(ctx context.Context, n note) error {
 	defer k.mu.Unlock()
 	kept, err := k.rdb.put(k.rdbPlace(staged), n)
 	if kept && !farMore(k.own.rdbKeys(), n.Keys) {
-		k.own.superseded, k.firstSave, k.rdbRisk = true, false, nil
+		k.own.superseded, k.shortLog, k.rdbRisk = true, false, nil
 	}
 	return err
 }
@@ -241,10 +240,8 @@ func (k *Keeper) SaveCut() (replace func(commit func() error) error) {
 			k.rdb.separate(k.rdbPlace(k.rdbPath()))
 			return err
 		}
-		if k.firstSave = false; r != nil {
+		if k.shortLog = false; r != nil {
 			k.rdbRisk = nil
-		} else if k.rdbRisk != nil {
-			k.rdbRisk.keys = keys
 		}
 		k.saved(keys)
 		return nil
@@ -258,38 +255,38 @@ func (k *Keeper) judgeRDB(r *risk, keys int) (n note, keep bool) {
 	if !k.enabled() || now == nil {
 		return n, false
 	}
-	if !now.sameContent(k.own.RDB) || k.own.Unlogged && !k.oldLog {
-		old, readable := k.countKeys()
-		n = note{Reason: notLoaded, Keys: old, Lost: old - keys, Shrunk: !readable || farMore(old, keys)}
-		return n, n.Shrunk || old > 0 && !k.own.unknown
+	foreign := !now.sameContent(k.own.RDB) || k.own.Unlogged && !k.oldLog
+	suspect := (k.shortLog || k.own.backup && !k.own.superseded) && k.o.Data.Engine.FlushAlls() == 0
+	if !foreign && !suspect && !k.loses(r) {
+		return n, false
 	}
-	n = note{Reason: fewerSaved, Keys: k.own.rdbKeys(), Lost: k.own.rdbKeys() - keys, Shrunk: farMore(k.own.rdbKeys(), keys)}
-	if r != nil {
-		n.Reason = r.reason
-		return n, n.Shrunk || r.always && n.Keys > 0
+	file, readable := k.surveyRDB()
+	n = note{Reason: fewerSaved, Keys: file.Keys, Lost: file.Keys - keys, Shrunk: !readable || farMore(file.Keys, keys)}
+	switch at := file.Info.Repl; {
+	case foreign:
+		n.Reason = notLoaded
+		return n, n.Shrunk || n.Keys > 0 && !k.own.unknown
+	case r != nil && r.point.ID == "":
+	case readable && !k.own.backup && k.o.Data.Changes.Includes(changelog.Point{ID: at.ID, Offset: at.Offset - at.Quiet}):
+		return n, false // the file is older than any write that was lost
+	case !k.loses(r):
+		return n, n.Shrunk
 	}
-	return n, n.Shrunk && k.firstSave && k.o.Data.Engine.FlushAlls() == 0
+	n.Reason = r.reason
+	return n, n.Shrunk || n.Keys > 0
 }
 
-// countKeys reads the RDB file.
-func (k *Keeper) countKeys() (keys int, readable bool) {
-	f, err := disk.Open(k.o.FS, k.rdbPath())
-	if err != nil {
-		return 0, false
-	}
-	defer f.Close()
-	keys, err = rdb.Survey(rdb.NewReader(f), k.o.Data.Engine.Store, &rdb.LoadOptions{Indexes: k.o.Data.Indexes.Check})
-	return keys, err == nil
-}
+// loses reports whether the present data lacks writes of the data that was dropped. r may be nil.
+func (k *Keeper) loses(r *risk) bool { return r != nil && !k.o.Data.Changes.Includes(r.point) }
 
 // BeforeReplace implements aof.Guard.
 func (k *Keeper) BeforeReplace(old aof.Files, own bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	n, keep := note{Reason: notLoaded, Shrunk: true}, !own
-	if r := k.aofRisk; r != nil && own {
+	if r := k.aofRisk; k.loses(r) && own {
 		n = note{Reason: r.reason, Keys: r.keys, Lost: r.keys - k.keys(), Memory: r.memory, Shrunk: farMore(r.keys, k.keys())}
-		keep = n.Shrunk || r.always && r.keys > 0
+		keep = r.keys > 0
 	}
 	if keep && k.enabled() && len(old.Names) > 0 {
 		if _, err := k.aof.put(k.aofPlace(old), n); err != nil {

@@ -34,7 +34,7 @@ func (k *Keeper) importPlace() place {
 // BeforeDiscardImport is called before the node deletes the keys of the slots that eachSlot visits, whose
 // import has broken off here or been interrupted at the target. It keeps the whole data set. The caller holds no slot locks.
 func (k *Keeper) BeforeDiscardImport(ctx context.Context, eachSlot func(visit func(slot int))) {
-	if !k.enabled() || !k.persistent() {
+	if !k.enabled() || !k.Persistent() {
 		return
 	}
 	called := k.o.Clock.Now()

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/durable/aof"
@@ -17,11 +18,11 @@ import (
 // The stamp file is removed before the RDB file is replaced, and written afterwards. A crash in
 // between leaves none, so a node never takes a file of its own for someone else's.
 
-// stamp identifies a file.
+// stamp identifies a file by its content, which stays the same when the file is copied to another disk.
 type stamp struct {
 	Size     int64  `json:"size"`
 	Sum      uint32 `json:"sum"`   // CRC-32 of its first and last stampBytes
-	Modified int64  `json:"mtime"` // Unix nanoseconds; 0 if the file system does not say
+	Modified int64  `json:"mtime"` // Unix nanoseconds, or 0. Only release 0.4.0 compares it, after a downgrade
 }
 
 // stampBytes covers an RDB file's time and replication position at one end, and its checksum at the other.
@@ -32,18 +33,24 @@ func (s *stamp) sameContent(o *stamp) bool {
 }
 
 // replaces reports whether s is a file that has been put in the place of o, which may be nil.
-func (s *stamp) replaces(o *stamp) bool { return s != nil && (o == nil || *s != *o) }
+func (s *stamp) replaces(o *stamp) bool { return s != nil && !s.sameContent(o) }
 
 // ownFiles describes the files that the node has written or loaded.
 type ownFiles struct {
-	RDB      *stamp `json:"rdb,omitempty"`      // nil: there is none
-	Keys     int    `json:"keys"`               // in the RDB file
-	Manifest *stamp `json:"manifest,omitempty"` // of the append-only file; set only by a clean shutdown
-	Unlogged bool   `json:"unlogged,omitempty"` // the RDB file has data that the append-only file beside it lacks
+	RDB      *stamp   `json:"rdb,omitempty"`      // nil: there is none
+	Keys     int      `json:"keys"`               // in the RDB file
+	Manifest *stamp   `json:"manifest,omitempty"` // of the append-only file; set only by a clean shutdown
+	Log      []*stamp `json:"log,omitempty"`      // of its base and increments, likewise; release 0.4.0 does not record them
+	Complete bool     `json:"complete,omitempty"` // a primary has shut down with all its writes in Log or, without one, in RDB
+	Unlogged bool     `json:"unlogged,omitempty"` // the RDB file has data that the append-only file beside it lacks
 
 	unknown    bool // there was no stamp file at the start, and the RDB file was not loaded
+	backup     bool // the RDB file was loaded, and may be a backup that an operator has put in place
 	superseded bool // a newer state of the RDB file's data has been set aside
 }
+
+// forgetShutdown is called before the node changes its data.
+func (o *ownFiles) forgetShutdown() { o.Manifest, o.Log, o.Complete = nil, nil, false }
 
 func (o *ownFiles) rdbKeys() int {
 	if o.RDB == nil {
@@ -79,11 +86,15 @@ func (k *Keeper) stampOf(path string) *stamp {
 
 func (k *Keeper) stampPath() string { return k.rdbPath() + ".stamp" }
 
-func (k *Keeper) manifestStamp(log aof.Files) *stamp {
+// logStamps returns nil if there is no append-only file.
+func (k *Keeper) logStamps(log aof.Files) (manifest *stamp, parts []*stamp) {
 	if len(log.Names) == 0 {
-		return nil
+		return nil, nil
 	}
-	return k.stampOf(filepath.Join(log.Dir, log.Names[len(log.Names)-1]))
+	for _, name := range log.Names {
+		parts = append(parts, k.stampOf(filepath.Join(log.Dir, name)))
+	}
+	return parts[len(parts)-1], parts[:len(parts)-1]
 }
 
 // Open finds the copies and the stamps of earlier processes. Call it before the data is loaded, with
@@ -100,23 +111,30 @@ func (k *Keeper) Open(log aof.Files) {
 		k.own = ownFiles{unknown: true}
 	}
 	k.oldLog = len(log.Names) > 0 && !k.o.Config.AppendOnly.Get()
-	if k.own.Manifest == nil {
+	if k.own.Manifest == nil && !k.own.Complete {
 		return
 	}
-	if k.o.Config.AppendOnly.Get() && k.manifestStamp(log).replaces(k.own.Manifest) {
+	switch manifest, parts := k.logStamps(log); {
+	case !k.o.Config.AppendOnly.Get() || manifest == nil:
+		k.complete.Store(k.own.Complete && k.own.Manifest == nil && k.stampOf(k.rdbPath()).sameContent(k.own.RDB))
+	case k.own.Manifest == nil:
+	case manifest.replaces(k.own.Manifest) || k.own.Log != nil && !slices.EqualFunc(parts, k.own.Log, (*stamp).sameContent):
 		k.restored.Store(true)
 		return
+	default:
+		k.complete.Store(k.own.Complete)
 	}
-	k.own.Manifest = nil // the node is about to change it
+	k.own.forgetShutdown()
 	k.writeStamp(true)
 }
 
-// Loaded is called when the data is loaded. log is the append-only file that it came from, if any.
+// Loaded is called when the data is loaded and has its position. log is the append-only file that it came from, if any.
 func (k *Keeper) Loaded(log aof.Files) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := k.stampOf(k.rdbPath())
 	loaded := len(log.Names) == 0 || now.sameContent(k.stampOf(filepath.Join(log.Dir, log.Names[0])))
+	unstamped := k.own.unknown && k.o.Config.ClusterEnabled.Get() && !k.o.Data.Engine.View().Replica
 	switch {
 	case now == nil:
 		k.own = ownFiles{}
@@ -133,6 +151,10 @@ func (k *Keeper) Loaded(log aof.Files) {
 		k.o.Log.Warn("Someone else has written the RDB file, and it was not loaded, because there is an append-only file. "+
 			"To restore from it, stop the server with SHUTDOWN NOSAVE and move the directory of the append-only file away", "file", k.rdbPath(), "directory", log.Dir)
 	}
+	if k.restored.Load() || unstamped {
+		k.backup, k.own.backup = k.o.Data.Changes.DataPoint(), loaded
+	}
+	k.shortLog = !loaded && farMore(k.own.rdbKeys(), k.keys())
 	if !k.restored.Load() && !k.own.unknown {
 		k.writeStamp(false)
 	}
@@ -142,24 +164,33 @@ func (k *Keeper) Loaded(log aof.Files) {
 // after Loaded. A restart before Settled does not change the answer.
 func (k *Keeper) Restored() bool { return k.restored.Load() }
 
+// Complete reports whether the node has loaded the very files that it left at a clean shutdown as a primary,
+// with all its writes. It is valid after Open.
+func (k *Keeper) Complete() bool { return k.complete.Load() }
+
 // Settled is called when the node begins to use the loaded data, which is its own from then on.
 func (k *Keeper) Settled() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.restored.Swap(false) {
-		k.own.Manifest = nil
+		k.own.forgetShutdown()
 		k.writeStamp(true)
 	}
 }
 
-// Stopped is called after a clean shutdown, with the append-only file that the node leaves.
-func (k *Keeper) Stopped(log aof.Files) {
+// Stopped is called after a clean shutdown, with the append-only file that the node leaves. complete is
+// what Complete is to return after the next start.
+func (k *Keeper) Stopped(log aof.Files, complete bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.o.Config.ClusterEnabled.Get() && k.o.Config.AppendOnly.Get() && !k.restored.Load() && !k.own.unknown {
-		k.own.Manifest = k.manifestStamp(log)
-		k.writeStamp(false)
+	if !k.o.Config.ClusterEnabled.Get() || k.restored.Load() || k.own.unknown {
+		return
 	}
+	if k.o.Config.AppendOnly.Get() {
+		k.own.Manifest, k.own.Log = k.logStamps(log)
+	}
+	k.own.Complete = complete
+	k.writeStamp(false)
 }
 
 // saved records that the node has replaced the RDB file. The caller holds mu.

@@ -58,6 +58,9 @@ type Log struct {
 
 	needsFullSync bool // the data was loaded with Position.Importing
 
+	ancestors Ancestry
+	idle      idleTail
+
 	origin     atomic.Pointer[string] // see Origin
 	nextOrigin string
 }
@@ -133,7 +136,9 @@ func (l *Log) AppendControl(cmd []byte) (end int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.following && l.back.Active() {
+		from := l.dataPoint()
 		l.append(cmd)
+		l.idle = idleTail{from, Point{l.id, l.off}}
 		l.use()
 		l.moved()
 	}
@@ -246,6 +251,7 @@ func (l *Log) DropBacklog() {
 	if l.inherited, l.used = l.position(), false; l.tap == nil {
 		l.inherited = Position{} // the next write will go unnoticed
 	}
+	l.ancestors = l.ancestry()
 	l.back.Stop()
 	l.id, l.id2, l.second, l.db = l.nextID(), noID, -1, -1
 	l.moved()
@@ -261,6 +267,7 @@ func (l *Log) Fork(size int64) {
 	if l.inherited, l.used = l.position(), false; l.inherited.State != Known {
 		l.inherited = Position{}
 	}
+	l.ancestors = l.ancestry()
 	if l.whole && l.back.Active() {
 		l.id2, l.second = l.id, l.off+1
 	} else {
@@ -323,6 +330,7 @@ func (l *Log) Rename(id string) bool {
 	if id == l.id {
 		return false
 	}
+	l.ancestors = l.ancestry()
 	l.id2, l.second = l.id, l.off+1
 	l.id, l.used = id, true
 	l.moved()
@@ -334,7 +342,7 @@ func (l *Log) Clear() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.back.Stop()
-	l.written = 0
+	l.written, l.ancestors = 0, nil
 	l.lose()
 	l.id, l.id2, l.second, l.off, l.db, l.whole, l.synced = l.nextID(), noID, -1, 0, -1, false, false
 	l.moved()

@@ -24,6 +24,9 @@ func (l *Log) Restore(at Position, gone *Deletions, backlogSize int64) {
 	} else if len(gone.cmds) > 0 {
 		l.Append(gone.first, gone.last, gone.cmds)
 	}
+	l.mu.Lock()
+	l.idle = idleTail{Point{at.ID, at.Offset}, Point{l.id, l.off}}
+	l.mu.Unlock()
 	l.UpdateEngine()
 }
 
@@ -58,6 +61,7 @@ func (l *Log) restore(at Position, backlogSize int64) {
 	l.id, l.off, l.db, l.whole, l.used = at.ID, at.Offset, at.DB, true, true
 	if at.PrevID != "" {
 		l.id2, l.second = at.PrevID, at.ForkOffset+1
+		l.ancestors = l.ancestors.With(Point{at.PrevID, at.ForkOffset})
 	}
 	l.back.Start(l.off, backlogSize)
 }

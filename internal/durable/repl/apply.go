@@ -2,6 +2,7 @@ package repl
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -54,8 +55,11 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 	}
 	body = counted{body, f}
 	endSwap, endKeep := func() {}, func(bool) {}
-	old := r.log.History()
-	with := Replacement{SameHistory: old.ID == next.id && old.Next-1 <= next.off, Keys: -1}
+	var ancestors changelog.Ancestry // of the snapshot, in case it records none
+	if r.log.History().ID == next.id {
+		ancestors = r.log.Ancestors()
+	}
+	with := Replacement{Ancestry: ancestors.With(changelog.Point{ID: next.id, Offset: next.off}), Keys: -1}
 	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || s.Swap && r.newTo(next.id) || r.o.NewSpool == nil {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to parser")
 		if err := l.protect(with); err != nil {
@@ -79,7 +83,7 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		r.ahead.catchingUp.Store(l.streamOnDisk) // the sync can now end without the primary
 		// From here on, proceed as if the primary had given the size.
 		isEOF = false
-		if with.Keys, err = l.survey(io.NewSectionReader(spool, 0, size)); err != nil {
+		if err := l.survey(io.NewSectionReader(spool, 0, size), &with); err != nil {
 			return fmt.Errorf("repl: the primary's snapshot can't be read, so the old data is kept: %w", err)
 		}
 		if err := l.protect(with); err != nil {
@@ -129,6 +133,7 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		}
 		r.log.SetKeepAliveBytes(0)
 		r.checkImports()
+		r.log.SetAncestors(changelog.ParseAncestry(cmp.Or(stats.Info.Ancestors, ancestors.String())))
 		r.log.Adopt(id, off, min(db, r.e.Store.DBs()-1), s.BacklogSize)
 		r.e.AddDirty(int64(max(stats.Keys, 1))) // none of this is on disk
 		f.full = false
@@ -185,14 +190,16 @@ func (l *link) protect(with Replacement) error {
 	return l.f.ctx.Err()
 }
 
-// survey checks whether a snapshot can be loaded and counts its keys, if there is data to lose.
-func (l *link) survey(snapshot io.Reader) (keys int, err error) {
+// survey checks whether a snapshot can be loaded and completes its description, if there is data to lose.
+func (l *link) survey(snapshot io.Reader, with *Replacement) error {
 	if l.r.empty() {
-		return -1, nil
+		return nil
 	}
 	o := l.r.loadOptions()
 	o.Between = func(*rdb.LoadStats) error { return l.f.ctx.Err() }
-	return rdb.Survey(rdb.NewReader(snapshot), l.r.e.Store, &o)
+	found, err := rdb.Survey(rdb.NewReader(snapshot), l.r.e.Store, &o)
+	with.Keys, with.Ancestry = found.Keys, append(with.Ancestry, changelog.ParseAncestry(found.Info.Ancestors)...)
+	return err
 }
 
 // empty reports whether there is no key at all.

@@ -140,8 +140,8 @@ type Storage interface {
 
 // Replacement describes the snapshot of a full sync.
 type Replacement struct {
-	SameHistory bool // it has the replication ID of the old data, and no smaller offset
-	Keys        int  // -1 if they were not counted
+	Ancestry changelog.Ancestry // may lack earlier histories if the snapshot is loaded while it arrives
+	Keys     int                // -1 if they were not counted
 }
 
 // RoleObserver is told when the node's role or its primary changes.

@@ -91,7 +91,7 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 			return
 		}
 		if info.Origin = d.Changes.Origin(); !o.AOFBase {
-			info.Repl = d.filePosition()
+			info.Repl, info.Ancestors = d.filePosition(), d.Changes.Ancestors().String()
 		}
 		if o.AtCut != nil {
 			o.AtCut()

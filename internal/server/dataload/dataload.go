@@ -57,6 +57,7 @@ func Load(o Options) (model.Position, error) {
 		gone.Most = o.Config.ReplBacklogSize.Get()
 		err = o.Saver.Load(replica, gone.Add, func(info *rdb.Info) {
 			o.Changes.RestoreOrigin(info.Origin)
+			o.Changes.SetAncestors(changelog.ParseAncestry(info.Ancestors))
 			if at = changelog.PositionOf(info.Repl); info.Repl != nil {
 				quiet = info.Repl.Quiet
 			}
@@ -69,7 +70,6 @@ func Load(o Options) (model.Position, error) {
 	if err != nil {
 		return model.Position{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
 	}
-	o.Aside.Loaded(log)
 	keys := 0
 	for i := range o.Engine.Store.DBs() {
 		keys += o.Engine.Store.DB(i).Keys()
@@ -92,6 +92,7 @@ func Load(o Options) (model.Position, error) {
 		history, _ := o.Changes.LastChange()
 		found.Generation = changelog.Generation(history.ID)
 	}
+	o.Aside.Loaded(log)
 	o.Engine.EndLoad(true)
 	if primary.Host != "" {
 		o.Repl.Follow(primary.Host, primary.Port, repl.FollowOptions{})

@@ -186,8 +186,8 @@ func (c *Coordinator) Collect(set *stats.Set) {
 
 // Finish is called once the node's context has ended. It waits for the running commands, saves the
 // data unless Begin has dealt with that, and records a clean shutdown if the files have every write.
-// It returns the error of the save.
-func (c *Coordinator) Finish() (unsaved error) {
+// It returns whether they have, and the error of the save.
+func (c *Coordinator) Finish() (onDisk bool, unsaved error) {
 	c.o.Saver.Stop()
 	c.o.Engine.BeginPause("shutdown", math.MaxInt64, false) // writes acknowledged from here on would not be saved
 	c.awaitCommands(c.o.Engine.Running())
@@ -199,8 +199,9 @@ func (c *Coordinator) Finish() (unsaved error) {
 			c.o.Log.Warn("Error trying to save the DB at exit", "err", unsaved)
 		}
 	}
-	if c.o.AOF.Enabled() && c.o.AOF.Flush() == nil || !c.o.AOF.Enabled() && c.o.Engine.Dirty() == 0 && !c.o.Engine.Store.Incomplete() {
+	onDisk = c.o.AOF.Enabled() && c.o.AOF.Flush() == nil || !c.o.AOF.Enabled() && c.o.Engine.Dirty() == 0 && !c.o.Engine.Store.Incomplete()
+	if onDisk {
 		c.o.Durability.RecordCleanShutdown()
 	}
-	return unsaved
+	return onDisk, unsaved
 }
