@@ -86,11 +86,11 @@ func (m *Machine) failoverStep() {
 		m.stall("applying the writes that arrived during the full sync")
 		return
 	}
-	if (m.env.Local.Unsynced || m.needsFullSync) && m.env.Cfg.SyncGuard {
+	if (m.env.Local.Unsynced || m.needsFullSync) && m.env.Cfg.SyncGuard && !m.recovery.NothingToLose() {
 		m.stallUntil(reasons.NoData, "no complete data of this shard", "TAKEOVER")
 		return
 	}
-	if m.env.Local.MissedWrites && m.env.Cfg.SyncGuard && !manual {
+	if m.env.Local.MissedWrites && m.env.Cfg.SyncGuard && !manual && !m.recovery.NothingToLose() {
 		m.stallUntil(reasons.MissedWrites, "this replica has missed writes of its primary", "FORCE")
 		return
 	}
@@ -147,6 +147,9 @@ func (m *Machine) failoverStep() {
 		return
 	}
 	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "election won", Epoch: m.authEpoch, Slot: -1, Info: m.whyElected()}, p)
+	if m.env.Local.Unsynced {
+		m.out.Log(model.LevelWarn, "This replica takes over without the data of its primary", p)
+	}
 	if s.ConfigEpoch < m.authEpoch {
 		m.slots.Claims.SetOwnEpoch(m.authEpoch)
 	}

@@ -207,3 +207,27 @@ func TestRecoveryOfAPrimaryWithoutSlots(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyReplicaOfACacheIsElected(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		change  func(r, sibling *peer)
+		elected bool
+	}{
+		{"no node has data", func(_, _ *peer) {}, true},
+		{"it has persistence", func(r, _ *peer) { r.cfg.NoPersistence = false }, false},
+		{"the age of the data is limited", func(r, _ *peer) { r.cfg.ReplicaValidityFactor = 10 }, false},
+		{"it has another shard's keys", func(r, _ *peer) { r.keys = map[int]int{16000: 1} }, false},
+		{"a running replica has the data", func(_, sibling *peer) { sibling.status.Unsynced, sibling.offset = false, 20 }, false},
+	} {
+		w := recoveryCluster(t, model.ReplicaStatus{Unsynced: true}, model.ReplicaStatus{Unsynced: true, NoFailover: true})
+		r := w.peers[3]
+		r.keys, r.cfg.NoPersistence, r.cfg.ReplicaValidityFactor = nil, true, 0
+		tt.change(r, w.peers[4])
+		r.m.Configure(w.times(), r.cfg)
+		w.crash(0)
+		if w.run(10 * testTimeout); r.serves() != tt.elected {
+			t.Errorf("%s: elected = %v", tt.name, r.serves())
+		}
+	}
+}

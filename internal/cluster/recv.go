@@ -13,7 +13,9 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *model.Message) {
 	switch msg.Module.Kind {
 	case model.PeerAskStatus:
 		if m.self.Primary == sender {
-			m.links.Send(l, m.links.PeerMessage(model.PeerStatus, model.AppendStatus(nil, m.env.Now.Mono, m.env.OwnStatus())))
+			status := m.env.OwnStatus()
+			status.Leftover = m.recovery.HasLeftover()
+			m.links.Send(l, m.links.PeerMessage(model.PeerStatus, model.AppendStatus(nil, m.env.Now.Mono, status)))
 		}
 	case model.PeerStatus:
 		m.recovery.HearStatus(sender, msg)

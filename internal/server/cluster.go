@@ -224,7 +224,7 @@ func (s *Server) clusterSettings() model.Settings {
 	set.MoveGuard, set.LostDataGuard = c.ClusterMoveGuard.Get(), c.ClusterLostDataGuard.Get()
 	set.SafeWrites, set.SafeMixed = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get()
 	s.durability.Describe(&set)
-	set.RestoredFiles = s.aside.Restored()
+	set.RestoredFiles, set.CompleteFiles, set.NoPersistence = s.aside.Restored(), s.aside.Complete(), !s.aside.Persistent()
 	set.FreshElection, set.RetryWithinTimeout = c.ClusterFreshElection.Get(), c.ClusterElectionFastRetry.Get()
 	return set
 }
@@ -269,7 +269,7 @@ func electionDelay(text string, set *model.Settings) (delay model.Millis, fixed 
 // clusterDirectives returns the directives that may change the machine's settings at run
 // time.
 func clusterDirectives(c *config.Config) []string {
-	names := []string{"port", "tls-port", "repl-ping-replica-period", "tls-replication", "tls-cluster", "availability-zone"}
+	names := []string{"port", "tls-port", "repl-ping-replica-period", "tls-replication", "tls-cluster", "availability-zone", "save", "appendonly"}
 	for _, d := range c.Directives() {
 		if strings.HasPrefix(d.Name, "cluster-") {
 			names = append(names, d.Name)

@@ -18,27 +18,42 @@ import (
 // errNotReplica says that the asked node is no longer a replica of this one.
 var errNotReplica = errors.New("bus: the node is not a replica of this one")
 
-// statusOf reads a replica's status from INFO. A replica that is loading answers with an error.
-func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaStatus, err error) {
+// statusOf reads a replica's status and its run ID from INFO.
+func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaStatus, process string, err error) {
 	f := map[string]string{}
 	err = b.withClient(ctx, n, nodelogin.Needed, func(c *client.Conn) error {
-		if _, err := c.Call("PING"); client.HasCode(err, "LOADING") { // this needs no right to INFO
-			return err
-		}
-		for _, section := range []string{"replication", "persistence", "keyspace"} {
+		_, err := c.Call("PING") // this needs no right to INFO
+		s.Loading = client.HasCode(err, "LOADING")
+		for _, section := range []string{"server", "replication", "persistence", "keyspace"} {
 			info, err := c.Call("INFO", section)
 			if err != nil {
 				return err
 			}
 			maps.Copy(f, client.Fields(info.Text()))
 		}
+		asLoaded := f["master_link_down_since_seconds"] == "-1" && f["rdb_changes_since_last_save"] == "0" && len(client.Keyspace(f, "keys")) > 0
+		s.Leftover = (s.Loading || asLoaded) && f["master_sync_in_progress"] != "1" && hasSetting(c, "save", "") && hasSetting(c, "appendonly", "no")
 		return nil
 	})
-	if err != nil {
-		return s, err
+	if s.Loading {
+		return s, f["run_id"], nil
 	}
+	if err == nil {
+		err = b.readStatus(f, &s)
+	}
+	return s, f["run_id"], err
+}
+
+// hasSetting reports whether a node confirms that a directive has this value.
+func hasSetting(c *client.Conn, name, value string) bool {
+	reply, err := c.Call("CONFIG", "GET", name)
+	return err == nil && len(reply.Elems) == 2 && reply.Elems[1].Text() == value
+}
+
+// readStatus fills s from the fields of INFO.
+func (b *Bus) readStatus(f map[string]string, s *model.ReplicaStatus) (err error) {
 	if f["role"] != "slave" {
-		return s, errNotReplica
+		return errNotReplica
 	}
 	s.Restarted = f["master_link_down_since_seconds"] == "-1"
 	s.Loading = f["loading"] == "1" || f["async_loading"] == "1"
@@ -51,9 +66,9 @@ func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaS
 		s.Changed, err = strconv.ParseUint(cmp.Or(f["skein_change_offset"], f["slave_repl_offset"]), 10, 63)
 	}
 	if err != nil {
-		return s, fmt.Errorf("bus: offset in INFO: %w", err)
+		return fmt.Errorf("bus: offset in INFO: %w", err)
 	}
-	return s, nil
+	return nil
 }
 
 // orderFailover sends CLUSTER FAILOVER FORCE to a replica, if wanted still returns true for the

@@ -81,7 +81,7 @@ func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *model.
 		}
 		asked++
 		go func() {
-			if s, err := b.statusOf(ctx, n); err != nil || s.ID != id || s.Offset < offset {
+			if s, _, err := b.statusOf(ctx, n); err != nil || s.ID != id || s.Offset < offset {
 				n = nil
 			}
 			answers <- n

@@ -128,9 +128,10 @@ type Keyspace interface {
 // Probed is the result of ProbeReplica, if the replica could be reached. Denied says that it
 // refused to tell its status; Status is then empty.
 type Probed struct {
-	Node   NodeID
-	Status ReplicaStatus
-	Denied bool
+	Node    NodeID
+	Status  ReplicaStatus
+	Denied  bool
+	Process string // the replica's run ID; "" if unknown
 }
 
 func (Probed) input() {}

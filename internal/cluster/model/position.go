@@ -51,6 +51,7 @@ type ReplicaStatus struct {
 	MissedWrites bool // as in Local
 	NoFailover   bool // only an operator may promote it
 	Restarted    bool // its data comes from its files: it has had no link to a primary since its start
+	Leftover     bool // it has no persistence, so nothing has kept those files up to date
 }
 
 // Origin says whose data a node's files hold: that of a shard, under the named primary. Both are

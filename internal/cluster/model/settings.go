@@ -108,6 +108,10 @@ type Settings struct {
 	TruncatedLife uint64
 	// RestoredFiles says that the node has loaded data files that it has not written itself.
 	RestoredFiles bool
+	// CompleteFiles says that the node has loaded the files that it left at a clean shutdown as a primary.
+	CompleteFiles bool
+	// NoPersistence says that the node has neither save points nor an append-only file.
+	NoPersistence bool
 	// SafeMixed lets primaries serve without safe writes while some voters do not have them.
 	SafeMixed bool
 

@@ -21,7 +21,7 @@ const (
 )
 
 // AppendStatus encodes a replica's status. An unknown ID is all zero bytes. The flags are, from
-// bit 0: HasKeys, Loading, Unsynced, MissedWrites, NoFailover, Restarted.
+// bit 0: HasKeys, Loading, Unsynced, MissedWrites, NoFailover, Restarted, Leftover.
 //
 //	| time | Offset | Changed | Generation | Fork | flags | ID | PrevID |
 //	0      8        16        24           32     40      41   81       121
@@ -58,8 +58,8 @@ func ParseStatus(b []byte) (at Millis, s ReplicaStatus, ok bool) {
 	return ParseTime(b), s, ParseTime(b) != 0
 }
 
-func (s *ReplicaStatus) flags() [6]*bool {
-	return [...]*bool{&s.HasKeys, &s.Loading, &s.Unsynced, &s.MissedWrites, &s.NoFailover, &s.Restarted}
+func (s *ReplicaStatus) flags() [7]*bool {
+	return [...]*bool{&s.HasKeys, &s.Loading, &s.Unsynced, &s.MissedWrites, &s.NoFailover, &s.Restarted, &s.Leftover}
 }
 
 // AppendUnchecked writes, for each node, its ID and a status (AppendStatus) with the position.

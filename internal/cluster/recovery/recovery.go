@@ -13,7 +13,8 @@ import (
 // Guard keeps a restarted primary from serving until it knows that no replica has newer data.
 type Guard struct {
 	deps
-	state *state // nil unless self is a restarted primary that does not serve yet
+	state  *state         // nil unless self is a restarted primary that does not serve yet
+	loaded model.Position // of the data at self's start
 }
 
 // Times of the recovery.
@@ -61,11 +62,13 @@ type replicaAnswer struct {
 	model.ReplicaStatus
 	at     model.Millis // when it arrived
 	overAt model.Millis // for an answer over the bus, the replica's clock when it was sent; else 0
+	load   replicaLoad
 }
 
 // Start begins the recovery if self needs one. own is the position of the loaded data.
 func (gd *Guard) Start(own model.Position) {
 	own.HasKeys = gd.env.Cfg.KeyCount() > 0
+	gd.loaded = own
 	if !gd.copies.CheckFiles(own) && gd.guardsData() && len(gd.nodes.All) > 1 {
 		gd.Begin(own, len(gd.self.Replicas) > 0)
 	}
@@ -121,8 +124,12 @@ func (gd *Guard) Tick() {
 				loading = loading || gd.env.Since(rc.Began) < gd.ReplicaWait(r)
 			}
 		case a.Loading:
-			awaited, loading = r, true
-		case a.Unsynced || !a.Ahead(&rc.Own) || gd.self.SlotCount == 0 && !a.HasKeys:
+			if gd.awaitsLoad(a) {
+				awaited, loading = r, true
+			} else if rc.MajorityAt == 0 { // self cannot serve yet anyway
+				awaited = cmp.Or(awaited, r)
+			}
+		case !gd.isNewer(a):
 		case a.NoFailover || r.Is(model.FlagNoFailover) || gd.env.Cfg.RestoredFiles && a.Restarted || a.MissedWrites && rc.Own.HasKeys: // self may have those writes
 			if manual == nil || a.Ahead(&rc.answers[manual].Position) {
 				manual = r
@@ -138,7 +145,7 @@ func (gd *Guard) Tick() {
 	switch {
 	case awaited != nil && rc.successor == nil:
 		reason := reasonAsking
-		if a := gd.answerOf(awaited); a != nil {
+		if a := gd.answerOf(awaited); a != nil && gd.awaitsLoad(a) {
 			reason = model.Because(reasons.ReplicaLoading, "this primary has restarted and waits until replica %s has loaded its data, which may be newer. %s", gd.nodes.NameOf(awaited), serveAnyway)
 		} else if !loading {
 			code := reasons.PrimariesUnreachable
@@ -167,13 +174,31 @@ func (gd *Guard) Tick() {
 		gd.showRecovery(false, reasonAsking, nil)
 	default:
 		for _, r := range gd.self.Replicas {
-			if gd.answerOf(r) == nil {
-				gd.out.Log(model.LevelWarn, "A replica does not answer, so this primary serves the data that it has loaded. The replica will drop any newer data", r)
-			} else if rc.Own.ID == "" && rc.Own.Generation == 0 && rc.Own.HasKeys {
-				gd.out.Log(model.LevelWarn, "The data files of this primary record no replication offset, so it cannot tell whether a replica has newer data. The replica will drop any newer data", r)
-			}
+			gd.logDoubt(r)
 		}
 		gd.End()
+	}
+}
+
+// isNewer reports whether a replica has data that self must not overwrite.
+func (gd *Guard) isNewer(a *replicaAnswer) bool {
+	return !a.Unsynced && !gd.ignoresLeftover(a) && a.Ahead(&gd.state.Own) && (gd.self.SlotCount > 0 || a.HasKeys)
+}
+
+// logDoubt warns if self is about to serve although a replica may have data that self lacks.
+func (gd *Guard) logDoubt(r *node) {
+	const drops = ". The replica will drop any newer data"
+	switch a, own := gd.answerOf(r), &gd.state.Own; {
+	case a == nil:
+		gd.out.Log(model.LevelWarn, "A replica does not answer, so this primary serves the data that it has loaded"+drops, r)
+	case gd.ignoresLeftover(a):
+		gd.out.Log(model.LevelWarn, "A replica without persistence has started from an old snapshot, which this primary ignores. The file stays on the replica's disk", r)
+	case a.Loading && gd.env.Cfg.CompleteFiles:
+		gd.out.Log(model.LevelInfo, "This primary was shut down with all its data, so it does not wait for a replica that is still loading", r)
+	case a.Loading:
+		gd.out.Log(model.LevelWarn, "A replica has not finished loading in time, so this primary serves the data that it has loaded"+drops, r)
+	case own.ID == "" && own.Generation == 0 && own.HasKeys:
+		gd.out.Log(model.LevelWarn, "The data files of this primary record no replication offset, so it cannot tell whether a replica has newer data"+drops, r)
 	}
 }
 
@@ -213,6 +238,7 @@ func (gd *Guard) answerOf(r *node) *replicaAnswer {
 // ReplicaWait returns how long the recovery waits for the first answer of a replica.
 func (gd *Guard) ReplicaWait(r *node) model.Millis {
 	switch T := gd.env.Cfg.NodeTimeout; {
+	case gd.env.Cfg.CompleteFiles && !gd.env.Cfg.SafeWrites:
 	case r.Out != nil && r.Out.Up:
 		return min(max(T, MinReplicaWait), MaxConnectedWait)
 	case !gd.state.Own.HasKeys:
@@ -291,7 +317,7 @@ func (gd *Guard) TakeProbed(in model.Probed) {
 	if in.Denied {
 		in.Status.Position = model.Position{ID: rc.Own.ID, Offset: r.Offset, Changed: r.Offset, HasKeys: r.Offset > 0}
 	}
-	rc.answers[r] = &replicaAnswer{ReplicaStatus: in.Status, at: gd.env.Now.Mono}
+	gd.record(r, &replicaAnswer{ReplicaStatus: in.Status, at: gd.env.Now.Mono}, in.Process)
 }
 
 // AnnounceFailure makes a replica that takes no orders from self stand for election, by announcing
@@ -331,6 +357,6 @@ func (gd *Guard) Progress() *Progress {
 // HearStatus stores the answer of a replica over the bus.
 func (gd *Guard) HearStatus(sender *node, msg *model.Message) {
 	if at, status, ok := model.ParseStatus(msg.Module.Payload); ok && gd.state != nil && msg.ReplicaOf == gd.self.ID {
-		gd.state.answers[sender] = &replicaAnswer{ReplicaStatus: status, at: gd.env.Now.Mono, overAt: at}
+		gd.record(sender, &replicaAnswer{ReplicaStatus: status, at: gd.env.Now.Mono, overAt: at}, "")
 	}
 }

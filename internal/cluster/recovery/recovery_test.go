@@ -53,3 +53,40 @@ func TestPrimaryServesUnlessAReplicaIsAhead(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitForALoadingReplicaEnds(t *testing.T) {
+	for _, tt := range []struct {
+		name                      string
+		keys                      int
+		restarts, complete, cache bool
+		want                      model.Millis
+	}{
+		{name: "the primary has keys", keys: 1, want: LoadWait},
+		{name: "and the replica keeps restarting", keys: 1, restarts: true, want: LoadWait},
+		{name: "the primary is empty", want: LongLoadWait},
+		{name: "and the replica keeps restarting", restarts: true, want: LoadWait},
+		{name: "after a clean shutdown", keys: 1, complete: true},
+		{name: "neither node has persistence", cache: true},
+	} {
+		b := parttest.New("ar", membership.Neighbours{})
+		b.Replicate('r', 'a')
+		b.Keys[0], b.Env.Cfg.CompleteFiles, b.Env.Cfg.NoPersistence = tt.keys, tt.complete, tt.cache
+		var guard Guard
+		guard.Init(&b.Env, &b.Out, &b.Members.Table, &b.Members.Links, Neighbours{Majority: healthy{}, Voters: healthy{}, Copies: healthy{}})
+		guard.Start(model.Position{})
+		probed := model.Probed{Node: parttest.ID('r'), Status: model.ReplicaStatus{Loading: true, Leftover: tt.cache}, Process: "1"}
+		var waited model.Millis
+		for ; guard.Active() && waited < 2*LongLoadWait; waited += model.TickPeriod {
+			if tt.restarts && waited%3000 == 0 {
+				probed.Process += "1"
+			}
+			b.Env.Now.Mono += model.TickPeriod
+			guard.TakeProbed(probed)
+			guard.Tick()
+			b.Take()
+		}
+		if waited < tt.want || waited > tt.want+MinReplicaWait {
+			t.Errorf("%s: it waits for %d ms, want %d", tt.name, waited, tt.want)
+		}
+	}
+}
