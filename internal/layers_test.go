@@ -124,7 +124,7 @@ const layers = `
 	persist: command config disk engine rdb snapshot stats store
 	aof: changelog command config disk engine clock persist rdb resp snapshot stats store
 	repl: changelog command engine insync clock rdb resp snapshot stats store
-	aside: aof config disk clock rdb snapshot stats store
+	aside: aof changelog config disk clock rdb snapshot stats store
 	ack: aof engine repl
 
 	# the cluster around its state machine
