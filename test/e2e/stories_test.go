@@ -108,7 +108,7 @@ func (s *story) serves(keys int) (leader *proc.Node) {
 	})
 	got := leader.Must("DBSIZE")
 	s.t.Logf("serves %v keys after %.1f s", got, took.Seconds())
-	if leader.Program.Skein && got != int64(keys) {
+	if s.primary.Program.Skein && got != int64(keys) {
 		s.t.Fatalf("the shard serves %v keys, want %d", got, keys)
 	}
 	return leader
@@ -180,7 +180,7 @@ func (s *story) replacedHost() {
 	s.serves(storyKeys)
 }
 
-// Both hosts reboot in turn and need a full sync. Their disks have room for two sets of files, but not for three.
+// Both hosts reboot in turn and need a full sync. Their disks have room to replace their files, and little more.
 func (s *story) rebootsOnSmallDisks() {
 	s.stopAll((*proc.Node).Stop)
 	rewrite, status, size := "BGSAVE", "rdb_last_bgsave_status", "2m"
