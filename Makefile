@@ -198,7 +198,7 @@ kernel: build ## a node under a memory limit that a real kernel enforces, in a v
 
 .PHONY: soak
 soak: build ## the lifecycle test: every workload through every event, then a check for leaks that lasts TIME (1h; 0 skips it); T selects tests
-	SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 0 -run '$(T)' -v ./lifecycle -soak $(or $(TIME),1h)
+	PEERS=$(if $(PEERS),$(abspath $(PEERS))) SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 0 -run '$(T)' -v ./lifecycle -soak $(or $(TIME),1h)
 
 .PHONY: handover
 handover: build tools ## a node killed, stopped or cut off at each point of a slot's move, key by key and atomic, in every combination
