@@ -17,7 +17,7 @@ import (
 
 // newBudget returns the budget that the connections of all ports share.
 func (s *Server) newBudget() *connlimit.Budget {
-	return connlimit.New(connlimit.Options{Limit: process.FileLimit, Files: int(process.ReservedFiles()), Timeout: s.Config.LoginTime,
+	return connlimit.New(connlimit.Options{Limit: process.FileLimit, Pollers: netio.OwnFiles(), Timeout: s.Config.RequestTime,
 		Clients: func() int { return s.net.Connections() },
 		Nodes: func() int {
 			if s.bus == nil {

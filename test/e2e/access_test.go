@@ -436,3 +436,39 @@ func TestLoginTimeoutOnEveryPort(t *testing.T) {
 		wantReply(t, conn, "+OK\r\n+PONG\r\n")
 	}
 }
+
+// By default, a pool's connection may log in at its first use, while the bus and metrics-port have a deadline.
+func TestPooledConnectionsLogInLate(t *testing.T) {
+	t.Parallel()
+	_, ports := guardedPorts(t, proc.Skein(t))
+	pooled := map[string]net.Conn{"the-password": connectAndSend(t, ports["client"], ""), "other": connectAndSend(t, ports["Sentinel"], "")}
+	time.Sleep(2 * time.Second) // so these would be closed first
+	for _, conn := range []net.Conn{connectAndSend(t, ports["bus"], ""), connectAndSend(t, ports["metrics"], "")} {
+		if _, err := io.ReadAll(conn); err != nil {
+			t.Error(err)
+		}
+	}
+	for password, conn := range pooled {
+		io.WriteString(conn, "AUTH "+password+"\r\n")
+		wantReply(t, conn, "+OK\r\n")
+	}
+}
+
+// 64 open files are enough for 26 clients, as in 0.3.0, and for snapshots beside idle connections to all other ports.
+func TestFewOpenFiles(t *testing.T) {
+	t.Parallel()
+	limited := proc.Skein(t).WithProcs(2)
+	limited.Path, limited.Args = "sh", append([]string{"-c", `ulimit -n 64; exec "$0" "$@"`, limited.Path}, limited.Args...)
+	n, ports := guardedPorts(t, limited, "--maxclients", "26", "--appendonly", "yes")
+	for range 26 - n.InfoInt("clients", "connected_clients") {
+		wantReply(t, connectAndSend(t, n.Port, "AUTH the-password\r\n"), "+OK\r\n")
+	}
+	for range 20 {
+		for _, name := range []string{"metrics", "bus", "Sentinel"} {
+			connectAndSend(t, ports[name], "")
+		}
+	}
+	awaitText(t, "true", func() string { return fmt.Sprint(n.InfoInt("stats", "anonymous_connections_closed") >= 56) })
+	awaitText(t, "OK", func() string { return fmt.Sprint(n.Do("SAVE")) })
+	n.Must("CLUSTER", "SAVECONFIG")
+}

@@ -73,5 +73,16 @@ func (c *Config) checkGuards(changes []change) (name string, err error) {
 	return "", nil
 }
 
-// LoginTime returns login-timeout.
-func (c *Config) LoginTime() time.Duration { return time.Duration(c.LoginTimeout.Get()) * time.Second }
+// LoginTime returns how long a connection to a port for clients has to log in, or 0 for no limit.
+// There is none by default, because pools open connections long before they use them.
+func (c *Config) LoginTime() time.Duration {
+	return time.Duration(max(c.LoginTimeout.Get(), 0)) * time.Second
+}
+
+// RequestTime returns how long a connection to the bus or metrics-port has for a request, or 0 for no limit.
+func (c *Config) RequestTime() time.Duration {
+	if c.LoginTimeout.Get() < 0 {
+		return 10 * time.Second
+	}
+	return c.LoginTime()
+}

@@ -19,22 +19,16 @@ import (
 	"time"
 )
 
-const (
-	// MinStrangers is how many strangers have room whatever else is open. They are part of Options.Files.
-	MinStrangers = 16
-	// maxStrangers bounds their memory where the limit on open files is very high.
-	maxStrangers = 10_000
-	// filesPerNode are kept for each other node: two links of the bus, and connections to its client port.
-	filesPerNode = 4
-)
+// maxStrangers bounds their memory where the limit on open files is very high.
+const maxStrangers = 10_000
 
 // Options say what there is to share. The functions are called for each new connection.
 type Options struct {
 	Limit   func() int           // the limit on open files
-	Files   int                  // how many of them are kept for files, listeners and MinStrangers
+	Pollers int                  // descriptors of the network loops, which are kept besides the Reserve
 	Nodes   func() int           // the other nodes of the cluster
 	Clients func() int           // connections to the client ports
-	Timeout func() time.Duration // for a login or a request; 0: none
+	Timeout func() time.Duration // for Enter; 0: none
 }
 
 // Budget counts the connections of one node.
@@ -63,15 +57,20 @@ type Ticket struct {
 	deadline *time.Timer
 }
 
-// room returns how many descriptors there are for all connections but those of known nodes.
-func (b *Budget) room() int { return b.o.Limit() - b.o.Files - filesPerNode*b.o.Nodes() }
+// room returns how many descriptors there are for all connections but those of known nodes, and how
+// many strangers fit besides.
+func (b *Budget) room() (connections, strangers int) {
+	limit := b.o.Limit()
+	r := ReserveFor(limit, b.o.Nodes())
+	return limit - b.o.Pollers - r.Total, r.Strangers
+}
 
 // AdmitClient reports whether there is room for a new client, which Options.Clients counts already.
 func (b *Budget) AdmitClient() bool {
 	if b == nil {
 		return true
 	}
-	return b.makeRoom(nil) >= 0
+	return b.makeRoom(nil, 0) >= 0
 }
 
 // Enter counts a new connection as a stranger. The budget closes conn if it needs the place, or if
@@ -80,19 +79,28 @@ func (b *Budget) Enter(conn io.Closer) *Ticket {
 	if b == nil {
 		return nil
 	}
+	return b.EnterWithin(conn, b.o.Timeout())
+}
+
+// EnterWithin is Enter with another timeout; 0 is none.
+func (b *Budget) EnterWithin(conn io.Closer, timeout time.Duration) *Ticket {
+	if b == nil {
+		return nil
+	}
 	t := &Ticket{b: b, conn: conn}
-	b.makeRoom(t)
+	b.makeRoom(t, timeout)
 	return t
 }
 
 // makeRoom closes the strangers that no longer fit, adds a new one unless that is nil, and returns
 // how many descriptors neither clients nor admitted connections use.
-func (b *Budget) makeRoom(newcomer *Ticket) (free int) {
-	free, timeout := b.room()-b.o.Clients(), b.o.Timeout()
+func (b *Budget) makeRoom(newcomer *Ticket, timeout time.Duration) (free int) {
+	free, reserved := b.room()
+	free -= b.o.Clients()
 	var evicted []*Ticket
 	b.mu.Lock()
 	free -= b.admitted
-	most := min(MinStrangers+max(free, 0)/2, maxStrangers)
+	most := min(reserved+max(free, 0)/2, maxStrangers)
 	if newcomer != nil {
 		most--
 	}
@@ -147,7 +155,8 @@ func (t *Ticket) Admit() {
 	if t == nil {
 		return
 	}
-	free := t.b.room() - t.b.o.Clients()
+	free, _ := t.b.room()
+	free -= t.b.o.Clients()
 	t.b.mu.Lock()
 	defer t.b.mu.Unlock()
 	if t.in == nil {

@@ -14,7 +14,7 @@ func (c *conn) Close() error { c.closed.Store(true); return nil }
 
 // budget has 100 descriptors for connections.
 func budget(clients *int) *Budget {
-	return New(Options{Limit: func() int { return 140 }, Files: 32, Nodes: func() int { return 2 }, Clients: func() int { return *clients },
+	return New(Options{Limit: func() int { return 400 }, Pollers: 228, Nodes: func() int { return 2 }, Clients: func() int { return *clients },
 		Timeout: func() time.Duration { return 10 * time.Second }})
 }
 
@@ -52,8 +52,8 @@ func TestStrangersGiveWayToNewcomersAndClients(t *testing.T) {
 	}
 	for clients = 1; b.AdmitClient(); clients++ {
 	}
-	if n, _ := b.Stats(); clients != 100 || n != MinStrangers {
-		t.Errorf("client %d is refused, beside %d strangers; want client 100 and %d", clients, n, MinStrangers)
+	if n, _ := b.Stats(); clients != 100 || n != fullStrangers {
+		t.Errorf("client %d is refused, beside %d strangers; want client 100 and %d", clients, n, fullStrangers)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestBudgetHolds(t *testing.T) {
 				delete(open, ticket)
 			}
 		}
-		if clients+len(open) > 100+MinStrangers {
+		if clients+len(open) > 100+fullStrangers {
 			t.Fatalf("%d clients and %d other connections are open", clients, len(open))
 		}
 	}
@@ -92,5 +92,16 @@ func TestBudgetHolds(t *testing.T) {
 	}
 	if n, _ := b.Stats(); n != 0 || b.admitted != 0 {
 		t.Errorf("%d strangers and %d admitted connections remain", n, b.admitted)
+	}
+}
+
+func TestReserveFollowsTheLimit(t *testing.T) {
+	for _, tt := range []struct {
+		limit, nodes int
+		want         Reserve
+	}{{64, 0, Reserve{32, 4}}, {64, 5, Reserve{32, 4}}, {128, 9, Reserve{48, 4}}, {160, 0, Reserve{40, 8}}, {256, 0, Reserve{64, 16}}, {10_000, 100, Reserve{464, 16}}} {
+		if got := ReserveFor(tt.limit, tt.nodes); got != tt.want {
+			t.Errorf("ReserveFor(%d, %d) = %v, want %v", tt.limit, tt.nodes, got, tt.want)
+		}
 	}
 }

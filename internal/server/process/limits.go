@@ -15,9 +15,11 @@ import (
 	"github.com/skeindb/skein/internal/server/netio"
 )
 
-// ReservedFiles returns the file descriptors for everything but clients and other nodes: files,
+// reservedFiles returns the file descriptors for everything but clients and other nodes: files,
 // listeners, what serves the clients, and a few connections that have yet to log in.
-func ReservedFiles() int64 { return 48 + connlimit.MinStrangers + int64(netio.OwnFiles()) }
+func reservedFiles(limit int) int64 {
+	return int64(connlimit.ReserveFor(limit, 0).Total + netio.OwnFiles())
+}
 
 // FileLimit returns the present limit on open files.
 func FileLimit() int {
@@ -32,7 +34,7 @@ func FileLimit() int {
 // maxclients to what the system grants.
 func RaiseFileLimit(cfg *config.Config, log *slog.Logger) {
 	clients := cfg.MaxClients.Get()
-	want := uint64(clients + ReservedFiles())
+	want := uint64(clients + reservedFiles(math.MaxInt))
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		log.Warn("Unable to obtain the current NOFILE limit, assuming 1024 and setting the max clients configuration accordingly.", "err", err)
@@ -54,7 +56,10 @@ func RaiseFileLimit(cfg *config.Config, log *slog.Logger) {
 		log.Info(fmt.Sprintf("Increased maximum number of open files to %d (it was originally set to %d).", want, old))
 		return
 	}
-	fit := max(int64(limit.Cur)-ReservedFiles(), 1)
+	fit := max(int64(limit.Cur)-reservedFiles(int(limit.Cur)), 1)
+	if fit >= clients {
+		return
+	}
 	log.Warn(fmt.Sprintf("You requested maxclients of %d requiring at least %d max file descriptors.", clients, want))
 	log.Warn(fmt.Sprintf("Server can't set maximum open files to %d because of OS error: %s.", want, config.Strerror(err)))
 	log.Warn(fmt.Sprintf("Current maximum open files is %d. maxclients has been reduced to %d to compensate for low ulimit. If you need higher maxclients increase 'ulimit -n'.", limit.Cur, fit))

@@ -20,7 +20,7 @@ func newHTTPServer(cfg *config.Config, budget *connlimit.Budget, handler http.Ha
 	var tickets sync.Map // by net.Conn
 	return &http.Server{
 		// The ticket has the deadline of the first request. This one is for later requests.
-		ReadHeaderTimeout: cfg.LoginTime(),
+		ReadHeaderTimeout: cfg.RequestTime(),
 		IdleTimeout:       time.Minute,
 		MaxHeaderBytes:    16 << 10,
 		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
@@ -37,7 +37,7 @@ func newHTTPServer(cfg *config.Config, budget *connlimit.Budget, handler http.Ha
 			}
 		},
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if limit := cfg.LoginTime(); r.ContentLength != 0 && limit > 0 { // the server reads a body even if no handler does
+			if limit := cfg.RequestTime(); r.ContentLength != 0 && limit > 0 { // the server reads a body even if no handler does
 				http.NewResponseController(w).SetReadDeadline(time.Now().Add(limit))
 			}
 			if ticket := r.Context().Value(ticketKey{}).(*connlimit.Ticket); loggedIn(r) {

@@ -69,7 +69,7 @@ func (p *Port) Serve(ctx context.Context, wg *sync.WaitGroup, listeners []net.Li
 					p.Log.Warn("Cannot accept a connection on cluster-sentinel-port", "err", err)
 					time.Sleep(acceptPause)
 				default:
-					ticket := p.Budget.Enter(conn)
+					ticket := p.Budget.EnterWithin(conn, p.Config.LoginTime())
 					wg.Go(func() { p.converse(ctx, wg, conn, ticket) })
 				}
 			}
