@@ -283,6 +283,9 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	if err := s.acl.Load(table); err != nil {
 		return nil, fmt.Errorf("Aborting Redis startup because of ACL errors: %w", err)
 	}
+	if err := s.Config.WatchGuards(s.acl.Required, func(text string) { s.Log.Warn(text) }); err != nil {
+		return nil, err
+	}
 	s.warnOfUnusedPassword()
 	s.acl.OnLimited(s.engine.SetLimited)
 	s.evict = s.memory.NewEvictor()

@@ -292,6 +292,8 @@ type Config struct {
 	byName map[string]*Directive // lower case, aliases too
 	hooks  []hook
 
+	loginRequired func() bool // nil until WatchGuards
+
 	included map[*Directive]bool // set in a file that the configuration file includes
 }
 

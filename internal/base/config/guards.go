@@ -28,29 +28,72 @@ func (c *Config) BusIsOpen() bool {
 	return slices.Contains(c.ClusterSecrets(), "") && !c.TLSCluster.Get() && !c.ClusterBusTrusted.Get()
 }
 
-// guards are combinations of settings that look like a protection and are none. A node does not start
-// with one, and CONFIG SET refuses to make one. get returns the value of a directive as text.
+// settings is a configuration as it is, or as it would be after a CONFIG SET.
+type settings struct {
+	get          func(name string) string // the value of a directive as text
+	passwordless bool                     // clients need no login
+}
+
+// guards are combinations of settings that look like a protection and are none. One that leaves a
+// port open stops the start, and CONFIG SET refuses to make it. The others get a warning.
 var guards = []struct {
-	names  []string
-	broken func(get func(name string) string) bool
-	why    string
+	names        []string
+	broken, open func(settings) bool
+	why          string
 }{
-	{[]string{"metrics-user", "metrics-password"},
-		func(get func(string) string) bool { return get("metrics-user") != "" && get("metrics-password") == "" },
+	{[]string{"metrics-user", "metrics-password", "metrics-port"},
+		func(s settings) bool { return s.get("metrics-user") != "" && s.get("metrics-password") == "" },
+		func(s settings) bool { return s.get("metrics-port") != "0" },
 		"metrics-user is set but metrics-password is not, so the name alone would open metrics-port. Set both or neither"},
 	{[]string{"cluster-secret"},
-		func(get func(string) string) bool { return get("cluster-secret") == noSecret },
+		func(s settings) bool { return s.get("cluster-secret") == noSecret },
+		func(s settings) bool { return s.get("cluster-enabled") == "yes" },
 		`cluster-secret "none" would be a secret that anyone can guess. Use "" for no secret, or a long random string`},
-	{[]string{"tls-auth-clients-user", "tls-auth-clients"},
-		func(get func(string) string) bool {
-			return get("tls-auth-clients-user") != "off" && get("tls-auth-clients") == "no"
+	{[]string{"tls-auth-clients-user", "tls-auth-clients", "tls-port", "requirepass"},
+		func(s settings) bool {
+			return s.get("tls-auth-clients-user") != "off" && s.get("tls-auth-clients") == "no"
 		},
+		func(s settings) bool { return s.get("tls-port") != "0" && s.passwordless },
 		"tls-auth-clients-user is set but tls-auth-clients is no, so no client would be asked for the certificate that names its user. Set tls-auth-clients to yes or optional"},
 }
 
-// checkGuards returns an error if the settings would be half-configured after the changes, with the
+// WatchGuards completes the check of the guards once the users are loaded. It warns of those that
+// leave nothing open, now and after each change. Call it before the server runs.
+func (c *Config) WatchGuards(loginRequired func() bool, warn func(text string)) error {
+	c.loginRequired = loginRequired
+	if _, err := c.checkGuards(nil); err != nil {
+		return err
+	}
+	for _, g := range guards {
+		look := func([]Change) error {
+			if g.broken(c.settingsAfter(nil)) {
+				warn(g.why)
+			}
+			return nil
+		}
+		look(nil)
+		c.OnChanges(look, g.names...)
+	}
+	return nil
+}
+
+// checkGuards returns an error if a guard would leave a port open after the changes, with the
 // name of a change that causes it. Without changes it checks the present settings.
 func (c *Config) checkGuards(changes []change) (name string, err error) {
+	s := c.settingsAfter(changes)
+	for _, g := range guards {
+		i := slices.IndexFunc(changes, func(ch change) bool { return slices.Contains(g.names, ch.d.Name) })
+		if (changes == nil || i >= 0) && g.broken(s) && g.open(s) {
+			if i >= 0 {
+				name = changes[i].asked
+			}
+			return name, errors.New(g.why)
+		}
+	}
+	return "", nil
+}
+
+func (c *Config) settingsAfter(changes []change) settings {
 	get := func(name string) string {
 		d := c.byName[name]
 		value := d.kind.load()
@@ -61,16 +104,10 @@ func (c *Config) checkGuards(changes []change) (name string, err error) {
 		}
 		return d.kind.format(value)
 	}
-	for _, g := range guards {
-		i := slices.IndexFunc(changes, func(ch change) bool { return slices.Contains(g.names, ch.d.Name) })
-		if (changes == nil || i >= 0) && g.broken(get) {
-			if i >= 0 {
-				name = changes[i].asked
-			}
-			return name, errors.New(g.why)
-		}
+	if password := get("requirepass"); password != c.RequirePass.Get() {
+		return settings{get, password == ""}
 	}
-	return "", nil
+	return settings{get, c.loginRequired != nil && !c.loginRequired()}
 }
 
 // LoginTime returns how long a connection to a port for clients has to log in, or 0 for no limit.

@@ -1,34 +1,52 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
 
-func TestHalfConfiguredGuardsAreRefused(t *testing.T) {
-	for _, tt := range []struct{ settings, want string }{
-		{"metrics-user a", "metrics-password is not"},
-		{"metrics-user a metrics-token t", "metrics-password is not"},
-		{"metrics-user a metrics-password p", ""},
-		{"metrics-password p", ""},
-		{"cluster-secret none", "anyone can guess"},
-		{"cluster-secret s cluster-secret-also none", ""},
-		{"tls-auth-clients-user CN tls-auth-clients no", "no client would be asked"},
-		{"tls-auth-clients-user CN tls-auth-clients optional", ""},
+func TestGuardsRefuseOnlyWhatLeavesAPortOpen(t *testing.T) {
+	const unasked = "tls-auth-clients-user CN tls-auth-clients no"
+	for _, tt := range []struct{ before, settings, want string }{
+		{"metrics-port 1", "metrics-user a", "refused"},
+		{"metrics-port 1", "metrics-user a metrics-token t", "refused"},
+		{"metrics-port 1", "metrics-user a metrics-password p", ""},
+		{"metrics-port 1", "metrics-password p", ""},
+		{"metrics-user a", "metrics-port 1", "refused"},
+		{"", "metrics-user a", "warned"},
+		{"cluster-enabled yes", "cluster-secret none", "refused"},
+		{"cluster-enabled yes", "cluster-secret s cluster-secret-also none", ""},
+		{"", "cluster-secret none", "warned"},
+		{"tls-port 1", unasked, "refused"},
+		{unasked, "tls-port 1", "refused"},
+		{"tls-port 1 requirepass p", unasked, "warned"},
+		{"tls-port 1", unasked + " requirepass p", "warned"},
+		{"", unasked, "warned"},
+		{"tls-port 1", "tls-auth-clients-user CN tls-auth-clients optional", ""},
 	} {
-		words := strings.Fields(tt.settings)
-		var lines string
-		for i := 0; i < len(words); i += 2 {
-			lines += words[i] + " " + words[i+1] + "\n"
-		}
-		for how, err := range map[string]error{"start": Loader{}.Load(New(), CommandLine{Options: lines}, nil), "CONFIG SET": New().Set(words, true)} {
-			if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("%s with %s: got %v, want %q", how, tt.settings, err, tt.want)
+		for _, steps := range [][2]string{{tt.before + " " + tt.settings, ""}, {tt.before, tt.settings}} {
+			c, lines, got := New(), "", ""
+			for pair := range slices.Chunk(strings.Fields(steps[0]), 2) {
+				lines += strings.Join(pair, " ") + "\n"
+			}
+			err := Loader{}.Load(c, CommandLine{Options: lines}, nil)
+			if err == nil {
+				err = c.WatchGuards(func() bool { return c.RequirePass.Get() != "" }, func(string) { got = "warned" })
+			}
+			if err == nil && steps[1] != "" {
+				err = c.Set(strings.Fields(steps[1]), true)
+			}
+			if err != nil {
+				got = "refused"
+			}
+			if got != tt.want {
+				t.Errorf("start with %q, then CONFIG SET %q: got %q (%v), want %q", steps[0], steps[1], got, err, tt.want)
 			}
 		}
 	}
 	c := New()
-	if err := c.Set([]string{"metrics-user", "a", "metrics-password", "p"}, true); err != nil {
+	if err := c.Set([]string{"metrics-port", "1", "metrics-user", "a", "metrics-password", "p"}, true); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Set([]string{"metrics-password", ""}, true); err == nil || c.MetricsPassword.Get() != "p" {
