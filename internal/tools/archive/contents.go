@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -64,7 +63,7 @@ func (a *Archive) List(ctx context.Context, only string) (c Contents, err error)
 			if err != nil || slices.ContainsFunc(files, func(name string) bool { return name != manifestDir }) { // some S3 servers keep empty folders
 				c.Incomplete = append(c.Incomplete, id)
 			}
-		case IsLost(err), errors.Is(err, errTooNew), errors.Is(err, fs.ErrPermission):
+		case isUnreadable(err):
 			c.Unreadable[id] = err
 		default:
 			return c, err

@@ -193,6 +193,8 @@ func (a *Archive) open(ctx context.Context, id string, f File) (io.ReadCloser, e
 	body, err := a.storage.Open(ctx, id+"/"+f.Name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s is missing: %w", a.Path(id, f.Name), fs.ErrNotExist)
+	} else if a.IsRemote() && isUnreadable(err) { // the server's reply does not name the file
+		return nil, fmt.Errorf("%s cannot be read: %w", a.Path(id, f.Name), err)
 	}
 	return body, err
 }

@@ -28,7 +28,7 @@ func (w *Watcher) Latest(ctx context.Context) (*Backup, error) {
 			continue
 		}
 		b, err := w.Archive.Peek(ctx, id)
-		if errors.Is(err, ErrNoManifest) || IsLost(err) && current {
+		if errors.Is(err, ErrNoManifest) || isUnreadable(err) && current {
 			continue
 		} else if err != nil {
 			return nil, err

@@ -105,7 +105,7 @@ func (a *Archive) Recover(ctx context.Context, c *Contents) error {
 			continue
 		}
 		b, err := a.Rebuild(ctx, id)
-		if errors.Is(err, ErrNoCheckpoint) || IsLost(err) {
+		if errors.Is(err, ErrNoCheckpoint) || isUnreadable(err) {
 			continue
 		} else if err != nil {
 			return err

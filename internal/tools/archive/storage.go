@@ -54,3 +54,11 @@ func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is
 
 // IsLost reports whether an error says that a file is missing or damaged. Trying again will not help.
 func IsLost(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrDamaged) }
+
+// ErrArchived says that a file is in a storage class from which it must be retrieved before it can be read.
+var ErrArchived = errors.New("the file is in an archive storage class")
+
+// isUnreadable reports whether an error concerns only one file, while the storage works.
+func isUnreadable(err error) bool {
+	return IsLost(err) || errors.Is(err, errTooNew) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrArchived)
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"runtime/debug"
 	"slices"
@@ -91,7 +92,8 @@ func parseInterval(flag, text string) (time.Duration, error) {
 	return d, err
 }
 
-// reading completes a command whose first argument is an archive. It fails if a manifest cannot be read.
+// reading completes a command whose first argument is an archive. It fails if a manifest cannot be read,
+// unless run removes that backup from c.Unreadable.
 func reading(cmd *cobra.Command, o archive.Options, run func(ctx context.Context, a *archive.Archive, c archive.Contents, args []string, out *terminal.Progress) error) *cobra.Command {
 	o.ReadFlags(cmd.Flags())
 	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
@@ -100,7 +102,8 @@ func reading(cmd *cobra.Command, o archive.Options, run func(ctx context.Context
 		if err != nil {
 			return err
 		}
-		return errors.Join(c.Err(), run(cmd.Context(), a, c, args[1:], terminal.NewProgress(cmd.OutOrStdout())))
+		err = run(cmd.Context(), a, c, args[1:], terminal.NewProgress(cmd.OutOrStdout()))
+		return errors.Join(c.Err(), err)
 	}
 	return cmd
 }
@@ -142,6 +145,12 @@ of keys at the end of each period. Only "skein backup verify" reads the data.`,
 		}
 		for _, id := range c.Incomplete {
 			out.Linef("Backup %s has no manifest: it is still being written, or was interrupted", id)
+		}
+		for _, id := range slices.Sorted(maps.Keys(c.Unreadable)) {
+			if errors.Is(c.Unreadable[id], archive.ErrArchived) {
+				out.Linef("Backup %s is in an archive storage class: retrieve its files before you restore it", id)
+				delete(c.Unreadable, id)
+			}
 		}
 		return nil
 	})

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -21,6 +22,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 	"github.com/aws/smithy-go/logging"
+	"github.com/aws/smithy-go/middleware"
+
+	"github.com/skeindb/skein/internal/tools/archive"
 )
 
 const (
@@ -31,9 +35,14 @@ const (
 	stallTime = 30 * time.Second // without a byte in either direction
 )
 
-func newClient(endpoint string) (*s3.Client, error) {
-	cfg, err := config.LoadDefaultConfig(context.Background(), config.WithDefaultRegion("us-east-1"), config.WithLogger(logging.Nop{}),
+func loadSettings(ctx context.Context) (aws.Config, error) {
+	return config.LoadDefaultConfig(ctx, config.WithDefaultRegion("us-east-1"), config.WithLogger(logging.Nop{}),
 		config.WithHTTPClient(awshttp.NewBuildableClient()))
+}
+
+func newClient(endpoint string) (*s3.Client, error) {
+	keys := readFileKeys(context.Background()) // first, so that no renewal is missed
+	cfg, err := loadSettings(context.Background())
 	if err != nil {
 		return nil, fmt.Errorf("read the AWS settings: %v", err)
 	}
@@ -45,7 +54,8 @@ func newClient(endpoint string) (*s3.Client, error) {
 		o.UsePathStyle = o.BaseEndpoint != nil
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired // see contentMD5
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired // the manifest has a SHA-256
-		o.Credentials = namedCredentials{o.Credentials}
+		o.Credentials = &credentials{provider: o.Credentials, fileKeys: keys}
+		o.APIOptions = append(o.APIOptions, unsignAcceptEncoding)
 		o.Retryer = newRetryer(&reached)
 		if base, ok := o.HTTPClient.(*awshttp.BuildableClient); ok {
 			o.HTTPClient = base.WithTransportOptions(func(t *http.Transport) {
@@ -66,6 +76,16 @@ func newClient(endpoint string) (*s3.Client, error) {
 		}
 	}
 	return c, nil
+}
+
+// unsignAcceptEncoding has the SDK set Accept-Encoding after it has signed a request. Google Cloud
+// Storage and some proxies rewrite that header, which would invalidate the signature.
+func unsignAcceptEncoding(stack *middleware.Stack) error {
+	step, err := stack.Finalize.Remove("DisableAcceptEncodingGzip")
+	if err != nil {
+		return nil // this operation does not set the header
+	}
+	return stack.Finalize.Add(step, middleware.After)
 }
 
 // newRetryer rides out a short outage. A server that has never been reached is probably a typing
@@ -99,23 +119,6 @@ func (c stallConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// namedCredentials says what to do if there are no credentials. The SDK only names the last place where it looked.
-type namedCredentials struct{ aws.CredentialsProvider }
-
-type credentialsError struct{ cause error }
-
-func (e credentialsError) Error() string {
-	return fmt.Sprintf("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give the machine a role (%v)", e.cause)
-}
-
-func (n namedCredentials) Retrieve(ctx context.Context) (aws.Credentials, error) {
-	c, err := n.CredentialsProvider.Retrieve(ctx)
-	if err != nil {
-		return c, credentialsError{err}
-	}
-	return c, nil
-}
-
 // refusal is an error reply of an S3 server. It has no request ID, so repeated warnings are recognized.
 type refusal struct {
 	status                int
@@ -147,6 +150,10 @@ func (r *refusal) Is(target error) bool {
 	switch target {
 	case fs.ErrNotExist:
 		return r.status == http.StatusNotFound && r.code != "NoSuchBucket"
+	case archive.ErrArchived:
+		return r.code == "InvalidObjectState"
+	case fs.ErrPermission: // for one object; wrong or expired credentials have other codes
+		return slices.Contains([]string{"AccessDenied", "KMS.DisabledException", "KMS.NotFoundException", "KMS.KMSInvalidStateException"}, r.code)
 	case fs.ErrExist:
 		return r.status == http.StatusPreconditionFailed
 	case errors.ErrUnsupported:

@@ -2,7 +2,7 @@
 // signs the requests and repeats them. Only the program imports this package, so that nothing else
 // has to compile or link the SDK.
 //
-// Read s3store.go, client.go, upload.go.
+// Read s3store.go, client.go, credentials.go, upload.go.
 package s3store
 
 import (

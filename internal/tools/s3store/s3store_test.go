@@ -24,7 +24,7 @@ import (
 	"github.com/skeindb/skein/internal/tools/archive"
 )
 
-// serve returns a bucket on a loopback server with TLS, which checks credentials and checksums.
+// serve returns a bucket on a loopback server with TLS, which checks credentials, signed headers and checksums.
 func serve(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, body []byte)) archive.Storage {
 	var mu sync.Mutex
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -32,7 +32,8 @@ func serve(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, bod
 		defer mu.Unlock()
 		body, _ := io.ReadAll(r.Body)
 		sum := md5.Sum(body)
-		if !strings.Contains(r.Header.Get("Authorization"), "Credential=id/") || r.Header.Get("X-Amz-Security-Token") != "token" ||
+		if !strings.Contains(r.Header.Get("Authorization"), "Credential=id/") || !strings.HasPrefix(r.Header.Get("X-Amz-Security-Token"), "token") ||
+			strings.Contains(r.Header.Get("Authorization"), "accept-encoding") || r.Header.Get("Accept-Encoding") != "identity" ||
 			r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]) {
 			t.Errorf("%s %s has the headers %v", r.Method, r.URL, r.Header)
 		}
@@ -118,5 +119,41 @@ func TestPartsHoldATebibyte(t *testing.T) {
 	}
 	if total < 1<<40 {
 		t.Errorf("10,000 parts hold %d bytes", total)
+	}
+}
+
+func TestRenewedCredentialsFileIsRead(t *testing.T) {
+	sent := make(chan string, 1)
+	b := serve(t, func(_ http.ResponseWriter, r *http.Request, _ []byte) { sent <- r.Header.Get("X-Amz-Security-Token") })
+	file := filepath.Join(t.TempDir(), "credentials")
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", file)
+	t.Setenv("AWS_PROFILE", "backup")
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	const profile = "[backup]\naws_access_key_id=id\naws_secret_access_key=secret\naws_session_token="
+	for _, step := range []struct{ content, want string }{{profile + "token1", "token1"}, {"", "token1"}, {profile + "token2", "token2"}} {
+		if err := cmp.Or(os.WriteFile(file, []byte(step.content), 0o600), b.Remove(t.Context(), "file")); err != nil {
+			t.Fatal(err)
+		}
+		if got := <-sent; got != step.want {
+			t.Errorf("with the file %q: sent %s, want %s", step.content, got, step.want)
+		}
+	}
+}
+
+// A manifest that the server withholds makes one backup unreadable. Bad credentials fail the whole list.
+func TestWithheldManifest(t *testing.T) {
+	id := new(archive.Archive).NewBackup(archive.TimeOf(time.Now())).ID
+	for code, listed := range map[string]bool{"InvalidObjectState": true, "AccessDenied": true, "KMS.DisabledException": true, "ExpiredToken": false} {
+		b := serve(t, func(w http.ResponseWriter, r *http.Request, _ []byte) {
+			if r.URL.Query().Has("list-type") {
+				io.WriteString(w, "<ListBucketResult><CommonPrefixes><Prefix>prefix/"+id+"/</Prefix></CommonPrefixes></ListBucketResult>")
+			} else {
+				http.Error(w, "<Error><Code>"+code+"</Code></Error>", http.StatusForbidden)
+			}
+		})
+		_, c, err := archive.Existing(t.Context(), "s3://bucket/prefix", archive.Options{Remote: func(_, _ string) (archive.Storage, error) { return b, nil }})
+		if (err == nil) != listed || (c.Unreadable[id] != nil) != listed {
+			t.Errorf("%s: got %v and the unreadable backups %v", code, err, c.Unreadable)
+		}
 	}
 }
