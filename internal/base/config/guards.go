@@ -49,11 +49,13 @@ var guards = []struct {
 		func(s settings) bool { return s.get("cluster-secret") == noSecret },
 		func(s settings) bool { return s.get("cluster-enabled") == "yes" },
 		`cluster-secret "none" would be a secret that anyone can guess. Use "" for no secret, or a long random string`},
-	{[]string{"tls-auth-clients-user", "tls-auth-clients", "tls-port", "requirepass"},
+	{[]string{"tls-auth-clients-user", "tls-auth-clients", "tls-port", "tls-proxy-port", "requirepass"},
 		func(s settings) bool {
 			return s.get("tls-auth-clients-user") != "off" && s.get("tls-auth-clients") == "no"
 		},
-		func(s settings) bool { return s.get("tls-port") != "0" && s.passwordless },
+		func(s settings) bool {
+			return (s.get("tls-port") != "0" || s.get("tls-proxy-port") != "0") && s.passwordless
+		},
 		"tls-auth-clients-user is set but tls-auth-clients is no, so no client would be asked for the certificate that names its user. Set tls-auth-clients to yes or optional"},
 }
 

@@ -19,6 +19,7 @@ func TestGuardsRefuseOnlyWhatLeavesAPortOpen(t *testing.T) {
 		{"cluster-enabled yes", "cluster-secret s cluster-secret-also none", ""},
 		{"", "cluster-secret none", "warned"},
 		{"tls-port 1", unasked, "refused"},
+		{"tls-proxy-port 1", unasked, "refused"},
 		{unasked, "tls-port 1", "refused"},
 		{"tls-port 1 requirepass p", unasked, "warned"},
 		{"tls-port 1", unasked + " requirepass p", "warned"},
