@@ -9,6 +9,7 @@ import (
 	wire "github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/test/proc"
+	"github.com/skeindb/skein/test/workload"
 )
 
 // A reader runs a read command on one copy of the data.
@@ -39,7 +40,12 @@ func checkCopies(d *deployment) {
 			d.t.Fatalf("%s has %d replicas, want %d", p, len(own), d.layout.replicas)
 		}
 		for _, r := range own {
-			d.wait(fmt.Sprintf("%s to have the digest of %s", r, p), func() bool { return r.Digest() == p.Digest() })
+			proc.Wait(d.t, patience, fmt.Sprintf("%s to have the digest of %s", r, p), func() string {
+				if r.Digest() == p.Digest() {
+					return ""
+				}
+				return "it differs. " + workload.ReadContents(d.t, r, 1).Diff(workload.ReadContents(d.t, p, 1))
+			})
 		}
 		replicas, digests = append(replicas, own[0]), append(digests, p.Digest())
 	}
@@ -53,17 +59,37 @@ func checkCopies(d *deployment) {
 	var restarted []*proc.Node
 	for i, p := range primaries {
 		p.Stop()
-		n := proc.NewNode(d.t, d.program, commonArgs...) // alone, so that no peer can supply what the files lack
-		if err := os.CopyFS(n.Path("appendonlydir"), os.DirFS(p.Path("appendonlydir"))); err != nil {
-			d.t.Fatal(err)
-		}
-		n.Start()
+		n := startFromFiles(d, p)
 		if got := n.Digest(); got != digests[i] {
 			d.t.Errorf("the files of %s have the digest %s, want %s", p, got, digests[i])
 		}
 		restarted = append(restarted, n)
 	}
 	checkCopy(d, "the files", restarted, shardOf)
+}
+
+// startFromFiles starts a server from a stopped node's append-only file. The server is alone, so that
+// no peer can supply what the file lacks.
+func startFromFiles(d *deployment, stopped *proc.Node) *proc.Node {
+	n := proc.NewNode(d.t, d.program, commonArgs...)
+	if err := os.CopyFS(n.Path("appendonlydir"), os.DirFS(stopped.Path("appendonlydir"))); err != nil {
+		d.t.Fatal(err)
+	}
+	if d.program.Skein || standalone(d.layout) {
+		n.Start()
+		return n
+	}
+	// Redis replays the deletion of migrated slots only in cluster mode. It claims the slots that have keys.
+	n.Args = append(proc.ClusterArgs("--cluster-allow-reads-when-down", "yes"), commonArgs...)
+	n.Start()
+	me, add := n.Myself(), []any{"CLUSTER", "ADDSLOTS"}
+	for slot := range 16384 {
+		if !me.Serves(slot) {
+			add = append(add, slot)
+		}
+	}
+	n.Must(add...)
+	return n
 }
 
 // checkCopy checks all workloads on one node of each shard.

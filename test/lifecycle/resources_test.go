@@ -4,19 +4,20 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/skeindb/skein/test/proc"
 )
 
-var (
-	ballastKey = tagOf(1000) + "ballast" // in the home shard, but in no workload's slot
-	ballast    = strings.Repeat("x", 128<<10)
-)
+var ballastKey = tagOf(1000) + "ballast" // in the home shard, but in no workload's slot
+
+// ballastBytes is the step in which memory fills.
+const ballastBytes = 128 << 10
 
 // limitMemory leaves a node little room, until the returned function is called.
 func limitMemory(n *proc.Node, policy string) (lift func()) {
 	used := n.InfoInt("memory", "used_memory") - n.InfoInt("memory", "mem_not_counted_for_evict")
-	n.Must("CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", used+int64(4*len(ballast)))
+	n.Must("CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", used+2*ballastBytes)
 	return func() { n.Must("CONFIG", "SET", "maxmemory", 0) }
 }
 
@@ -26,7 +27,7 @@ func fillMemory(d *deployment) {
 	defer limitMemory(primary, "noeviction")()
 	size := 0
 	d.traffic.provoke("OOM", func() {
-		size += len(ballast)
+		size += ballastBytes
 		primary.Do("SETRANGE", ballastKey, size, "x") // refused once the memory is full
 	})
 	primary.Must("DEL", ballastKey)
@@ -34,17 +35,19 @@ func fillMemory(d *deployment) {
 
 func evict(d *deployment) {
 	primary, keys := d.home(), 0
-	add := func() {
-		keys++
-		primary.Do("SET", fmt.Sprint(ballastKey, keys), ballast, "EX", 3600) // may be refused, as the clients' writes may
+	add := func(n int) {
+		pipe := primary.Client().Pipeline()
+		for range n {
+			keys++
+			pipe.Set(d.t.Context(), fmt.Sprint(ballastKey, keys), strings.Repeat("x", ballastBytes/8), time.Hour)
+		}
+		pipe.Exec(d.t.Context()) // may be refused, as the clients' writes may
 	}
-	for range 100 { // leaves something to evict while the backlog grows
-		add()
-	}
+	add(100)
 	defer limitMemory(primary, "volatile-lru")()
 	d.wait("evictions", func() bool {
-		add()
-		return primary.InfoInt("stats", "evicted_keys") >= 150
+		add(8)
+		return primary.InfoInt("stats", "evicted_keys") >= 100
 	})
 }
 

@@ -30,7 +30,7 @@ type naming struct {
 }
 
 var (
-	declared   = naming{"transfer", "KEYS[2]", 2}
+	declared   = naming{"transfer", "KEYS[2]", 3}
 	undeclared = naming{"transfer_undeclared", "KEYS[1] .. ':credits'", 1}
 )
 
@@ -40,7 +40,8 @@ const luaDebit = "redis.call('HINCRBY', KEYS[1], ARGV[1], 1)\n"
 const luaWork = "for i = 1, 1000 do redis.call('TYPE', KEYS[1]) end\n"
 
 func (n naming) luaCredit() string {
-	return fmt.Sprintf("redis.call('HINCRBY', %[1]s, ARGV[1], 1) return redis.call('HLEN', KEYS[1]) - redis.call('HLEN', %[1]s)\n", n.credits)
+	return fmt.Sprintf("redis.call('EXISTS', KEYS[%d]) ", n.keys) +
+		fmt.Sprintf("redis.call('HINCRBY', %[1]s, ARGV[1], 1) return redis.call('HLEN', KEYS[1]) - redis.call('HLEN', %[1]s)\n", n.credits)
 }
 
 // luaTransfer reports a failure after the debit with the code TORN, which no event expects. The
@@ -99,7 +100,8 @@ func plainTransaction(w *transfers, c *client, id string) result {
 }
 
 func (w *transfers) call(verb, code, id string) command {
-	keys := command{w.debits, w.credits}[:w.naming.keys]
+	// The third key never exists, so a node must redirect the whole script once its slot is open.
+	keys := command{w.debits, w.credits, w.debits + ":frozen"}[:w.naming.keys]
 	return slices.Concat(command{verb, code, strconv.Itoa(len(keys))}, keys, command{id})
 }
 
