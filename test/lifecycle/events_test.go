@@ -3,12 +3,12 @@ package lifecycle
 // An event is something that happens to a deployment while the workloads run. It leaves all nodes
 // running, and may lose acknowledged writes only inside deployment.outage.
 type event struct {
-	name      string
-	run       func(*deployment)
-	needs     func(layout) bool // nil: any layout
-	skeinOnly bool
-	errors    []string // the beginnings of the errors that clients may get, besides routineErrors
-	evicts    bool     // keys with a TTL may vanish early
+	name    string
+	run     func(*deployment)
+	needs   func(layout) bool // nil: any layout
+	onRedis func(layout) bool // where it also runs on Redis; nil: any layout
+	errors  []string          // the beginnings of the errors that clients may get, besides routineErrors
+	evicts  bool              // keys with a TTL may vanish early
 }
 
 var events = []event{
@@ -26,11 +26,12 @@ var events = []event{
 	{name: "add-remove-shard", run: addAndRemoveShard, needs: clustered, errors: append([]string{disconnected, "UNBLOCKED", "LOADING"}, moveErrors...)},
 	{name: "move-keys", run: thereAndBack(moveKeys), needs: severalShards, errors: moveErrors},
 	{name: "move-import", run: thereAndBack(moveByImport), needs: severalShards},
-	{name: "move-migrateslots", run: thereAndBack(moveByMigrateSlots), needs: severalShards, skeinOnly: true},
+	{name: "move-migrateslots", run: thereAndBack(moveByMigrateSlots), needs: severalShards, onRedis: nowhere},
 
 	// Memory and disk: resources_test.go.
 	{name: "full-memory", run: repeat(15, fillMemory), errors: []string{"OOM"}},
-	{name: "eviction", run: evict, errors: []string{"OOM"}, evicts: true},
+	// In a Redis 8.8 cluster that evicts beside blocked workers, replicas end with fewer keys than their primary.
+	{name: "eviction", run: evict, onRedis: standalone, errors: []string{"OOM"}, evicts: true},
 	{name: "full-disk", run: repeat(4, fillDisk), errors: []string{"MISCONF"}},
 	{name: "snapshots", run: repeat(3, snapshot)},
 

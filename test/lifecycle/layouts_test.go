@@ -21,6 +21,7 @@ var layouts = []layout{
 	{name: "safe-writes", shards: 3, replicas: 1, args: []string{"--cluster-safe-writes", "yes"}, skeinOnly: true, lossless: true},
 }
 
+func nowhere(layout) bool         { return false }
 func standalone(l layout) bool    { return l.shards == 0 }
 func clustered(l layout) bool     { return l.shards > 0 }
 func severalShards(l layout) bool { return l.shards > 1 }
