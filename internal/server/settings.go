@@ -48,7 +48,6 @@ func (s *Server) followConfig() {
 	}, tlsconf.Directives...)
 	c.OnChanges(s.listeners.Reopen, "port", "tls-port", "bind")
 	if s.bus != nil {
-		s.engine.SetGate(engine.GateWitness, c.ClusterWitness.Get())
 		c.OnChanges(func([]config.Change) error {
 			s.bus.Reconfigure()
 			return nil

@@ -43,14 +43,16 @@ func TestWitnessGetsNoData(t *testing.T) {
 	skeinCluster(t, false, "Cancel moving slot 5", "fix", a.Addr())
 }
 
-// Goal: a witness does not pass for an empty primary, and tools that cover the cluster leave it out.
-func TestWitnessRefusesDataCommands(t *testing.T) {
+// Goal: tools that visit every node work beside a witness.
+func TestToolsVisitAWitness(t *testing.T) {
 	a, _, witness := witnessedShard(t)
 	settled(t, a.Client(), "SET", "kept", 1)
 	cli := []string{"cli", "-p", fmt.Sprint(witness.Port)}
-	for _, command := range []string{"DBSIZE", "SCAN 0", "KEYS *", "RANDOMKEY", "FLUSHALL", "FLUSHDB", "EVAL return(redis.call('DBSIZE')) 0", "--rdb " + witness.Path("copy.rdb")} {
-		awaitSkein(t, 1, "is a witness", append(cli, strings.Fields(command)...)...)
+	for _, command := range []string{"DBSIZE", "SCAN 0", "KEYS *", "RANDOMKEY", "EVAL return(redis.call('DBSIZE')) 0"} {
+		skeinCluster(t, false, witness.Addr(), append([]string{"call", a.Addr()}, strings.Fields(command)...)...)
 	}
+	witness.Must("FLUSHALL")
+	a.CLI("--cluster", "backup", a.Addr(), t.TempDir())
 	awaitSkein(t, 0, "1", append(cli, "GET", "kept")...)
 	awaitSkein(t, 0, "kept", append(cli, "--scan")...)
 	awaitSkein(t, 0, "kept", append(cli, "--bigkeys")...)

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -42,8 +40,6 @@ const (
 	GateUnconfirmed
 	// GateStuck: a lock has been held for far too long (stuck.go). It refuses only PING.
 	GateStuck
-	// GateWitness: this node holds no data (cluster-witness), and must not pass for an empty primary.
-	GateWitness
 )
 
 // SetGate opens or closes a gate. If running commands must not miss the change, the caller
@@ -107,7 +103,6 @@ const (
 	errRecovery    = "LOADING This primary is checking whether a replica has newer data. See cluster_state_reason in its CLUSTER INFO"
 	errReadOnly    = "READONLY You can't write against a read only replica."
 	errMasterDown  = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
-	ErrWitness     = "ERR This node is a witness (cluster-witness) and holds no data. Send the command to a node that has slots"
 	errOOM         = "OOM command not allowed when used memory > 'maxmemory'."
 	errNoReplicas  = "NOREPLICAS Not enough good replicas to write."
 	errNoMultiCmd  = "ERR Command not allowed inside a transaction"
@@ -197,9 +192,6 @@ func (s *Session) gate(spec *command.Spec, queue bool) (refuse string, wait bool
 	if g&(GateLoading|GateOtherData) != 0 && f&command.Loading == 0 || g&GateAsyncLoading != 0 && f&command.NoAsyncLoading != 0 {
 		return ErrLoading, false
 	}
-	if g&GateWitness != 0 && usesKeyspace(spec) {
-		return ErrWitness, false
-	}
 	if g&GateRecovery != 0 && f&command.Loading == 0 && spec.Flags&command.AllowRecovery == 0 {
 		return errRecovery, false
 	}
@@ -219,9 +211,4 @@ func (s *Session) gate(spec *command.Spec, queue bool) (refuse string, wait bool
 		return "", true
 	}
 	return "", false
-}
-
-// usesKeyspace reports whether a command reads or changes keys whatever their type, as SCAN and FLUSHALL do.
-func usesKeyspace(spec *command.Spec) bool {
-	return spec.Flags&(command.ReadOnly|command.Write) != 0 && (spec.Group == command.Generic || slices.Contains(spec.Categories, "keyspace"))
 }

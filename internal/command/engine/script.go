@@ -297,8 +297,6 @@ func (r *Script) refusal(spec *command.Spec) string {
 	switch {
 	case g&GateStale != 0 && spec.Flags&command.Stale == 0:
 		return errScriptStale
-	case g&GateWitness != 0 && usesKeyspace(spec):
-		return ErrWitness
 	case g&(GateLoading|GateOtherData) != 0 && spec.Flags&command.Loading == 0:
 		return ErrLoading
 	case write && t.readOnly():

@@ -113,10 +113,6 @@ func (r *Repl) sync(c *command.Ctx) {
 // maySync reports whether replicas can be served. It refuses them while there is no data
 // set to send.
 func (r *Repl) maySync(c *command.Ctx) bool {
-	if r.e.Gate(engine.GateWitness) {
-		c.Error(engine.ErrWitness)
-		return false
-	}
 	if f := r.follower.Load(); f != nil && f.linkState() != linkConnected {
 		// This replica may have the last copy of its shard, and a cluster that is down refuses reads.
 		if f.linkState() != linkSync && r.wantsBackup(engine.SessionOf(c)) {

@@ -50,7 +50,7 @@ func (t *tool) countKeys(addr string) (keys int, err error) {
 		}
 		return ""
 	})
-	if client.Refused(err) && t.isWitness(addr) { // it refuses DBSIZE once it has loaded
+	if client.Refused(err) && t.isWitness(addr) { // a witness of 0.4.0 refuses DBSIZE once it has loaded
 		err = nil
 	}
 	if err := cmp.Or(waitErr, err); err != nil {
