@@ -33,7 +33,6 @@ func changeUsers(d *deployment) {
 
 func changeScripts(d *deployment) {
 	primary := d.home()
-	primary.Must("CONFIG", "SET", "busy-reply-threshold", patience.Milliseconds()) // no script is slow, however busy the machine is
 	for _, kind := range []string{"SCRIPT", "FUNCTION"} {
 		if _, err := primary.Do(kind, "KILL"); err == nil {
 			d.t.Errorf("%s KILL ended a script that was not slow", kind)

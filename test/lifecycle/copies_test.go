@@ -49,7 +49,9 @@ func checkCopies(d *deployment) {
 		}
 		replicas, digests = append(replicas, own[0]), append(digests, p.Digest())
 	}
-	checkCopy(d, "the replicas", replicas, shardOf)
+	if !d.layout.safeWrites {
+		checkCopy(d, "the replicas", replicas, shardOf)
+	}
 
 	for _, n := range d.nodes {
 		if !slices.Contains(primaries, n) {

@@ -21,7 +21,8 @@ const (
 // appUser is the ACL rule of the user that the clients log in as.
 var appUser = []string{"app", "on", ">secret", "~*", "&*", "+@all"}
 
-var commonArgs = append([]string{"--appendonly", "yes", "--repl-diskless-sync-delay", "0", "--user"}, appUser...)
+// With this busy-reply-threshold, neither a stall nor a busy machine makes a script count as slow.
+var commonArgs = append([]string{"--appendonly", "yes", "--repl-diskless-sync-delay", "0", "--busy-reply-threshold", "60000", "--user"}, appUser...)
 
 // A deployment is the servers of one layout, with the means of their operator.
 type deployment struct {
@@ -39,7 +40,7 @@ type deployment struct {
 func deploy(t *testing.T, p proc.Program, l layout) *deployment {
 	d := &deployment{t: t, program: p, layout: l, elects: l.shards >= 3}
 	d.args = slices.Concat(commonArgs, l.args)
-	d.traffic = &traffic{t: t, lossless: l.lossless, seen: map[string]int{}, entry: func() string { return d.published.Load().Addr() }}
+	d.traffic = &traffic{t: t, lossless: l.safeWrites, seen: map[string]int{}, entry: func() string { return d.published.Load().Addr() }}
 	d.traffic.greeting.Store(&[]command{{"AUTH", "app", "secret"}})
 	if clustered(l) {
 		shard := proc.Shard{Primary: p, Replicas: slices.Repeat([]proc.Program{p}, l.replicas)}

@@ -2,12 +2,13 @@ package lifecycle
 
 // A layout is a way to deploy servers and to reach them.
 type layout struct {
-	name      string
-	shards    int // 0: no cluster
-	replicas  int // of each primary
-	args      []string
-	skeinOnly bool
-	lossless  bool // no event may lose an acknowledged write
+	name       string
+	shards     int // 0: no cluster
+	replicas   int // of each primary
+	args       []string
+	skeinOnly  bool
+	safeWrites bool     // no event may lose an acknowledged write, and replicas serve no reads
+	errors     []string // like event.errors, for every event
 
 	// prepare, if set, runs when the nodes have found each other. It may change where the clients
 	// connect (traffic.entry) and what they send first (traffic.greeting).
@@ -18,7 +19,8 @@ var layouts = []layout{
 	{name: "standalone", replicas: 1},
 	{name: "one-shard", shards: 1, replicas: 2, prepare: letReplicasVote},
 	{name: "three-shards", shards: 3, replicas: 1},
-	{name: "safe-writes", shards: 3, replicas: 1, args: []string{"--cluster-safe-writes", "yes"}, skeinOnly: true, lossless: true},
+	{name: "safe-writes", shards: 3, replicas: 1, args: []string{"--cluster-safe-writes", "yes"}, skeinOnly: true, safeWrites: true,
+		errors: []string{"NOREPLICAS", "CLUSTERDOWN The other primaries have not confirmed"}},
 }
 
 func nowhere(layout) bool         { return false }

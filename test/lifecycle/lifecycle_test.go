@@ -59,7 +59,7 @@ func runTables(t *testing.T, p proc.Program) {
 
 func runEvent(d *deployment, e event) {
 	selected := regexp.MustCompile(*onlyWorkloads)
-	d.traffic.expected, d.traffic.evicts = e.errors, e.evicts
+	d.traffic.expected, d.traffic.evicts = slices.Concat(e.errors, d.layout.errors), e.evicts
 	defer d.traffic.stop()
 	for i, w := range workloads {
 		if selected.MatchString(w.name) && (w.needs == nil || w.needs(d.layout)) {

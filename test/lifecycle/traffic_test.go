@@ -31,7 +31,7 @@ type traffic struct {
 	greeting atomic.Pointer[[]command] // sent on each new connection
 	expected []string                  // see event.errors
 	evicts   bool                      // see event.evicts
-	lossless bool                      // see layout.lossless
+	lossless bool                      // see layout.safeWrites
 	phase    atomic.Int64              // grows when an outage begins or ends, so it is odd during one
 
 	apps    []*app
