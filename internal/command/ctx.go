@@ -86,6 +86,9 @@ func (e *Env) Limits() *Limits {
 	return DefaultLimits()
 }
 
+// HasLimits reports whether l is the present settings.
+func (e *Env) HasLimits(l *Limits) bool { return e.limits.Load() == l }
+
 // SetLimits replaces the settings.
 func (e *Env) SetLimits(l *Limits) { e.limits.Store(l) }
 

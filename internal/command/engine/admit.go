@@ -104,10 +104,16 @@ func (s *Session) admit(spec *command.Spec, queue bool) (ok bool) {
 		} else {
 			c.DB = s.db()
 		}
-		e.readTerms(&s.terms)
 		v := s.terms.view
-		if v.Cluster && (l.scripts != nil || spec == e.exec) {
-			s.terms.fixShape(s.dispatch.Load())
+		if t := &s.terms; t.era != e.era.Load() || v != e.view.Load() || t.gates != e.gates.Load() || t.gates&GateMisconf != 0 ||
+			!e.Env.HasLimits(t.limits) || pins != 0 {
+			e.readTerms(t) // usually those of the last command still hold
+			v = t.view
+		}
+		if v.Cluster {
+			if s.terms.fixed = l.scripts != nil || spec == e.exec; s.terms.fixed {
+				s.terms.fixShape(s.dispatch.Load())
+			}
 		}
 		c.Global = l.global
 		if s.kill.Load() && s.special&(specialPrimary|specialImport) != specialPrimary { // commands that the primary sent count as done

@@ -200,9 +200,13 @@ func (s *Session) execute(spec *command.Spec) {
 // carryOut runs the planned command, which has its locks and has passed all checks.
 func (s *Session) carryOut() {
 	c := &s.ctx
-	c.Expire = s.expireMode()
-	s.markTouched(c.Spec)
-	c.LogOn = s.e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
+	if t := &s.terms; s.special|t.gates&(GatePauseAll|GatePauseWrite|GateImport) == 0 && !t.view.Replica && !t.view.Safe && !t.leaseOver {
+		c.Expire, c.LogOn = command.ExpireDelete, s.e.logOn.Load() // the usual case of the other branch
+		s.touched |= c.Spec.Flags
+	} else {
+		c.Expire, c.LogOn = s.expireMode(), s.e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
+		s.markTouched(c.Spec)
+	}
 	if len(c.Keys) > 1 && c.Limits().CrossSlotPercent > 0 && command.InSeveralSlots(c.Keys) {
 		c.CountCrossSlot()
 	}

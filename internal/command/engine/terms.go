@@ -38,13 +38,8 @@ type terms struct {
 // readTerms reads the present state into t, all but the lease, which depends on the caller's clock. The
 // caller holds the command's locks.
 func (e *Engine) readTerms(t *terms) {
-	t.era, t.fixed = e.era.Load(), false
-	if v, limits := e.view.Load(), e.Env.Limits(); v != t.view || limits != t.limits {
-		t.view, t.limits = v, limits
-	}
-	if demands := e.Store.Demands(); demands != t.demands {
-		t.demands = demands
-	}
+	t.era = e.era.Load()
+	t.view, t.limits, t.demands = e.view.Load(), e.Env.Limits(), e.Store.Demands()
 	if t.gates = e.gates.Load(); t.gates&(GateReplica|GateMisconf) != 0 {
 		t.settleGates(e.misconfText())
 	}
@@ -70,7 +65,7 @@ func (e *Engine) presentTerms() (t terms) {
 
 // fixShape decides for a whole transaction or script whether the cluster acts as one server. d may be nil.
 func (t *terms) fixShape(d *dispatch) {
-	t.fixed, t.standalone = true, t.view.Standalone()
+	t.standalone = t.view.Standalone()
 	t.spans = t.standalone && t.view.Router.SpansSlots()
 	t.oneShard = d != nil && d.OneShard()
 }
