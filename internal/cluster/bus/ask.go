@@ -14,20 +14,24 @@ import (
 
 // Nodes ask each other as clients where the bus has no message for a question.
 
-// askTimeout limits the time for connecting and the whole exchange.
-const askTimeout = time.Second
+// The time for connecting and the whole exchange, which takes up to four round trips. A probe is
+// repeated soon, while nothing else repairs shared users on a slow link.
+const (
+	probeTimeout = time.Second
+	askTimeout   = 5 * time.Second
+)
 
 // withClient connects to the client port of a node with the rights of a replication link, and lets f
 // send commands.
-func (b *Bus) withClient(ctx context.Context, n *model.NodeView, trust nodelogin.Trust, f func(c *client.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (b *Bus) withClient(ctx context.Context, n *model.NodeView, trust nodelogin.Trust, timeout time.Duration, f func(c *client.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, err := b.opt.Transport.DialClientPort(ctx, n.Addr)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(askTimeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
 	var loggedIn net.Conn
@@ -54,7 +58,7 @@ func (b *Bus) Ask(ctx context.Context, id model.NodeID, args ...string) (reply s
 	if n == nil {
 		return "", fmt.Errorf("bus: ask %s: no such node", id)
 	}
-	err = b.withClient(ctx, n, nodelogin.Optional, func(c *client.Conn) error {
+	err = b.withClient(ctx, n, nodelogin.Optional, askTimeout, func(c *client.Conn) error {
 		answer, err := c.Call(args...)
 		reply = answer.Text()
 		return err

@@ -64,7 +64,7 @@ func (b *Bus) ClearCopies(slot uint16) {
 
 func (b *Bus) clearCopies(ctx context.Context, at *model.NodeView, slot uint16) error {
 	st := b.opt.Engine.Store
-	return b.withClient(ctx, at, nodelogin.Needed, func(c *client.Conn) error {
+	return b.withClient(ctx, at, nodelogin.Needed, probeTimeout, func(c *client.Conn) error {
 		if _, err := c.Call("CLUSTER", "REFUSECOPIES", strconv.Itoa(int(slot)), strconv.FormatInt(b.Ticket(), 10)); err != nil {
 			return err
 		}

@@ -70,7 +70,7 @@ func (b *Bus) watchDivided() {
 
 // keysAt asks a node how many keys of a slot it has, and whether it is importing the slot.
 func (b *Bus) keysAt(ctx context.Context, n *model.NodeView, slot int) (keys int, importing bool, err error) {
-	err = b.withClient(ctx, n, nodelogin.Needed, func(c *client.Conn) error {
+	err = b.withClient(ctx, n, nodelogin.Needed, probeTimeout, func(c *client.Conn) error {
 		// Ask for the marker first: once it is gone, no client can create a new key there.
 		table, err := c.Table()
 		if err != nil {
