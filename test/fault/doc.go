@@ -20,6 +20,7 @@
 //	safe.go      rules of safe writes     observers.go what clients see of them
 //	linear.go    linearizability          backup.go    backups and restores
 //	proxy.go     clients of the proxy port
+//	slow.go      scripts that take time
 //
 // A run's goroutines share its state without locks: package simgo builds the binary so that
 // one goroutine runs at a time, until it blocks.

@@ -32,6 +32,7 @@ var workloads = map[string]func(*client){
 	"store":    (*client).useStore,
 	"scripts":  (*client).useScript,
 	"multi":    (*client).useTransaction,
+	"slow":     (*client).useSlowCall, // slow.go
 	"expiry":   (*client).useExpiry,
 	"pubsub":   (*client).publish,
 	"history":  (*client).useHistory, // observers.go
