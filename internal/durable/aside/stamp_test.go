@@ -1,0 +1,33 @@
+package aside
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/durable/aof"
+)
+
+// Release 0.4.0 stamps only the manifest of an append-only file.
+func TestStampOfRelease040(t *testing.T) {
+	const stamp = `{"keys":0,"manifest":{"size":88,"sum":789225066,"mtime":1798614589439285187}}`
+	const manifest = "file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n"
+	for content, restored := range map[string]bool{manifest: false, manifest + "file appendonly.aof.2.incr.aof seq 2 type i\n": true} {
+		dir, cfg := t.TempDir(), config.New()
+		t.Chdir(dir)
+		if err := cfg.Set([]string{"appendonly", "yes"}, true); err != nil {
+			t.Fatal(err)
+		}
+		for name, text := range map[string]string{"dump.rdb.stamp": stamp, "base": "", "manifest": content} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		k := New(Options{Config: cfg, FS: disk.OS{}})
+		if k.Open(aof.Files{Dir: dir, Names: []string{"base", "manifest"}}); k.Restored() != restored || k.Complete() {
+			t.Errorf("with the manifest %q: restored = %v, complete = %v", content, k.Restored(), k.Complete())
+		}
+	}
+}
