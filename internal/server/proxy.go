@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/proxy"
 	"github.com/skeindb/skein/internal/server/netio"
 )
@@ -11,12 +12,13 @@ import (
 // newProxy makes the part that forwards commands to other nodes, and runs those that they forward.
 func (s *Server) newProxy() *proxy.Proxy {
 	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, ACL: s.acl, Logins: s.logins, RunID: s.RunID,
-		View:      s.bus.View,
-		Moving:    func() bool { return s.mover.Busy() != "" },
-		LogOffset: s.changes.LastWrite,
-		DialSelf:  func() (net.Conn, error) { return s.net.Dial(true) },
-		Dial: func(ctx context.Context, host, port string) (net.Conn, error) {
-			conn, err := s.dialer.MigrationTarget(ctx, host, port)
+		View:       s.bus.View,
+		Moving:     func() bool { return s.mover.Busy() != "" },
+		LogOffset:  s.changes.LastWrite,
+		ShareUsers: func() { s.keeper.Share(s.ctx, func(string) bool { return true }) },
+		DialSelf:   func() (net.Conn, error) { return s.net.Dial(true) },
+		Dial: func(ctx context.Context, a model.Addr) (net.Conn, error) {
+			conn, err := s.dialer.Peer(ctx, a)
 			if tcp, ok := conn.(*net.TCPConn); ok {
 				tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
 			}

@@ -256,7 +256,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 			return nil, err
 		}
 		s.newMover()
-		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Logins: s.logins, Dial: s.dialer.MigrationTarget, Context: s.ctx})
+		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Logins: s.logins, Dial: s.dialer.Peer, Context: s.ctx})
 		s.cmdEnv.Shards = s.shards
 		s.proxy = s.newProxy()
 		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, ACL: s.acl,

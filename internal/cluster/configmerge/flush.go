@@ -22,6 +22,11 @@ func (k *Keeper) Flush(ctx context.Context, want func(id string) bool) {
 		return
 	}
 	defer k.flushed.Store(k.awaited.Load())
+	k.Share(ctx, want)
+}
+
+// Share is Flush for changes of any part.
+func (k *Keeper) Share(ctx context.Context, want func(id string) bool) {
 	if !k.opt.On() {
 		return
 	}

@@ -34,12 +34,9 @@ type conns struct {
 // maxConns is how many connections there are to a node at most. Further searches wait for one of them.
 const maxConns = 16
 
-// address returns the client port of a node, as for migrations.
+// address returns the client port of a node.
 func (s *Shards) address(n *model.NodeView) string {
-	port := n.Addr.Port
-	if s.o.Config.TLSCluster.Get() {
-		port = n.Addr.TLSPort
-	}
+	port, _ := n.Addr.PeerPort(s.o.Config.TLSCluster.Get())
 	return net.JoinHostPort(n.Addr.IP, strconv.Itoa(int(port)))
 }
 
@@ -58,7 +55,7 @@ func (s *Shards) exchange(ctx context.Context, v *model.View, n *model.NodeView,
 		reused := c != nil
 		if !reused {
 			var err error
-			if c, err = s.connect(ctx, n.ID, address, v.Secret[:]); err != nil {
+			if c, err = s.connect(ctx, n, address, v.Secret[:]); err != nil {
 				return resp.Reply{}, err
 			}
 		}
@@ -73,15 +70,14 @@ func (s *Shards) exchange(ctx context.Context, v *model.View, n *model.NodeView,
 }
 
 // connect opens an internal connection. An older Skein node gets the internal secret.
-func (s *Shards) connect(ctx context.Context, id model.NodeID, address string, secret []byte) (*conn, error) {
-	host, port, _ := net.SplitHostPort(address)
-	nc, err := s.o.Dial(ctx, host, port)
+func (s *Shards) connect(ctx context.Context, n *model.NodeView, address string, secret []byte) (*conn, error) {
+	nc, err := s.o.Dial(ctx, n.Addr)
 	if err != nil {
 		return nil, err
 	}
 	c := &conn{client.New(nc), address}
 	c.MaxBytes = math.MaxInt64 // an answer is as large as the client's reply
-	loggedIn, err := s.o.Logins.LogIn(ctx, nc, id, nodelogin.Internal)
+	loggedIn, err := s.o.Logins.LogIn(ctx, nc, n.ID, nodelogin.Internal)
 	if err == nil {
 		c.Conn.Conn = loggedIn // it checks before each write that the login is still valid
 		return c, nil

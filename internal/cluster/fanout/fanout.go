@@ -34,8 +34,8 @@ type Options struct {
 	Engine  *engine.Engine
 	Bus     *bus.Bus
 	Logins  *nodelogin.Logins
-	Dial    func(ctx context.Context, host, port string) (net.Conn, error) // with TLS if tls-cluster is set
-	Context context.Context                                                // ends when the server stops
+	Dial    func(context.Context, model.Addr) (net.Conn, error)
+	Context context.Context // ends when the server stops
 }
 
 // Shards implements command.Shards. It is safe for concurrent use.

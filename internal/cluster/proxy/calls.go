@@ -114,6 +114,9 @@ func (c *Client) settle(calls []*call) {
 		code, rest := head.refusal()
 		switch {
 		case head.state == fresh || code == codeSkipped:
+		case c.lockedOut(head):
+			head.fail(errNoAuth)
+			return
 		case code == "CROSSSLOT":
 			head.fail(errCrossSlot)
 			return
@@ -250,6 +253,9 @@ func (c *Client) pause() bool {
 		return false
 	}
 	time.Sleep(min(time.Millisecond+waited/2, 25*time.Millisecond))
+	if c.guest && !c.p.o.ACL.NoPassword(c.user) {
+		c.guest = false
+	}
 	if b := c.blocked.Load(); b != nil {
 		return b.ctx.Err() == nil
 	}

@@ -88,7 +88,7 @@ func (c *Client) OnDatabase(spec *command.Spec) bool { return c.p.policies[spec.
 // Dispatch implements engine.Dispatcher.
 func (c *Client) Dispatch(b engine.Batch) (i int) {
 	for i < b.Len() && !b.Stopped() {
-		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch()}, time.Time{}
+		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch(), c.isGuest()}, time.Time{}
 		c.pin = c.p.pinOf(c.db)
 		if r := c.relay.Load(); r != nil {
 			i = c.passCommands(r, b, i)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"runtime"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +22,7 @@ type identity struct {
 	db      int
 	resp3   bool
 	noTouch bool
+	guest   bool // see access.go
 }
 
 type linkKey struct {
@@ -259,10 +259,8 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name string) (conn net
 		err = nodelogin.ErrNotMember
 	case n == v.Myself():
 		conn, err = p.o.DialSelf()
-	case p.o.Config.TLSCluster.Get():
-		conn, err = p.o.Dial(setup, n.Addr.IP, strconv.Itoa(int(n.Addr.TLSPort)))
 	default:
-		conn, err = p.o.Dial(setup, n.Addr.IP, strconv.Itoa(int(n.Addr.Port)))
+		conn, err = p.o.Dial(setup, n.Addr)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -274,6 +272,7 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name string) (conn net
 		conn, err = p.o.Logins.LogIn(setup, raw, n.ID, nodelogin.Of(key.user))
 		// A node that does not answer on the bus may have been replaced, or may not know this one yet.
 		if n.Answers && (nodelogin.Unauthorized(err) || errors.Is(err, nodelogin.ErrUnsupported)) {
+			p.warnOfLogin(key, err)
 			err = refusedError{fmt.Errorf("cannot log in as user %s: %w", key.user, err)}
 		}
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 )
 
-// Scripts, subscribers and settings belong to nodes, replicas too, and not to slots.
+// Scripts and subscribers belong to nodes, replicas too, and not to slots.
 
 // patience is how long a count waits for a node that hangs, and is not suspected yet.
 const patience = time.Second
@@ -95,15 +95,6 @@ func (c *Client) scriptExists(r request) reply {
 		}
 	}
 	return arrayReply(found...)
-}
-
-// configSet sets notify-keyspace-events everywhere, because applications set it for themselves. Other
-// directives may have to differ between nodes.
-func (c *Client) configSet(r request) reply {
-	if len(r.argv) == 4 && command.Word(r.argv[2], "notify-keyspace-events") {
-		return c.onAllNodes(r)
-	}
-	return c.atHome(r)
 }
 
 // publish sends a message from this node, and counts the subscribers of all nodes. It counts first,

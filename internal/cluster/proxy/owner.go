@@ -17,7 +17,8 @@ import (
 //	                      begins the link, after the login. Replies with the client ID and the run ID.
 //	GROUP n flags         the next n commands are a group. No reply. Any other command is a group by itself.
 //	DENIED                on a relay: stands for a command that the user may not run at the other end
-//	SLOTS                 the slots that the node serves, and those that move key by key, as bitmaps
+//	SLOTS [command...]    the slots that the node serves, and those that move key by key, as bitmaps.
+//	                      It fails if the user may not run the command.
 //	COUNT                 the number of keys in those slots
 //	AWAIT pop key...      waits, for a second at most, until one of the keys exists
 //	UNBLOCK id            ends the blocked command of another link of the same user, as a timeout would
@@ -32,6 +33,7 @@ const (
 	flagRelay   = "r" // HELLO: see relay.go
 	flagRESP3   = "3" // HELLO
 	flagNoTouch = "t" // HELLO
+	flagGuest   = "g" // HELLO: see access.go
 	flagAsking  = "a" // GROUP: as after ASKING
 	flagWait    = "w" // GROUP: WAIT covers all writes of the node so far
 
@@ -43,9 +45,9 @@ const (
 
 func hello(key linkKey, name string) []string {
 	flags := ""
-	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch} {
+	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch, key.guest} {
 		if set {
-			flags += []string{flagShared, flagFeed, flagRelay, flagRESP3, flagNoTouch}[i]
+			flags += []string{flagShared, flagFeed, flagRelay, flagRESP3, flagNoTouch, flagGuest}[i]
 		}
 	}
 	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags, name}
@@ -84,6 +86,7 @@ type owner struct {
 	p       *Proxy
 	s       *engine.Session
 	user    string
+	guest   bool
 	forward *command.Spec
 
 	// The present group.
@@ -149,6 +152,9 @@ func (o *owner) run(b engine.Batch, i int) (next int) {
 	end := i + 1
 	switch {
 	case spec == nil:
+	case !o.admits(spec, argv):
+		o.decline(b, i, errNoAuth)
+		return i
 	case spec == o.forward:
 		b.Run(i)
 		return end
@@ -256,10 +262,18 @@ func (p *Proxy) accept(c *command.Ctx) {
 	p.o.Engine.Store.Reach(int(db))
 	s.SelectDB(int(db))
 	has := func(flag string) bool { return strings.Contains(string(c.Arg(5)), flag) }
+	// A feed or a relay serves one client, which is checked once, like a connection of its own.
+	single := has(flagFeed) || has(flagRelay)
+	if has(flagGuest) && single {
+		if s.ForgetProof(); !p.o.ACL.NoPassword(s.User()) {
+			c.Error(errNoAuth)
+			return
+		}
+	}
 	if has(flagFeed) {
 		s.Subscriber().SetRole(pubsub.Feed)
 	}
-	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), forward: c.Spec}
+	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), guest: has(flagGuest) && !single, forward: c.Spec}
 	if has(flagRelay) {
 		s.LogOffset = p.o.LogOffset() // WAIT covers the client's earlier writes
 		d = &Client{Session: s, p: p, conn: s.Conn().(Conn), relayed: true, forward: c.Spec}
@@ -281,6 +295,8 @@ func (o *owner) serve(c *command.Ctx) {
 		return o.s.Permits(r.spec, r.argv)
 	}
 	switch {
+	case is("slots", 1) && o.lacksRight(c.Argv[3:]) != "":
+		c.Error(o.lacksRight(c.Argv[3:]))
 	case is("slots", 0):
 		o.slots(c)
 	case is("count", 0) && !may("dbsize"):

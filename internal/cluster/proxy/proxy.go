@@ -26,6 +26,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
@@ -45,12 +46,13 @@ type Options struct {
 	Logins *nodelogin.Logins
 	RunID  string
 
-	View      func() *model.View // the view that commands go by
-	Moving    func() bool        // whether this node takes part in an atomic slot migration
-	LogOffset func() int64       // the end of the last write in the change log
+	View       func() *model.View // the view that commands go by
+	Moving     func() bool        // whether this node takes part in an atomic slot migration
+	LogOffset  func() int64       // the end of the last write in the change log
+	ShareUsers func()             // gives the other nodes the changes of users so far (cluster-acl-sync)
 
-	Dial     func(ctx context.Context, host, port string) (net.Conn, error) // with TLS if tls-cluster is set
-	DialSelf func() (net.Conn, error)                                       // its other end reports Inside
+	Dial     func(context.Context, model.Addr) (net.Conn, error)
+	DialSelf func() (net.Conn, error) // its other end reports Inside
 }
 
 // Proxy is a node's part in forwarding, in both directions. It is safe for concurrent use.
@@ -70,6 +72,8 @@ type Proxy struct {
 	idle    map[linkKey][]*link // private links that nobody has borrowed
 	watches map[watchKey]*keyWatch
 	viewers map[viewer]struct{}
+
+	warnedAt atomic.Int64 // engine.Elapsed at the last warning of a refused login
 
 	replicas sync.Map // the client IDs of relays that may replicate from this node
 }

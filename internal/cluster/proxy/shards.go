@@ -32,6 +32,9 @@ func (c *Client) askShard(node model.NodeID, r request) *share {
 	if l.do("", before, s.call, after); s.state == answered && after.state == declined { // after a long reply
 		l.do("", after)
 	}
+	if code, _ := before.refusal(); code == codeNoAuth {
+		s.call = before
+	}
 	if s.state != answered || after.state != answered {
 		return s
 	}
@@ -47,8 +50,11 @@ func (c *Client) askShard(node model.NodeID, r request) *share {
 	return s
 }
 
-// failure returns the client's reply if this share ends the command.
-func (s *share) failure() (r reply, ends bool) {
+// failure returns the client's reply if one node's call ends the command.
+func (c *Client) failure(s *call) (r reply, ends bool) {
+	if c.lockedOut(s) {
+		return errorReply(errNoAuth), true
+	}
 	if s.state == unsent && errors.As(s.err, new(refusedError)) {
 		return errorReply("ERR The proxy port cannot use " + s.why()), true
 	}
@@ -97,7 +103,7 @@ func (c *Client) readAll(r request) (shares []*share, moving bool, failure reply
 			shares = c.askPrimaries(r, func(*model.NodeView) bool { return true })
 		}
 		for _, s := range shares {
-			if failure, ends := s.failure(); ends {
+			if failure, ends := c.failure(s.call); ends {
 				return nil, false, failure
 			}
 			left, covered, steady = left.Without(&s.served), covered+s.served.Len(), steady && s.steady
@@ -133,9 +139,9 @@ func (c *Client) writeAll(r request) (replies []reply, failure reply) {
 	}
 }
 
-// changeAll is writeAll once all shards serve, so that a cluster that is down is not changed in part.
+// changeAll is writeAll once all shards serve and allow the command, so that the cluster is not changed in part.
 func (c *Client) changeAll(r request) (replies []reply, failure reply) {
-	if shares, _, failure := c.readAll(c.p.request("cluster", "forward", "slots")); shares == nil {
+	if shares, _, failure := c.readAll(c.p.trial(r)); shares == nil {
 		return nil, failure
 	}
 	return c.writeAll(r)
@@ -232,7 +238,7 @@ func (c *Client) scan(r request) reply {
 		if n := c.p.o.View().Owner(slot); reachable(n) {
 			s = c.askShard(n.ID, withCursor(r, cursor))
 		}
-		if failure, ends := s.failure(); ends {
+		if failure, ends := c.failure(s.call); ends {
 			return failure
 		}
 		var keys []reply

@@ -8,7 +8,9 @@
 package acl
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -274,6 +276,22 @@ func (a *ACL) Authenticate(name string, password []byte) engine.Account {
 		return nil
 	}
 	return acc
+}
+
+// NoPassword reports whether a user is let in with any password.
+func (a *ACL) NoPassword(name string) bool {
+	acc := a.first
+	if name != defaultUser {
+		acc = a.account(name)
+	}
+	return acc != nil && acc.user.Load().NoPass && acc.user.Load().On
+}
+
+// Proves implements engine.Authenticator. For a user without a password, only masterauth counts, which
+// is what the other nodes ask for.
+func (a *ACL) Proves(name string, password []byte) bool {
+	return !a.NoPassword(name) || len(password) > 0 && name == cmp.Or(a.cfg.MasterUser.Get(), defaultUser) &&
+		subtle.ConstantTimeCompare(password, []byte(a.cfg.MasterAuth.Get())) == 1
 }
 
 // ByName returns the account of a user who is identified without a password. It returns nil

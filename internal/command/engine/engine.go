@@ -237,6 +237,8 @@ type Authenticator interface {
 	First() Account
 	// Authenticate checks a user name and password, and returns nil if they are wrong.
 	Authenticate(user string, password []byte) Account
+	// Proves reports whether a password that Authenticate has accepted shows who the client is.
+	Proves(user string, password []byte) bool
 	// Denied is told what was refused. It may be called on any goroutine and under slot
 	// locks.
 	Denied(Denial)

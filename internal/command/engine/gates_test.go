@@ -89,6 +89,7 @@ type password string
 
 func (p password) Required() bool        { return true }
 func (p password) First() engine.Account { return anyone{} }
+func (p password) Proves(string, []byte) bool { return true }
 func (p password) Denied(engine.Denial)  {}
 
 func (p password) Authenticate(user string, pass []byte) engine.Account {

@@ -39,8 +39,15 @@ func (s *Session) authenticate(user string, pass []byte) bool {
 		return false
 	}
 	s.LogIn(acc)
+	s.login.proved = s.e.Auth.Proves(user, pass)
 	return true
 }
+
+// Proved reports whether the client has shown who it is. One whose user needs no password may not have.
+func (s *Session) Proved() bool { return s.login.proved }
+
+// ForgetProof makes Proved false until the next login.
+func (s *Session) ForgetProof() { s.login.proved = false }
 
 // LogIn logs the session in as a user who needs no password or has given it.
 func (s *Session) LogIn(acc Account) { s.setLogin(acc.Name(), acc, 0) }
@@ -49,6 +56,7 @@ func (s *Session) LogIn(acc Account) { s.setLogin(acc.Name(), acc, 0) }
 func (s *Session) setLogin(user string, acc Account, internal uint32) {
 	s.logOutPeer()
 	s.login.awaited.Store(false)
+	s.login.proved = true
 	s.shown.mu.Lock()
 	s.login.user, s.login.account = user, acc
 	s.shown.mu.Unlock()
@@ -193,7 +201,7 @@ func resetRun(c *command.Ctx) {
 	s.SetDebugger(nil)
 	s.stopListening()
 	s.pushesFirst()
-	s.flags = 0
+	s.flags, s.login.proved = 0, false
 	s.special &= specialWatched
 	s.ctx.NoTouch, s.ctx.Fieldsets = false, nil
 	s.dbIndex = 0

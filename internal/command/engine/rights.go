@@ -22,6 +22,7 @@ type login struct {
 	rightsAt uint32  // rules when rights was set
 
 	awaited atomic.Bool              // the client must log in, and has never done so
+	proved  bool                     // see Session.Proved
 	peer    bool                     // Hooks.Peers may have state for the session
 	allows  func(*command.Spec) bool // the commands of an internal connection
 }

@@ -124,6 +124,7 @@ func (*revocable) Name() string                               { return "default"
 func (*revocable) Required() bool                             { return false }
 func (u *revocable) First() engine.Account                    { return u }
 func (*revocable) Authenticate(string, []byte) engine.Account { return nil }
+func (*revocable) Proves(string, []byte) bool                 { return true }
 func (*revocable) Denied(engine.Denial)                       {}
 
 func (u *revocable) Rights() engine.Rights {

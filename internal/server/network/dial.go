@@ -30,6 +30,12 @@ func (d *Dialer) MigrationTarget(ctx context.Context, host, port string) (net.Co
 	return d.Dial(ctx, host, port, d.Config.TLSCluster.Get(), false)
 }
 
+// Peer connects to the client port of a cluster node, for the commands of clients.
+func (d *Dialer) Peer(ctx context.Context, a model.Addr) (net.Conn, error) {
+	port, secure := a.PeerPort(d.Config.TLSCluster.Get())
+	return d.Dial(ctx, a.IP, strconv.Itoa(int(port)), secure, false)
+}
+
 // Dial connects to a server, with TLS if secure is set and with MPTCP if multipath is.
 func (d *Dialer) Dial(ctx context.Context, host, port string, secure, multipath bool) (net.Conn, error) {
 	nd := net.Dialer{KeepAlive: -1}

@@ -13,11 +13,17 @@ import (
 
 // How the dashboard logs in to the nodes that it shows.
 
-// dial connects to the client port of a node.
+// dial connects to the client port of a node. Passwords go there, so if the nodes use TLS between
+// each other, it takes the TLS port instead.
 func (s *server) dial(ctx context.Context, addr string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
+	}
+	if s.Logins != nil && addr != s.ownAddr() && (s.Config.TLSCluster.Get() || s.Config.TLSReplication.Get()) {
+		if n := nodeAt(s.View(), addr); n != nil && n.Addr.TLSPort != 0 {
+			return s.Dialer.Dial(ctx, n.Addr.IP, strconv.Itoa(int(n.Addr.TLSPort)), true, false)
+		}
 	}
 	return s.Dialer.Dial(ctx, host, port, s.Config.Port.Get() == 0, false)
 }
