@@ -406,6 +406,11 @@ func (m *Machine) vote(r *node, msg *model.Message) {
 		m.safe.Voter.TellLater(p)
 		return
 	}
+	if !m.env.Cfg.SafeWrites && msg.Slots.Empty() && p.SlotCount > 0 && p.ConfigEpoch > msg.ConfigEpoch { // it would leave them with the failed node
+		deny("it has not heard of its primary's first slots", model.Event{})
+		m.slots.Claims.SendUpdate(r.Out, p)
+		return
+	}
 	for run := range m.slots.Table.Runs(msg.Slots) {
 		if !m.slots.Claims.Newer(run, msg.ConfigEpoch) {
 			continue

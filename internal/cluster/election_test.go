@@ -205,3 +205,17 @@ func TestReplicaThatCatchesUpAdvisesNoTakeover(t *testing.T) {
 		t.Errorf("the replica says %q, want %q", l.m.stalled, want)
 	}
 }
+
+// A primary takes its first slots and dies. The voters have heard of the slots, but its replica has not.
+func TestSuccessorLearnsOfFirstSlots(t *testing.T) {
+	w := newCluster(t, []int{1, 0, 0, 0}, func(_ int, s *model.Settings) { s.AllowReplicaMigration = false })
+	p, r := w.peers[0], w.peers[4]
+	slots := p.m.self.ShareSlots()
+	w.peers[1].must(model.TakeSlots{Slots: slots, From: w.id(0)})
+	w.run(2 * testTimeout)
+	w.cut[[2]int{0, 4}] = true
+	p.must(model.TakeSlots{Slots: slots, From: w.id(1)})
+	w.run(2 * model.TickPeriod)
+	w.crash(0)
+	w.until(20*testTimeout, "the replica serves the slots", func() bool { return r.serves() && r.m.self.Slots.Has(0) })
+}
