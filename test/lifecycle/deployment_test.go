@@ -180,7 +180,8 @@ func (d *deployment) settle() {
 		c := proc.ClusterOf(d.t, d.nodes)
 		c.WaitHealthy(patience)
 		c.WaitAgreed(patience)
-		c.WaitInSyncSets()
+		empty := func(n *proc.Node) bool { return isPrimary(n) && len(n.Myself().Slots) == 0 } // has no in-sync set
+		proc.ClusterOf(d.t, slices.DeleteFunc(slices.Clone(d.nodes), empty)).WaitInSyncSets()
 	}
 	d.published.Store(d.home())
 	for _, p := range d.primaries() {

@@ -20,7 +20,8 @@ var layouts = []layout{
 	{name: "one-shard", shards: 1, replicas: 2, prepare: letReplicasVote},
 	{name: "three-shards", shards: 3, replicas: 1},
 	{name: "safe-writes", shards: 3, replicas: 1, args: []string{"--cluster-safe-writes", "yes"}, skeinOnly: true, safeWrites: true,
-		errors: []string{"NOREPLICAS", "CLUSTERDOWN The other primaries have not confirmed"}},
+		// Without enough replicas, a primary refuses writes and closes the clients whose replies wait for them.
+		errors: []string{"NOREPLICAS", disconnected, "CLUSTERDOWN The other primaries have not confirmed"}},
 }
 
 func nowhere(layout) bool         { return false }
