@@ -245,7 +245,7 @@ const modules = `
 	kube: github.com/spf13/cobra
 	importer: github.com/spf13/cobra
 	archive: filippo.io/age github.com/klauspost/compress/zstd github.com/spf13/pflag
-	s3store: github.com/aws/aws-sdk-go-v2/aws github.com/aws/aws-sdk-go-v2/aws/ratelimit github.com/aws/aws-sdk-go-v2/aws/retry github.com/aws/aws-sdk-go-v2/aws/transport/http github.com/aws/aws-sdk-go-v2/config github.com/aws/aws-sdk-go-v2/service/s3 github.com/aws/aws-sdk-go-v2/service/s3/types github.com/aws/smithy-go github.com/aws/smithy-go/logging
+	s3store: github.com/aws/aws-sdk-go-v2/aws github.com/aws/aws-sdk-go-v2/aws/ratelimit github.com/aws/aws-sdk-go-v2/aws/retry github.com/aws/aws-sdk-go-v2/aws/transport/http github.com/aws/aws-sdk-go-v2/config github.com/aws/aws-sdk-go-v2/service/s3 github.com/aws/aws-sdk-go-v2/service/s3/types github.com/aws/smithy-go github.com/aws/smithy-go/logging github.com/aws/smithy-go/middleware
 	backup: github.com/spf13/cobra
 	dataset: golang.org/x/sys/unix
 	restorer: github.com/spf13/cobra
