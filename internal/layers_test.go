@@ -177,11 +177,12 @@ const layers = `
 	server: search/* ack acl admin aof aside bus changelog clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
+	testlimit:
 	testport:
 	testseed:
 	parttest: model step membership
-	fakepeer: model wire
-	labtest: changelog clientcmd command config disk disk/disktest engine mem persist repl resp snapshot store types
+	fakepeer: model testlimit wire
+	labtest: changelog clientcmd command config disk disk/disktest engine mem persist repl resp snapshot store testlimit types
 
 	# a user of servers, from outside
 	devcluster: model config hashslot mem dashboard client cmdline health terminal

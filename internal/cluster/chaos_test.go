@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // Crashes, restarts and partitions at random, then peace: no voter votes twice
@@ -14,7 +15,7 @@ import (
 // this at length, with loss, clock skew and lost saves.
 func TestChaos(t *testing.T) {
 	seeds := 8
-	if testing.Short() {
+	if testlimit.Short() {
 		seeds = 3
 	}
 	for seed := range seeds {

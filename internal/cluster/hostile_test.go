@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // Whatever arrives, in whatever order, on whatever link: the machine does not
@@ -13,7 +14,7 @@ import (
 // a liking for values that mean something.
 func TestHostileMessages(t *testing.T) {
 	seeds := uint64(40)
-	if testing.Short() {
+	if testlimit.Short() {
 		seeds = 8
 	}
 	for seed := range seeds {

@@ -18,10 +18,11 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // patience is how long a test waits for something that must happen.
-const patience = 20 * time.Second
+const patience = testlimit.Patience
 
 // Received is a message that came, with when and over which connection: 0 is the
 // one that the Peer dialled, others count those that it accepted, from 1.

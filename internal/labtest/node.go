@@ -30,11 +30,12 @@ import (
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/durable/snapshot"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/types"
 )
 
 // Patience bounds every wait for something that must happen.
-const Patience = 15 * time.Second
+const Patience = testlimit.Patience
 
 // Eventually polls until what returns "", and fails with what it says otherwise.
 func Eventually(t testing.TB, what func() string) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // expect runs lines "request => pattern". The pattern is a regular expression for the reply, whose line
@@ -17,7 +19,7 @@ func (p *peer) expect(t *testing.T, dialogue string) {
 		if !patient {
 			request, pattern, _ = strings.Cut(request, " => ")
 		}
-		for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(testlimit.Patience); ; time.Sleep(time.Millisecond) {
 			got := strings.TrimSpace(strings.ReplaceAll(p.raw(t, words(request)...), "\r\n", " "))
 			if regexp.MustCompile(pattern).MatchString(got) {
 				break

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/testport"
 )
 
@@ -47,7 +48,7 @@ func waitFor(t *testing.T, path, pattern string) string {
 	t.Helper()
 	re := regexp.MustCompile(pattern)
 	var text []byte
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testlimit.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if text, _ = os.ReadFile(path); re.Match(text) {
 			return string(text)
 		}
@@ -155,7 +156,7 @@ func TestLife(t *testing.T) {
 	waitFor(t, log, `(?s) PID: `+pid+`\n.*Server initialized.*\n`+pid+`:M \d\d \w{3} \d{4} \d\d:\d\d:\d\d\.\d{3} \* Ready to accept connections\n`)
 	waitFor(t, filepath.Join(dir, "server.pid"), "^"+pid+"\n$")
 	buf := make([]byte, 1024)
-	notify.SetReadDeadline(time.Now().Add(10 * time.Second))
+	notify.SetReadDeadline(time.Now().Add(testlimit.Patience))
 	if n, err := notify.Read(buf); err != nil || !bytes.Contains(buf[:n], []byte("\nREADY=1\n")) {
 		t.Errorf("systemd was told %q, %v", buf[:n], err)
 	}
@@ -249,7 +250,7 @@ func ping(port string) error {
 		return err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(10 * time.Second))
+	conn.SetDeadline(time.Now().Add(testlimit.Patience))
 	fmt.Fprintf(conn, "PING\r\n")
 	buf := make([]byte, 7)
 	if _, err := conn.Read(buf); err != nil || string(buf) != "+PONG\r\n" {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // What several nodes show to clients, tools and readers of the log.
@@ -34,7 +36,7 @@ func (k talker) send(line string) { io.WriteString(k.c, line+"\r\n") }
 
 func (k talker) hears(pattern string) {
 	k.t.Helper()
-	k.c.SetDeadline(time.Now().Add(20 * time.Second))
+	k.c.SetDeadline(time.Now().Add(testlimit.Patience))
 	var got strings.Builder
 	if err := k.value(&got); err != nil || !regexp.MustCompile("(?s)"+pattern).MatchString(got.String()) {
 		k.t.Fatalf("heard %q, %v; want %q", &got, err, pattern)
@@ -58,7 +60,7 @@ func (k talker) ok(lines ...string) {
 func (k talker) becomes(line, pattern string) {
 	k.t.Helper()
 	re := regexp.MustCompile("(?s)" + pattern)
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(testlimit.Patience); ; time.Sleep(5 * time.Millisecond) {
 		if got := k.raw(k.t, strings.Fields(line)...); re.MatchString(got) {
 			return
 		} else if time.Now().After(end) {

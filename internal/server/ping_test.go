@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/status"
 )
@@ -75,7 +76,7 @@ func TestPing(t *testing.T) {
 			cmd.Process.Kill()
 			cmd.Wait()
 		}()
-		for end := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+		for end := time.Now().Add(testlimit.Patience); ; time.Sleep(5 * time.Millisecond) {
 			if code, out := ask(":" + port); code == 0 && strings.Contains(out, "LOADING") {
 				if code, out := ask("--ready", ":"+port); code != 1 || !strings.Contains(out, "LOADING") {
 					t.Errorf("--ready while it loads: exit code %d, %q", code, out)

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // peer is a connection to a server of either make.
@@ -40,7 +42,7 @@ func start(t *testing.T, make func(args ...string) *exec.Cmd, args ...string) *p
 			t.Logf("log of %s:\n%s", cmd.Path, log.Bytes())
 		}
 	})
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testlimit.Patience); ; time.Sleep(10 * time.Millisecond) {
 		if err := ping(port); err == nil || strings.Contains(err.Error(), `"-NOAUTH`) {
 			break
 		}
@@ -69,7 +71,7 @@ func both(t *testing.T) (skein, redis *peer) {
 // raw sends a command and returns the bytes of one reply, attributes included.
 func (p *peer) raw(t *testing.T, args ...string) string {
 	t.Helper()
-	p.c.SetDeadline(time.Now().Add(20 * time.Second))
+	p.c.SetDeadline(time.Now().Add(testlimit.Patience))
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "*%d\r\n", len(args))
 	for _, a := range args {
@@ -393,7 +395,7 @@ func TestMetricsPort(t *testing.T) {
 			}
 		}
 	}
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testlimit.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if code, _ := get("/", "", ""); code != 0 { // it opens a moment after the node answers clients
 			break
 		}
@@ -476,7 +478,7 @@ func TestShutdownCommand(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer cmd.Process.Kill()
-		for deadline := time.Now().Add(20 * time.Second); ping(port) != nil; time.Sleep(10 * time.Millisecond) {
+		for deadline := time.Now().Add(testlimit.Patience); ping(port) != nil; time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatal("the server does not answer")
 			}
@@ -488,7 +490,7 @@ func TestShutdownCommand(t *testing.T) {
 		defer c.Close()
 		p := &peer{c, bufio.NewReader(c)}
 		p.raw(t, "SET", "k", "v")
-		c.SetDeadline(time.Now().Add(20 * time.Second))
+		c.SetDeadline(time.Now().Add(testlimit.Patience))
 		fmt.Fprintf(c, "SHUTDOWN %s\r\n", how)
 		if rest, err := io.ReadAll(c); len(rest) != 0 || err != nil && !strings.Contains(err.Error(), "reset") {
 			t.Errorf("SHUTDOWN %s replied %q, %v", how, rest, err)

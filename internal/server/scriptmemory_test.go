@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // What a script has used is freed when it has ended, and what a library keeps is counted.
@@ -17,7 +19,7 @@ func TestMemoryOfFinishedScripts(t *testing.T) {
 	k := talkTo(t)
 	megabytes := func(field string, low, high int) {
 		t.Helper()
-		for end := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+		for end := time.Now().Add(testlimit.Patience); ; time.Sleep(50 * time.Millisecond) {
 			k.ok("MEMORY PURGE")
 			n, _ := strconv.Atoi(regexp.MustCompile(field + `:(\d+)`).FindStringSubmatch(k.raw(t, "INFO", "memory"))[1])
 			if n>>20 >= low && n>>20 <= high {

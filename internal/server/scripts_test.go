@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // words splits a line of a dialogue at spaces; 'a b' is one word, \n in it a line's end.
@@ -155,7 +157,7 @@ func TestScriptsAreSeenAsInRedis(t *testing.T) {
 		}
 		p.raw(t, "PING", "last")
 		for {
-			m.c.SetDeadline(time.Now().Add(20 * time.Second))
+			m.c.SetDeadline(time.Now().Add(testlimit.Patience))
 			var line strings.Builder
 			if err := m.value(&line); err != nil {
 				t.Fatal(err)
@@ -254,7 +256,7 @@ func TestEndlessScriptAndShutdown(t *testing.T) {
 		}
 		ended := make(chan error, 1)
 		go func() { ended <- cmd.Wait() }()
-		for deadline := time.Now().Add(20 * time.Second); ping(port) != nil; time.Sleep(10 * time.Millisecond) {
+		for deadline := time.Now().Add(testlimit.Patience); ping(port) != nil; time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatal("the server does not answer")
 			}
@@ -266,7 +268,7 @@ func TestEndlessScriptAndShutdown(t *testing.T) {
 		defer c.Close()
 		fmt.Fprintf(c, "*4\r\n$4\r\nEVAL\r\n$%d\r\n%s\r\n$1\r\n1\r\n$1\r\nk\r\n", len(tt.script), tt.script)
 		other := (&peer{c: c}).again(t)
-		for deadline := time.Now().Add(20 * time.Second); !strings.HasPrefix(other.raw(t, "GET", "k"), "-BUSY"); time.Sleep(10 * time.Millisecond) {
+		for deadline := time.Now().Add(testlimit.Patience); !strings.HasPrefix(other.raw(t, "GET", "k"), "-BUSY"); time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatal("the script does not run")
 			}
@@ -281,7 +283,7 @@ func TestEndlessScriptAndShutdown(t *testing.T) {
 			if err != nil {
 				t.Errorf("%s: %v", tt.name, err)
 			}
-		case <-time.After(20 * time.Second):
+		case <-time.After(testlimit.Patience):
 			cmd.Process.Kill()
 			t.Errorf("%s does not end the node", tt.name)
 		}

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"unsafe"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // counter is an integer somewhere in the structures of a server.
@@ -86,7 +88,7 @@ func countersOf(root any) (all []*counter) {
 // reads the server's integers, and counts those that have changed. It does not see a lock that is
 // taken and released; "make bench-locks" measures those.
 func TestSharedWrites(t *testing.T) {
-	if testing.Short() {
+	if testlimit.Short() {
 		t.Skip("it reads a running server's memory without locks")
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(32))

@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // startNode runs a node of a cluster until the test ends.
@@ -70,7 +71,7 @@ func TestMoverGoesByTheViewInForce(t *testing.T) {
 	slots.Add(slot)
 	until := func(what string, ok func() bool) {
 		t.Helper()
-		for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(testlimit.Patience); !ok(); time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("still not: %s", what)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/status"
 )
@@ -21,7 +22,7 @@ func TestStuckLockIsReported(t *testing.T) {
 	addr := fmt.Sprint("127.0.0.1:", s.Config.Port.Get())
 	becomes := func(tool func() *cobra.Command, code int, text string, args ...string) {
 		t.Helper()
-		for end := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+		for end := time.Now().Add(testlimit.Patience); ; time.Sleep(20 * time.Millisecond) {
 			var out bytes.Buffer
 			cmd := tool()
 			cmd.SetOut(&out)

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/server/tlsconf"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // authority is a CA whose files lie in a directory: ca.crt, and what issue adds.
@@ -101,7 +102,7 @@ func (a *authority) dial(port, name string) (*peer, *tls.Conn, error) {
 		return nil, nil, err
 	}
 	a.t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(20 * time.Second))
+	c.SetDeadline(time.Now().Add(testlimit.Patience))
 	// With TLS 1.3 a refused certificate shows at the first read.
 	if _, err := io.WriteString(c, "PING\r\n"); err != nil {
 		return nil, nil, err
@@ -115,7 +116,7 @@ func (a *authority) dial(port, name string) (*peer, *tls.Conn, error) {
 
 // The Sentinel port serves TLS, and closes a connection that never begins its handshake.
 func TestSentinelPortEndsHandshake(t *testing.T) {
-	if testing.Short() {
+	if testlimit.Short() {
 		t.Skip("waits for the handshake's time limit")
 	}
 	ca := newAuthority(t)
@@ -259,7 +260,7 @@ func TestTLSCluster(t *testing.T) {
 	until := func(p *peer, want string, args ...string) {
 		t.Helper()
 		var got string
-		for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		for deadline := time.Now().Add(testlimit.Patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 			if got = p.raw(t, args...); strings.Contains(got, want) {
 				return
 			}
@@ -277,7 +278,7 @@ func TestTLSCluster(t *testing.T) {
 			c = tls.Client(c, &tls.Config{InsecureSkipVerify: true})
 		}
 		io.WriteString(c, "RCmb"+strings.Repeat("\x00", 2300))
-		c.SetDeadline(time.Now().Add(20 * time.Second))
+		c.SetDeadline(time.Now().Add(testlimit.Patience))
 		if rest, _ := io.ReadAll(c); strings.Contains(string(rest), "RCmb") {
 			t.Errorf("%s: the bus answered %q", hello, rest)
 		}
@@ -318,7 +319,7 @@ func TestRefusalsAreLogged(t *testing.T) {
 	waitFor(t, log, `# TLS handshake with a client failed client=127\.0\.0\.1:\d+ err=".*certificate signed by unknown authority`)
 	// A later second has lines of its own, the first of which tells what was left out.
 	told := regexp.MustCompile(`client didn't provide a certificate" notLogged=\d+`)
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(testlimit.Patience); ; time.Sleep(50 * time.Millisecond) {
 		ca.dial(port, "")
 		text, err := os.ReadFile(log)
 		if told.Match(text) {

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // Goal: what a user with some keys may do that names no key, or names keys by what a list
@@ -59,7 +61,7 @@ func TestRightLostWhileWaiting(t *testing.T) {
 	p.raw(t, "AUTH", "u", "x")
 	reply := make(chan string, 1)
 	go func() { reply <- p.raw(t, "BLPOP", "l", "0") }()
-	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(boss.raw(t, "INFO", "clients"), "blocked_clients:1\r\n"); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testlimit.Patience); !strings.Contains(boss.raw(t, "INFO", "clients"), "blocked_clients:1\r\n"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("BLPOP does not wait")
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // A dialogue is a file testdata/*.txt, here or in the folder of a type, of requests and the
@@ -515,7 +516,7 @@ func startReference(t *testing.T, server string, args ...string) net.Conn {
 	})
 	var conn net.Conn
 	var err error
-	for deadline := time.Now().Add(10 * time.Second); ; {
+	for deadline := time.Now().Add(testlimit.Patience); ; {
 		if conn, err = net.Dial("unix", sock); err == nil {
 			break
 		}

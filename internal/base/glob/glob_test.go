@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 func TestMatch(t *testing.T) {
@@ -83,11 +85,11 @@ func TestMatchAsRedis(t *testing.T) {
 func TestMatchIsPolynomial(t *testing.T) {
 	pattern := []byte(strings.Repeat("a*", 200) + "b")
 	s := []byte(strings.Repeat("a", 5000))
-	start := time.Now()
+	start := testlimit.CPUTime()
 	if Match(pattern, s, false) {
 		t.Error("matched, want no match")
 	}
-	if d := time.Since(start); d > 20*time.Second { // milliseconds; the other kind has no end
+	if d := testlimit.CPUTime() - start; d > 20*time.Second { // milliseconds; the other kind has no end
 		t.Errorf("took %v", d)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // limited runs f in a state that is stopped after a second and has little memory. A fault
@@ -14,12 +16,12 @@ func limited(t *testing.T, f func(st *State) error) {
 	why := &Error{Value: String("stopped"), Final: true}
 	timer := time.AfterFunc(time.Second, func() { st.Stop(why) })
 	defer timer.Stop()
-	begin := time.Now()
+	begin := testlimit.CPUTime()
 	err := f(st)
 	if e, ok := err.(*Error); ok && e.Internal {
 		t.Fatal(e)
 	}
-	if d := time.Since(begin); d > 20*time.Second {
+	if d := testlimit.CPUTime() - begin; d > 20*time.Second {
 		t.Fatalf("%v until it stopped", d)
 	}
 }

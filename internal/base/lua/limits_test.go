@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // endless are programs that take hours, each in another place.
@@ -90,7 +92,7 @@ func TestStop(t *testing.T) {
 				if d := time.Since(begin); testing.Verbose() {
 					t.Logf("%v after Stop", d)
 				}
-			case <-time.After(20 * time.Second):
+			case <-time.After(testlimit.Patience):
 				t.Error("it does not end")
 			}
 		})
@@ -137,7 +139,7 @@ func TestLimit(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			timer := time.AfterFunc(10*time.Second, func() { st.Stop(&Error{Value: String("stopped: it met no limit"), Final: true}) })
+			timer := time.AfterFunc(testlimit.Patience, func() { st.Stop(&Error{Value: String("stopped: it met no limit"), Final: true}) })
 			defer timer.Stop()
 			_, err = st.Main().Call(st.New(p))
 			if err == nil || !strings.Contains(err.Error(), "not enough memory") && !strings.Contains(err.Error(), "stack overflow") {

@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // run runs a chunk as the program lua5.1 would, and returns what it prints and how it ends.
@@ -48,7 +49,7 @@ func reference(t testing.TB, src string) (out, path string) {
 		t.Fatal(err)
 	}
 	var stdout, stderr bytes.Buffer
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testlimit.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, lua, path)
 	cmd.Args[0] = "lua5.1" // as errors name it

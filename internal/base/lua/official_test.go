@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // The official tests of Lua 5.1 lie in a Go module. They belong to others, so they are
@@ -23,7 +25,7 @@ func fetchTests(t *testing.T) string {
 	if err := os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module fetch\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testlimit.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "go", "mod", "download", "-json", testsModule)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = dir, append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off"), time.Second

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/lua"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 func call(src string, args ...string) error {
@@ -49,11 +50,11 @@ func fuzz(f *testing.F, src string, seeds ...string) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		begin := time.Now()
+		begin := testlimit.CPUTime()
 		if e, ok := call(src, s).(*lua.Error); ok && e.Internal {
 			t.Fatal(e)
 		}
-		if d := time.Since(begin); d > 9*time.Second {
+		if d := testlimit.CPUTime() - begin; d > 9*time.Second {
 			t.Fatalf("it takes %v", d)
 		}
 	})

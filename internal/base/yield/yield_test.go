@@ -17,21 +17,21 @@ func TestNetworkBetweenTurns(t *testing.T) {
 	a, b := pair(t)
 	go io.Copy(b, b)
 	var stop atomic.Bool
-	ended := make(chan int)
+	var steps atomic.Int64 // of 50 µs; they measure the time in which this process runs
+	ended := make(chan int64)
 	go func() {
 		turns := New()
 		defer turns.End()
-		n := 0
-		for ; !stop.Load(); n++ {
+		for ; !stop.Load(); steps.Add(1) {
 			for start := time.Now(); time.Since(start) < 50*time.Microsecond; {
 			}
 			turns.Pass()
 		}
-		ended <- n
+		ended <- steps.Load()
 	}()
-	best := time.Hour // of ten: the machine may have other work
+	best := time.Hour // of ten: the scheduler makes exceptions
 	for range 10 {
-		start := time.Now()
+		start := steps.Load()
 		for range 10 {
 			if _, err := a.Write([]byte{1}); err != nil {
 				t.Fatal(err)
@@ -40,7 +40,7 @@ func TestNetworkBetweenTurns(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		best = min(best, time.Since(start)/10)
+		best = min(best, time.Duration(steps.Load()-start)*50*time.Microsecond/10)
 	}
 	stop.Store(true)
 	if n := <-ended; n == 0 {

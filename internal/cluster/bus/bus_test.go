@@ -25,12 +25,13 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/insync"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/testport"
 	"github.com/skeindb/skein/internal/types"
 )
 
 // patience is how long a test waits for something that must happen.
-const patience = 20 * time.Second
+const patience = testlimit.Patience
 
 // until polls for a condition; it returns "" when it holds, else what is missing.
 func until(t *testing.T, what string, missing func() string) {

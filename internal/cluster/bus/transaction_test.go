@@ -3,7 +3,6 @@ package bus
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/skeindb/skein/internal/command/clientcmd"
 
@@ -42,15 +41,19 @@ func TestNoMessageInTransaction(t *testing.T) {
 
 // A transaction that lasts does not keep the node from its peers for ever, or a second time.
 func TestLongTransaction(t *testing.T) {
-	var took []time.Duration
-	n := withMeanwhile(t, func(_ *node, b *fakepeer.Peer) {
-		began := time.Now()
+	pings := 0
+	n := withMeanwhile(t, func(n *node, b *fakepeer.Peer) {
+		n.call(untilRun, func(*cluster.Machine, model.Times) {
+			if pings > 0 && n.transactions.hold() {
+				t.Error("the transaction holds messages back a second time")
+			}
+		})
 		b.Ping()
-		took = append(took, time.Since(began))
+		pings++
 	})
 	n.client().do("MULTI\r\nCLUSTER SAVECONFIG\r\nMEANWHILE\r\nCLUSTER SAVECONFIG\r\nMEANWHILE\r\nEXEC")
-	if len(took) != 2 || took[1] >= transactionLimit {
-		t.Errorf("pings were answered after %v", took)
+	if pings != 2 {
+		t.Errorf("%d pings were answered, want 2", pings)
 	}
 	n.call(untilRun, func(*cluster.Machine, model.Times) {
 		if len(n.transactions) != 0 {

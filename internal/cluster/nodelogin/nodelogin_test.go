@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/skeintest"
 )
 
@@ -205,7 +206,7 @@ func TestOpenConnectionsEnd(t *testing.T) {
 				t.Fatalf("before the change: %v, %s", err, got)
 			}
 			l.must(tt.change)
-			for end := time.Now().Add(10 * time.Second); do("PING") != "closed"; time.Sleep(10 * time.Millisecond) {
+			for end := time.Now().Add(testlimit.Patience); do("PING") != "closed"; time.Sleep(10 * time.Millisecond) {
 				if tt.atOnce || time.Now().After(end) {
 					t.Fatal("the connection is still served")
 				}

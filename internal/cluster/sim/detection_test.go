@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 var (
@@ -20,7 +21,7 @@ func TestFailoverTime(t *testing.T) {
 	if *frozenNodes > 0 {
 		defer debug.SetGCPercent(debug.SetGCPercent(20))
 		sizes = []int{*frozenNodes}
-	} else if !testing.Short() && !raceEnabled {
+	} else if !testlimit.Short() && !raceEnabled {
 		sizes = append(sizes, 200)
 	}
 	for _, nodes := range sizes {
@@ -112,7 +113,7 @@ func TestWithdrawnAlertsDoNotPreventFailover(t *testing.T) {
 // Replicas that watch their primary cause no more failovers than pings alone. Each run troubles a
 // running primary for twenty node timeouts, and is counted if it has an election.
 func TestFalseFailovers(t *testing.T) {
-	if testing.Short() || raceEnabled {
+	if testlimit.Short() || raceEnabled {
 		t.Skip("only in the long form")
 	}
 	const timeout = detectionTimeout

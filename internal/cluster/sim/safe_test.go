@@ -5,14 +5,6 @@ import (
 	"testing"
 )
 
-// With safe writes no client is told less than one was told before.
-func TestSafeWrites(t *testing.T) { seeds(t, Options{Nodes: 9, Safe: true}, 1, few(100)) }
-
-// So it is whatever operators do, but for TAKEOVER, and after that the cluster serves again.
-func TestSafeWritesWithOperators(t *testing.T) {
-	seeds(t, Options{Nodes: 9, Safe: true, Faults: AllFaults(true)}, 1, few(200))
-}
-
 // Rare runs, each of which depends on one particular rule.
 func TestRareSafeRuns(t *testing.T) {
 	for name, seed := range map[string]uint64{

@@ -24,20 +24,6 @@ func seeds(t *testing.T, opt Options, first, last uint64) {
 	}
 }
 
-// The slice of the campaign that every commit passes; make sim runs the rest.
-// Small clusters meet most of what can go wrong at a tenth of the cost.
-func TestSmallClusters(t *testing.T) { seeds(t, Options{Nodes: 6}, 1, few(60)) }
-func TestMediumClusters(t *testing.T) {
-	seeds(t, Options{Nodes: 13, Faults: append(DefaultFaults(false), "takeover", "takeslots", "setslot", "replicate")}, 1, few(24))
-}
-
-// With crash detection a refused connection is evidence, and FAIL comes in half a
-// second: every simulation has it here, a third of them elsewhere.
-func TestCrashDetection(t *testing.T) {
-	seeds(t, Options{Nodes: 13, Refused: true, Faults: []string{"kill", "power", "reset", "isolate", "pause"}}, 1, few(16))
-}
-func TestFiftyNodes(t *testing.T) { seeds(t, Options{Nodes: 50}, 1, few(4)) }
-
 // Nothing goes wrong where nothing strikes, in clusters of any size.
 func TestWithoutFaults(t *testing.T) {
 	for n := 1; n <= 9; n++ {

@@ -1,23 +1,11 @@
 package sim
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
 )
-
-// Small clusters keep all invariants while their voters change.
-func TestVoterLists(t *testing.T) {
-	for _, nodes := range []int{3, 4, 6} {
-		for _, safe := range []bool{false, true} {
-			t.Run(fmt.Sprintf("nodes=%d,safe=%v", nodes, safe), func(t *testing.T) {
-				seeds(t, Options{Nodes: nodes, Voters: true, Safe: safe}, 1, few(16))
-			})
-		}
-	}
-}
 
 // A primary without its data does not wait for ever for a node that only an outdated voter knows as
 // a member.

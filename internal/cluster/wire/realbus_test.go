@@ -18,6 +18,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/testport"
 )
 
@@ -28,7 +29,7 @@ var update = flag.Bool("update", false, "record the messages and files of the re
 // understood, and written again byte for byte. The servers' nodes.conf must
 // load too. With -update one message of each shape goes to testdata.
 func TestRealBus(t *testing.T) {
-	if testing.Short() {
+	if testlimit.Short() {
 		t.Skip("starts real servers")
 	}
 	path, err := exec.LookPath("redis-server")
@@ -200,7 +201,7 @@ func (s *realServer) kill() {
 // cli runs one command and returns the reply as redis-cli prints it.
 func (s *realServer) cli(t *testing.T, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testlimit.Patience)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "redis-cli", append([]string{"-p", s.port}, args...)...).CombinedOutput()
 	if err != nil || strings.HasPrefix(string(out), "ERR") {
@@ -212,7 +213,7 @@ func (s *realServer) cli(t *testing.T, args ...string) string {
 func eventually(t *testing.T, what string, ok func() (bool, string)) {
 	t.Helper()
 	var last string
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(testlimit.Patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		var done bool
 		if done, last = ok(); done {
 			return

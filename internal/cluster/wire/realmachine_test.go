@@ -16,6 +16,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/testport"
 )
 
@@ -223,7 +224,7 @@ func (l *live) read(id model.LinkID, c net.Conn) {
 // returning server, its vote lets a real replica win, and manual failovers go
 // both ways. PEERS names a folder with more servers, as valkey-server.
 func TestMachineAmongRealServers(t *testing.T) {
-	if testing.Short() {
+	if testlimit.Short() {
 		t.Skip("takes several node timeouts of real time")
 	}
 	peers := os.Getenv("PEERS")

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // The sweep deletes fields whose time has come, of small hashes and of big ones,
@@ -33,7 +35,7 @@ func TestFieldsExpireInTheSweep(t *testing.T) {
 	c.do("SET {x}other v PX 100000")
 	c.do("DEL {x}other") // the last key with an expiry: the slot stays due
 	never := func() bool { return false }
-	for deadline := time.Now().Add(10 * time.Second); ; {
+	for deadline := time.Now().Add(testlimit.Patience); ; {
 		l.SyncClock()
 		l.ExpireCycle(never)
 		if c.do("EXISTS {x}gone") == ":0\r\n" && c.do("HLEN {x}big") == ":1\r\n" {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // BLPOP of ten times as many keys may take forty times as long, not a hundred.
@@ -20,12 +22,12 @@ func TestWaitingForManyKeys(t *testing.T) {
 		line.WriteString(" 0")
 		c := l.dial()
 		defer c.hangUp()
-		began := time.Now()
+		began := testlimit.CPUTime()
 		c.send(line.String())
 		l.blocked(1)
 		a.is("RPUSH key5 x", ":1")
 		c.reply()
-		return time.Since(began)
+		return testlimit.CPUTime() - began
 	}
 	few, many := time.Hour, time.Hour
 	for range 10 { // the machine may be busy

@@ -16,11 +16,12 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/types"
 )
 
 // patience is how long a test waits for something that must happen.
-const patience = 10 * time.Second
+const patience = testlimit.Patience
 
 // lab is an engine whose clients have connections of memory.
 type lab struct {

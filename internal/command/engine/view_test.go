@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // slotOf is the slot of a key.
@@ -110,7 +111,7 @@ func TestNobodyGoesByAnOlderView(t *testing.T) {
 	var one store.StripeSet
 	one.Add(slot)
 	rounds := 300
-	if testing.Short() {
+	if testlimit.Short() {
 		rounds = 100
 	}
 	for i := range rounds {

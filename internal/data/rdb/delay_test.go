@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // A delay is as long as it says, told of meanwhile, and given up at once.
@@ -31,7 +32,7 @@ func TestKeyDelay(t *testing.T) {
 			}
 			return nil
 		}})
-	if took := time.Since(began); err != enough || took > 30*time.Second {
+	if took := time.Since(began); err != enough || took > testlimit.Patience {
 		t.Errorf("%v after %v, want %v", err, took, enough)
 	}
 }
@@ -60,7 +61,7 @@ func TestKeyDelayOfSave(t *testing.T) {
 			return 0
 		}
 		return time.Hour
-	}); took > 30*time.Second {
+	}); took > testlimit.Patience {
 		t.Errorf("a delay that was taken back still took %v", took)
 	}
 }

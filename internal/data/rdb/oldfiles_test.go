@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // Files that old servers really wrote are the test data of Go modules about them.
@@ -41,7 +42,7 @@ func fetchModule(t *testing.T, module, sum string) string {
 	if err := os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module fetch\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testlimit.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "go", "mod", "download", "-json", module)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = dir, append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off"), time.Second

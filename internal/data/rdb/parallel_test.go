@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // crcJoin agrees with summing the whole.
@@ -106,10 +107,10 @@ func (t trickle) Read(p []byte) (int, error) { return t.r.Read(p[:min(len(p), 1+
 // input arrives, and what is behind it is left.
 func TestLoadBlocks(t *testing.T) {
 	n, calls := 20000, 30
-	if testing.Short() {
+	if testlimit.Short() {
 		n, calls = 3000, 4
 	}
-	file := ended(manyBlocks(t, n, !testing.Short()))
+	file := ended(manyBlocks(t, n, !testlimit.Short()))
 	want := map[string]string{}
 	for r := NewReader(bytes.NewReader(file)); ; {
 		e, err := r.Next()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // One key, touched n times in a second.
@@ -130,7 +131,7 @@ func TestDeleteIn(t *testing.T) {
 		tt.del(db, o)
 		st.Unlock(o.Slot())
 		// Another goroutine is about to; it counts after it has freed.
-		for end := time.Now().Add(10 * time.Second); (st.LazyfreePending() > 0 || st.Lazyfreed() < tt.want) && time.Now().Before(end); {
+		for end := time.Now().Add(testlimit.Patience); (st.LazyfreePending() > 0 || st.Lazyfreed() < tt.want) && time.Now().Before(end); {
 			runtime.Gosched()
 		}
 		if got := st.Lazyfreed(); got != tt.want {

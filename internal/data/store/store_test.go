@@ -13,6 +13,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 func newTest(t testing.TB, dbs int) *Store {
@@ -553,7 +554,7 @@ func TestSnapshotOfClearedDatabase(t *testing.T) {
 			}
 		}
 	}
-	for end := time.Now().Add(10 * time.Second); st.LazyfreePending() > 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testlimit.Patience); st.LazyfreePending() > 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
 	}
 	if now := st.Heap.Used(); now > used+used/10 {
 		t.Errorf("%d bytes used at the end, %d at first", now, used)
@@ -606,13 +607,13 @@ func TestLockGlobalLeavesOthersFree(t *testing.T) {
 	case <-free:
 	case <-have:
 		t.Fatal("all locks were taken while one was held")
-	case <-time.After(30 * time.Second):
+	case <-time.After(testlimit.Patience):
 		t.Fatal("another lock is not to be had while one is held")
 	}
 	st.Unlock(uint16(slow))
 	select {
 	case <-have:
-	case <-time.After(30 * time.Second):
+	case <-time.After(testlimit.Patience):
 		t.Fatal("all locks were never taken")
 	}
 	if st.stripes[other].mu.TryLock() || st.stripes[slow].mu.TryLock() {
@@ -653,7 +654,7 @@ func TestPass(t *testing.T) {
 	st.Unlock(uint16(second))
 	select {
 	case <-passed:
-	case <-time.After(30 * time.Second):
+	case <-time.After(testlimit.Patience):
 		t.Fatal("waits although no lock of the set is held")
 	}
 	st.Unlock(uint16(outside))
@@ -679,7 +680,7 @@ func TestLockGlobalUnderContention(t *testing.T) {
 		st.LockGlobal()
 		st.UnlockGlobal()
 	}
-	if took := time.Since(began); took > 30*time.Second {
+	if took := time.Since(began); took > testlimit.Patience {
 		t.Errorf("three times took %v", took)
 	}
 	stop.Store(true)

@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 func always(s *aof.Settings) { s.Fsync = aof.Always }
@@ -115,14 +116,14 @@ func waitRewrite(l *lab) bool {
 func TestCrashAnywhere(t *testing.T) {
 	for _, asRDB := range []bool{true, false} {
 		for _, life := range lives {
-			if testing.Short() && !asRDB && life.name != "rewrite" {
+			if testlimit.Short() && !asRDB && life.name != "rewrite" {
 				continue
 			}
 			t.Run(fmt.Sprintf("%s, base as RDB %v", life.name, asRDB), func(t *testing.T) {
 				t.Parallel()
 				settings := func(s *aof.Settings) { s.Fsync, s.RDBPreamble = aof.Always, asRDB }
 				seeds := uint64(6)
-				if testing.Short() {
+				if testlimit.Short() {
 					seeds = 1
 				}
 				for at := 1; ; at++ {

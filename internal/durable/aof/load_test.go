@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/types"
 )
 
@@ -90,7 +91,7 @@ func TestTornTail(t *testing.T) {
 			n++
 		}
 		for _, zeros := range []int{0, 1, 4000} {
-			if testing.Short() && (zeros > 0) != (cut%2 > 0) || zeros == 1 && testing.Short() {
+			if testlimit.Short() && (zeros > 0) != (cut%2 > 0) || zeros == 1 && testlimit.Short() {
 				continue
 			}
 			f := labtest.NewDisk()

@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // With appendfsync always, writes of connections that come while one waits for the
@@ -28,7 +29,7 @@ func TestGroupCommit(t *testing.T) {
 	logged := l.Repl.Offset() + clients
 	f.Fail(func(op, path string) error {
 		if op == "sync" && strings.Contains(path, ".incr.") && syncs.Add(1) == 1 {
-			end := time.Now().Add(20 * time.Second)
+			end := time.Now().Add(testlimit.Patience)
 			for l.Repl.Offset() < logged {
 				if time.Now().After(end) {
 					late <- fmt.Sprintf("only %d writes were run while the first waited for the disk", l.E.Store.DB(0).Keys())

@@ -21,6 +21,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 const dump = "dump.rdb"
@@ -111,7 +112,7 @@ func TestCrashAnywhere(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, older file %v", way.name, older), func(t *testing.T) {
 				t.Parallel()
 				seeds := uint64(6)
-				if testing.Short() {
+				if testlimit.Short() {
 					seeds = 2
 				}
 				for at := 1; ; at++ {

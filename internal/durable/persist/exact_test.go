@@ -19,6 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/types/list/quicklist"
 	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
@@ -225,7 +226,7 @@ func (w *slowly) Write(p []byte) (int, error) {
 // several slots by EXEC; some outputs fail half way, which leaves no trace.
 func TestExactAtCut(t *testing.T) {
 	rounds := 60
-	if testing.Short() {
+	if testlimit.Short() {
 		rounds = 8
 	}
 	f := labtest.NewDisk()

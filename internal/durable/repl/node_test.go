@@ -28,12 +28,13 @@ import (
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/server/netio"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/testport"
 	"github.com/skeindb/skein/internal/types"
 )
 
 // patience bounds every wait for something that must happen.
-const patience = 15 * time.Second
+const patience = testlimit.Patience
 
 // eventually polls until ok, and fails with what state says otherwise.
 func eventually(t testing.TB, what string, ok func() bool, state func() string) {

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/search/query"
+	"github.com/skeindb/skein/internal/testlimit"
 	"github.com/skeindb/skein/internal/testseed"
 	"github.com/skeindb/skein/internal/types/module"
 )
@@ -188,7 +189,7 @@ func TestAgainstScan(t *testing.T) {
 		put(halves[0], d)
 	}
 	rounds := 3000
-	if testing.Short() {
+	if testlimit.Short() {
 		rounds = 200
 	}
 	for round := range rounds {

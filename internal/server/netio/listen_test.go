@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 func TestListenAddresses(t *testing.T) {
@@ -235,7 +236,7 @@ func TestTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { nc.Close() })
-		nc.SetDeadline(time.Now().Add(20 * time.Second))
+		nc.SetDeadline(time.Now().Add(testlimit.Patience))
 		c := &client{Conn: nc, Reader: resp.NewReader(nc), t: t}
 		c.want("+PONG", "PING")
 		c.h = w.last()
@@ -332,7 +333,7 @@ func TestSlowHandshake(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer raw.Close()
-	raw.SetDeadline(time.Now().Add(20 * time.Second))
+	raw.SetDeadline(time.Now().Add(testlimit.Patience))
 	nc := tls.Client(raw, &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error {
 		for i := range 3 {
 			w.s.sweep(time.Now().Add(time.Duration(i) * sweepEvery))

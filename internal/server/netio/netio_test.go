@@ -19,6 +19,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // echo is a Handler of a few commands:
@@ -218,7 +219,7 @@ func start(t *testing.T, o Options) *world {
 	}
 	w.g = g
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testlimit.Patience)
 		defer cancel()
 		if err := w.s.Shutdown(ctx); err != nil {
 			t.Errorf("shutdown: %v", err)
@@ -250,7 +251,7 @@ func (w *world) dial() *client {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(20 * time.Second))
+	nc.SetDeadline(time.Now().Add(testlimit.Patience))
 	c := &client{Conn: nc, Reader: resp.NewReader(nc), t: w.t}
 	c.want("+PONG", "PING")
 	w.mu.Lock()
@@ -298,7 +299,7 @@ func isTimeout(err error) bool {
 // poll waits until f says it is so.
 func poll(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	for end := time.Now().Add(15 * time.Second); !f(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testlimit.Patience); !f(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("still not: %s", what)
 		}
@@ -378,7 +379,7 @@ func TestVisitLeavesNoBuffer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.SetDeadline(time.Now().Add(20 * time.Second))
+		c.SetDeadline(time.Now().Add(testlimit.Patience))
 		c.(*net.TCPConn).CloseWrite()
 		if n, err := c.Read(make([]byte, 1)); err != io.EOF {
 			t.Fatal(n, err)
@@ -729,7 +730,7 @@ func TestHardLimit(t *testing.T) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(10 * time.Second):
+	case <-time.After(testlimit.Patience):
 		t.Fatal("Push blocked")
 	}
 	<-c.h.closed

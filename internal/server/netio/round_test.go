@@ -15,6 +15,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/server/uring"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 // serving changes the options of start, if it is set.
@@ -97,7 +98,7 @@ func TestConnectionsShareCalls(t *testing.T) {
 						req := fmt.Sprintf("*2\r\n$4\r\nECHO\r\n%s", reply)
 						c.Conn.Write([]byte(req))
 						got := make([]byte, len(reply))
-						c.Conn.SetReadDeadline(time.Now().Add(20 * time.Second))
+						c.Conn.SetReadDeadline(time.Now().Add(testlimit.Patience))
 						for n := 0; n < len(got); {
 							k, err := c.Conn.Read(got[n:])
 							if n += k; err != nil {

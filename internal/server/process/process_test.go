@@ -12,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/logfmt"
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 func TestParseCPUs(t *testing.T) {
@@ -47,7 +48,7 @@ func TestSyslog(t *testing.T) {
 	}
 	sink.Logger().Warn("disk is full", slog.String("file", "dump.rdb"))
 	buf := make([]byte, 1024)
-	system.SetReadDeadline(time.Now().Add(10 * time.Second))
+	system.SetReadDeadline(time.Now().Add(testlimit.Patience))
 	n, err := system.Read(buf)
 	// 19 is local3, 4 a warning (RFC 3164).
 	if got := string(buf[:n]); err != nil || !strings.HasPrefix(got, fmt.Sprintf("<%d>", 19*8+4)) || !strings.Contains(got, "shop[") || !strings.Contains(got, "disk is full file=dump.rdb") {

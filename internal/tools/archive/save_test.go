@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 func TestOnlyOneWriterGoesOn(t *testing.T) {
@@ -118,7 +120,7 @@ func TestTrimNowBesideAWriter(t *testing.T) {
 func TestWeekOfLogStaysCheap(t *testing.T) {
 	const fileBytes = 4 << 20
 	w, files := newWriter(t), 7*24*3600*10_000_000/fileBytes
-	if testing.Short() {
+	if testlimit.Short() {
 		files /= 40
 	}
 	for range files {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/testlimit"
 )
 
 const (
@@ -267,7 +269,7 @@ func TestSuccessorAsks(t *testing.T) {
 // commands and time, run from seeds.
 func TestWorlds(t *testing.T) {
 	seeds := 20_000
-	if testing.Short() {
+	if testlimit.Short() {
 		seeds = 3_000
 	}
 	outcomes := map[string]int{}
