@@ -1,0 +1,111 @@
+package proxy_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/skeintest"
+)
+
+// An error says that nothing was written. So if only a part was, the proxy port closes the connection.
+func TestWriteThatRanInPartGetsNoReply(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"proxy-split-multi": "watched"})
+	home := cluster.Owner("b")
+	direct, refusing := dial(t, home.Addr()), dial(t, cluster.Owner("a").Addr())
+	refusing.want("CONFIG SET min-replicas-to-write 1", "OK")
+	for _, tt := range []struct{ queued, last, reply, b string }{
+		{"PING", "MSET b new a new", "closed", "new"},
+		{"PING", "MSET a new b new", "closed", "new"},
+		{"PING", "DEL b a", "closed", "nil"},
+		{"PING", "MSET a new d new", "NOREPLICAS...", "old"},
+		{"MULTI; SET b new; SET a new", "EXEC", "closed", "new"},
+		{"MULTI; SET b new; PING; SET a new", "EXEC", "closed", "new"},
+		{"MULTI; MSET b new a new", "EXEC", "closed", "new"},
+		{"MULTI; SET a new; PING; SET b new", "EXEC", "EXECABORT...", "old"},
+		{"WATCH b; MULTI; SET b new; SET a new", "EXEC", "closed", "new"},
+		{"WATCH a; MULTI; SET b new; SET a new", "EXEC", "EXECABORT...", "old"},
+		{"PING", "FLUSHALL", "NOREPLICAS...", "nil"},
+	} {
+		direct.want("SET b old", "OK")
+		c := dial(t, home.ProxyAddr())
+		c.do(tt.queued)
+		if reply, b := c.do(tt.last), direct.do("GET b"); !matches(reply, tt.reply) || b != tt.b {
+			t.Errorf("%+v: the reply is %q, and b is %s", tt, reply, b)
+		}
+	}
+}
+
+func TestOneShardsRefusalIsNotHidden(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"cluster-databases": "2"})
+	c, other := dial(t, cluster.Owner("b").ProxyAddr()), dial(t, cluster.Owner("a").Addr())
+	for _, admin := range []*conn{dial(t, cluster.Owner("b").Addr()), other} {
+		admin.want("ACL SETUSER app on >p ~* &* +@all", "OK")
+	}
+	c.want("AUTH app p; SET a 1", "OK; OK")
+	for _, command := range []string{"MGET b a", "EXISTS b a", "DBSIZE", "KEYS *", "SCAN 0", "RANDOMKEY", "WAIT 0 1", "FLUSHDB", "BLPOP b a 0"} {
+		other.want("ACL SETUSER app +@all -"+strings.Fields(command)[0], "OK")
+		c.want(command, "NOPERM...")
+	}
+	other.want("ACL SETUSER app +@all -select", "OK")
+	c.want("SELECT 1; SET a 1; DBSIZE", "OK; ERR ...NOPERM...; ERR ...NOPERM...")
+}
+
+func TestCommandsForAllShardsFailWhileOneIsDown(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 0, skeintest.Settings{"proxy-timeout": "100", "cluster-require-full-coverage": "no"})
+	home := cluster.Owner("b")
+	c, direct := dial(t, home.ProxyAddr()), dial(t, home.Addr())
+	direct.want("SET b kept", "OK")
+	cluster.Owner("a").Kill()
+	for _, command := range []string{"FLUSHALL", "KEYS *", "DBSIZE", "SCAN 15495", "MGET b a"} {
+		c.want(command, "CLUSTERDOWN...")
+	}
+	direct.want("GET b", "kept")
+}
+
+func TestAbandonedTransactionWritesNothing(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0)
+	first, second := cluster.Owner("b"), cluster.Owner("a")
+	c, other := dial(t, first.ProxyAddr()), dial(t, first.ProxyAddr())
+	c.want("MULTI; SET a 1; DISCARD; EXEC; DISCARD; MULTI; EXEC", "OK; QUEUED; OK; ERR EXEC without MULTI; ERR DISCARD without MULTI; OK; []")
+	c.want("MULTI; MULTI; WATCH a; DISCARD", "OK; ERR ...nested; ERR WATCH inside...; OK")
+	c.want("MULTI; SET a 1; SAVE; EXEC", "OK; QUEUED; ERR ...; EXECABORT...")
+	c.want("MULTI; SET a 1; CLIENT SETNAME x; EXEC", "OK; QUEUED; ERR ...; EXECABORT...")
+	c.want("WATCH a b; WATCH a; WATCH b; WATCH {a}2", "CROSSSLOT...; OK; CROSSSLOT...; OK")
+	other.want("SET {a}2 changed", "OK")
+	c.want("MULTI; SET a 1; EXEC; GET a", "OK; QUEUED; nil; nil")
+
+	// The new owner of a slot knows nothing of the watches.
+	c.want("WATCH a", "OK")
+	cluster.MoveSlots(15495, 15495, first)
+	other.want("SET a changed", "OK")
+	c.want("MULTI; SET a 1; EXEC; GET a", "OK; QUEUED; nil; changed")
+
+	// A WATCH that could not be placed still counts when the slot is back.
+	c.want("WATCH {a}absent", "OK")
+	cluster.MoveSlots(15495, 15495, second)
+	c.want("WATCH a", "OK")
+	other.want("SET a again", "OK")
+	cluster.MoveSlots(15495, 15495, first)
+	c.want("MULTI; SET a 1; EXEC; GET a", "OK; QUEUED; nil; again")
+}
+
+// halfMove moves one key of the slot of "a" to the owner of "b", and leaves the slot open.
+func halfMove(t *testing.T, cluster *skeintest.Nodes, key string) {
+	from, to := dial(t, cluster.Owner("a").Addr()), dial(t, cluster.Owner("b").Addr())
+	to.want("CLUSTER SETSLOT 15495 IMPORTING "+from.do("CLUSTER MYID"), "OK")
+	from.want("CLUSTER SETSLOT 15495 MIGRATING "+to.do("CLUSTER MYID"), "OK")
+	from.want("MIGRATE "+strings.Replace(cluster.Owner("b").Addr(), ":", " ", 1)+" "+key+" 0 60000", "OK")
+}
+
+func TestReadsSeeBothHalvesOfAMovingSlot(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0)
+	c := dial(t, cluster.Owner("b").ProxyAddr())
+	c.want("TS.CREATE {a}1 LABELS l v; TS.CREATE {a}2 LABELS l v", "OK; OK")
+	halfMove(t, cluster, "{a}1")
+	c.want("DBSIZE; KEYS *1; KEYS *2; TS.QUERYINDEX l=v", "2; [{a}1]; [{a}2]; [{a}1 {a}2]")
+}
