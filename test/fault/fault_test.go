@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -31,7 +32,7 @@ var (
 	jobsFlag     = flag.Int("jobs", runtime.GOMAXPROCS(0), "runs at a time")
 )
 
-// fixedSeeds are the seeds that make test runs.
+// fixedSeeds are the seeds that make test-all runs.
 const fixedSeeds = "1..100"
 
 var binaryDir string
@@ -40,7 +41,11 @@ var binary = sync.OnceValues(func() (path string, err error) {
 	if binaryDir, err = os.MkdirTemp("", "skein-fault-"); err != nil {
 		return "", err
 	}
-	return simgo.Build(binaryDir, nil)
+	var mutated map[string]string
+	if err := json.Unmarshal([]byte(cmp.Or(os.Getenv(mutatedEnv), "{}")), &mutated); err != nil {
+		return "", err
+	}
+	return simgo.Build(binaryDir, mutated)
 })
 
 func TestMain(m *testing.M) {

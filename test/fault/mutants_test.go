@@ -13,12 +13,16 @@ import (
 
 var mutantsFlag = flag.String("mutants", "", "compile and run the mutants whose names match this regular expression")
 
-// TestFaultMutantsApply checks what needs no compiler: each patch fits, and its scenario exists.
+// TestFaultMutantsApply checks what needs no compiler: each patch fits, and its scenario or test exists.
 func TestFaultMutantsApply(t *testing.T) {
 	for _, m := range allMutants(t) {
 		t.Run(m.Name, func(t *testing.T) {
 			mutate(t, m)
-			readSchedule(t, scenarioOf(m))
+			if m.Test != "" {
+				findTest(t, m)
+			} else {
+				readSchedule(t, scenarioOf(m))
+			}
 		})
 	}
 }
@@ -27,8 +31,8 @@ func TestFaultMutantsApply(t *testing.T) {
 // messages, and any change to the server changes the order that a seed gives.
 const mutantSeeds = 20
 
-// TestFaultMutantsAreCaught builds the server with each patch. The patch's scenario must then fail the
-// check that the patch names, and it must pass without the patch.
+// TestFaultMutantsAreCaught builds the server with each patch. The test or the scenario's check that the
+// patch names must then fail, and it must pass without the patch.
 func TestFaultMutantsAreCaught(t *testing.T) {
 	if *mutantsFlag == "" {
 		t.Skip("each mutant is a compilation; run make mutants")
@@ -37,14 +41,18 @@ func TestFaultMutantsAreCaught(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	intact, selected := newRunner(t), 0
+	selected := 0
 	for _, m := range allMutants(t) {
 		if !selects.MatchString(m.Name) {
 			continue
 		}
 		selected++
 		t.Run(m.Name, func(t *testing.T) {
-			s := readSchedule(t, scenarioOf(m))
+			if m.Test != "" {
+				catchByTest(t, m)
+				return
+			}
+			intact, s := newRunner(t), readSchedule(t, scenarioOf(m))
 			binary, err := simgo.Build(t.TempDir(), mutate(t, m))
 			if err != nil {
 				t.Fatal(err)

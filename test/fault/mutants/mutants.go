@@ -1,5 +1,5 @@
-// Package mutants holds small patches, each of which removes one safeguard from the server. They
-// test the fault test: for each there is a scenario that passes without the patch and must fail with it.
+// Package mutants holds small patches, each of which removes one safeguard from Skein. They test the
+// tests: each names a fault scenario or a Go test that passes without the patch and must fail with it.
 //
 // A patch is the output of git diff for one file, below a description and two fields:
 //
@@ -11,6 +11,10 @@
 //	--- a/internal/cluster/migration/byslot/importer.go
 //	+++ b/internal/cluster/migration/byslot/importer.go
 //	@@ ...
+//
+// In place of the two fields, a patch can name a unit or process test by its folder and its function:
+//
+//	Test: internal/tools/archive TestRetentionOfSingleBackups
 //
 // Line numbers are ignored. The old lines of each hunk must occur exactly once in the file, so a
 // patch survives changes elsewhere, and never lands in the wrong place.
@@ -31,6 +35,8 @@ type Mutant struct {
 	Name     string // of the patch, without the extension
 	Scenario string // in test/fault/testdata
 	Check    string // that must fail
+	Folder   string // of Test, from the root of the repository
+	Test     string // the function that must fail, if there is no Scenario
 	File     string // from the root of the repository
 	hunks    []hunk
 }
@@ -60,7 +66,7 @@ func All() ([]Mutant, error) {
 }
 
 func parse(text string) (m Mutant, err error) {
-	fields := map[string]*string{"Scenario: ": &m.Scenario, "Check: ": &m.Check, "+++ b/": &m.File}
+	fields := map[string]*string{"Scenario: ": &m.Scenario, "Check: ": &m.Check, "Test: ": &m.Test, "+++ b/": &m.File}
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, "@@") {
 			m.hunks = append(m.hunks, hunk{})
@@ -88,8 +94,9 @@ func parse(text string) (m Mutant, err error) {
 			return m, fmt.Errorf("the line %q belongs to no hunk; a patch changes one file", line)
 		}
 	}
-	if m.Scenario == "" || m.Check == "" || m.File == "" || len(m.hunks) == 0 {
-		return m, errors.New("want the fields Scenario and Check, and then a diff")
+	m.Folder, m.Test, _ = strings.Cut(m.Test, " ")
+	if byScenario := m.Scenario != "" && m.Check != ""; byScenario == (m.Test != "") || m.File == "" || len(m.hunks) == 0 {
+		return m, errors.New("want either the fields Scenario and Check, or Test with a folder and a function, and then a diff")
 	}
 	return m, nil
 }
