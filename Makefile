@@ -12,9 +12,14 @@ SEEDS ?= $(if $(SEED),$(SEED),1..1000)
 T ?= .
 
 # Tests that need a client library are in the module test/, so that importing Skein does not raise a
-# program's version of that library. Those in LIBRARY_TESTS start no processes, and run with the unit tests.
+# program's version of that library. Those in LIBRARY_TESTS start no processes.
 LIBRARY_TESTS := ./embedded ./migrate ./skeintest
+# The process tests of `make test`, which need no program but Skein.
+QUICK_TESTS := ./lifecycle ./smoke
 MODULES := . $(patsubst %/go.mod,%,$(wildcard test/go.mod test/*/go.mod test/bench/*/go.mod))
+
+# The compiler is faster if it collects its garbage less often. Its output is the same.
+COMPILE = GOGC=400 GOMEMLIMIT=1GiB $(GO)
 
 .PHONY: help
 help: ## print the targets
@@ -27,32 +32,46 @@ up: build ## start a cluster of 3 primaries and 3 replicas on ports 7000-7005; C
 .PHONY: build
 build: ## compile bin/skein, with a link by the name skein-server
 	@mkdir -p $(BIN)
-	CGO_ENABLED=0 $(GO) build -trimpath -o $(BIN)/skein ./cmd/skein
+	@test -e $(BIN)/skein || echo "Compiling Skein. The first time, this takes about two minutes on two cores."
+	CGO_ENABLED=0 $(COMPILE) build -trimpath -o $(BIN)/skein ./cmd/skein
 	@ln -sf skein $(BIN)/skein-server
 
 # All tests and linters compile with the same settings, so each package is compiled once. The profile
-# of `make build` would make the compiler repeat all of them.
-TEST_TARGETS := lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all compile compile-rest
-TEST_GOFLAGS := $(GOFLAGS) -trimpath -pgo=off
+# of `make build` would make the compiler repeat all of them. To compile faster, there is no debug
+# information, and the largest libraries are not optimized.
+TEST_TARGETS := test cover mutants sim-smoke smoke libraries lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all compile compile-rest
+TEST_GOFLAGS := $(GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false \
+	$(foreach owner,redis valkey-io chromedp aws,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
 $(TEST_TARGETS): export GOFLAGS := $(TEST_GOFLAGS)
 $(TEST_TARGETS): export CGO_ENABLED := 0
 
 # Tests run in their short form. LONG=1 selects the full sizes, seed counts and rounds.
 SHORT = $(if $(LONG),,-short)
+export SKEIN_FULL := $(LONG)
 TEST_BIN ?= $(CURDIR)/$(BIN)/test/skein
 RACE_BIN := $(CURDIR)/$(BIN)/race/skein
 PROCESS_TEST = SKEIN_BIN=$(TEST_BIN) $(GO) test -C $(1) -vet=off -count=1 -timeout 40m -run '$(T)'
+# Many unit tests wait, so more packages run at once than two cores would allow by default.
+UNIT_FLAGS = -vet=off $(SHORT) -p 4 -timeout 40m $(UNCACHED)
 
 .PHONY: check
 check: lint unit ## the quick check before a commit: lint, unit and dialogue tests
 	@echo "make check: ok"
 
-.PHONY: test
-test: tools unit e2e mixed-smoke guides fault-smoke apps-smoke clients page sim-smoke lint ## what every commit passes: all kinds of tests in their short form, and lint
-	@echo "make test: ok"
+.PHONY: test test-all test-rest
+test: compile test-bin ## a few minutes: the unit tests and the main paths of a real cluster; needs only Go
+	@$(GO) build -C test -o $(CURDIR)/$(BIN)/test/tally ./tally
+	@echo "Running the tests. Those that compare with a program that is not installed are skipped."
+	@$(BIN)/test/tally "$(GO) test $(UNIT_FLAGS) -json ./..." "$(call PROCESS_TEST,test) $(SHORT) -json $(QUICK_TESTS)"
+
+# A cached result may have skipped a test whose program has been installed since.
+test-all: UNCACHED = -count=1
+test-all: tools test test-rest ## all kinds of tests in their short form, and lint; as root, installs Redis and a browser
+	@echo "make test-all: ok"
+test-rest: tools e2e libraries mixed-smoke guides fault-smoke apps-smoke clients page sim-smoke lint
 
 # Each step runs even if an earlier one has failed.
-NIGHTLY := lint-all cross-all unit bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small mutants handover aof-kill kernel package-test upstream
+NIGHTLY := lint-all cross-all unit smoke sim-smoke bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small mutants handover aof-kill kernel package-test upstream
 
 .PHONY: nightly
 nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
@@ -78,16 +97,20 @@ tools: # redis-server, redis-cli and redis-benchmark, which the tests drive and 
 
 .PHONY: test-bin race-bin
 test-bin:
-	$(GO) build -o $(BIN)/test/skein ./cmd/skein
+	$(COMPILE) build -o $(BIN)/test/skein ./cmd/skein
 	@ln -sf skein $(BIN)/test/skein-server
 race-bin:
 	CGO_ENABLED=1 $(GO) build -race -o $(RACE_BIN) ./cmd/skein
 
-# Many of these tests wait, so more packages run at once than two cores would allow by default.
-.PHONY: unit
-unit:
-	$(GO) test -vet=off $(SHORT) -p 4 $(if $(LONG),-timeout 40m) ./...
-	$(GO) test -C test -vet=off $(SHORT) -p 4 $(LIBRARY_TESTS)
+.PHONY: unit libraries
+unit: libraries
+	$(GO) test $(UNIT_FLAGS) ./...
+libraries:
+	$(GO) test -C test $(UNIT_FLAGS) $(LIBRARY_TESTS)
+
+.PHONY: smoke
+smoke: test-bin
+	$(call PROCESS_TEST,test) $(SHORT) ./smoke
 
 .PHONY: e2e
 e2e: test-bin ## tests with real processes; T=Failover selects, LONG=1 runs the long form
@@ -105,7 +128,7 @@ mixed-smoke: test-bin
 .PHONY: guides
 guides: test-bin
 	$(call PROCESS_TEST,test) $(SHORT) -p 1 -parallel 4 \
-		$$($(GO) list -C test ./... | grep -vF $(patsubst .%,-e /test%,$(LIBRARY_TESTS) ./e2e ./mixed ./fault))
+		$$($(GO) list -C test ./... | grep -vF $(patsubst .%,-e /test%,$(LIBRARY_TESTS) $(QUICK_TESTS) ./e2e ./mixed ./fault))
 
 .PHONY: fault-smoke
 fault-smoke: test-bin
@@ -172,13 +195,18 @@ race: tools ## what runs at the same time, in its short form under the race dete
 	CGO_ENABLED=1 $(GO) test -C test -race -short -count=1 -p 1 -parallel 4 -skip '$(UNSHARED)' -timeout 30m ./e2e
 	@echo "make race: ok"
 
-# For .ci/run: these fill the build cache for `make unit e2e`, and for the steps after them.
+# These fill the build cache for `make test`, and for the steps of .ci/run after it.
 .PHONY: compile compile-rest
 compile:
-	$(GO) list -export -test ./... >/dev/null
-	$(GO) list -C test -export -test ./... >/dev/null
+	@echo "Compiling Skein (1 of 3). With an empty build cache, the three steps take a few minutes."
+	@$(COMPILE) list -export ./... >/dev/null
+	@echo "Compiling the unit tests (2 of 3)."
+	@$(COMPILE) list -export -test ./... >/dev/null
+	@echo "Compiling the cluster tests (3 of 3)."
+	@$(COMPILE) list -C test -export -test $(QUICK_TESTS) >/dev/null
 compile-rest:
-	for m in test/apps test/clients test/page; do $(GO) list -C $$m -export -test ./... >/dev/null || exit 1; done
+	for m in test test/apps test/clients test/page; do $(GO) list -C $$m -export -test ./... >/dev/null || exit 1; done
+	$(GO) test -C test -vet=off -count=1 -timeout 40m -run 'FaultScenarios/^$$' ./fault # only builds its binary
 	CGO_ENABLED=1 $(GO) list -race -export -test ./cmd/skein $(RACE_PACKAGES) >/dev/null
 
 .PHONY: fuzz
@@ -216,8 +244,13 @@ fault-small: ## the same for clusters of one or two shards, in which replicas vo
 	$(MAKE) fault FAULTS=all,small
 
 .PHONY: mutants
-mutants: ## remove one safeguard at a time, and check that the fault test notices; T=name selects
+mutants: ## remove one safeguard at a time, and check that a test notices; T=name selects
 	cd test/fault && $(GO) test -pgo=off -v -timeout 0 -run FaultMutants -mutants '$(or $(T),.)' $(if $(LOG),-log)
+
+.PHONY: cover
+cover: ## bin/cover: the code that no unit, process or fault test runs; KINDS="unit fault" and T=name select
+	@GO=$(GO) T='$(T)' LIBRARY_TESTS='$(LIBRARY_TESTS)' PROCESS_TESTS='$(QUICK_TESTS) ./e2e ./mixed ./guides' \
+		scripts/cover.sh $(CURDIR)/$(BIN)/cover $(or $(KINDS),unit process fault)
 
 .PHONY: sim
 sim: build ## simulate clusters of NODES (50) with faults, SEEDS=1..1000 or SEED=7
@@ -235,6 +268,7 @@ sim-report: build ## measure simulated clusters of SIZES (10 to 2000 nodes: hour
 .PHONY: sim-smoke
 sim-smoke: test-bin
 	$(TEST_BIN) sim --nodes 12 --seeds 1..24
+	$(GO) test -vet=off -timeout 40m -run Campaigns ./internal/cluster/sim -later-seeds
 
 .PHONY: sim-nightly
 sim-nightly: build

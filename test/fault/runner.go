@@ -45,7 +45,7 @@ func (r Runner) Run(s Schedule) Result {
 		return Result{Check: checkProcess, Message: err.Error()}
 	}
 	defer os.RemoveAll(dir)
-	cmd.Env = append(cmd.Env, "TMPDIR="+dir)
+	cmd.Env = append(cmd.Env, "TMPDIR="+dir, "GOCOVERDIR="+os.Getenv("GOCOVERDIR"))
 	var stdout, stderr bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(s.String()), &stdout, &stderr
 	err = cmd.Run()

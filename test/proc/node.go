@@ -183,6 +183,13 @@ func (n *Node) Running() bool {
 
 // Kill ends the process as a crash does, and waits for its end.
 func (n *Node) Kill() {
+	if n.Running() && n.Program.Skein && os.Getenv("GOCOVERDIR") != "" {
+		n.cmd.Process.Signal(syscall.SIGVTALRM) // see cmd/skein/cover.go
+		select {
+		case <-n.ended:
+		case <-time.After(time.Second): // frozen, or built without coverage
+		}
+	}
 	if n.Running() {
 		n.cmd.Process.Kill()
 		<-n.ended
