@@ -2,7 +2,9 @@ package aof_test
 
 import (
 	"bytes"
+	"errors"
 	"io"
+	"io/fs"
 	"strings"
 	"syscall"
 	"testing"
@@ -87,5 +89,83 @@ func TestLoadDoesNotCutOffLaterCommands(t *testing.T) {
 			t.Errorf("%s: the log is loaded", name)
 		}
 		wantContent(t, f, firstIncr, content)
+	}
+}
+
+func TestLogThatCannotBeReplayedInFullIsNotLoaded(t *testing.T) {
+	for name, rest := range map[string][]byte{
+		"a later revision":   append([]byte("#REVISION:200\r\n"), cmds("SET b 1")...),
+		"an unknown command": cmds("WEIRD b"),
+		"too little memory":  cmds("SETRANGE b 100000000 x"),
+	} {
+		content := append(cmds("SET a 1"), rest...)
+		f := logWith(t, content, "")
+		if err := newLab(t, f, "data", nil).aof.Open(); err == nil {
+			t.Errorf("with %s, the log is loaded", name)
+		}
+		wantContent(t, f, firstIncr, content)
+	}
+}
+
+// badSector is a disk on which the first increment cannot be read past its beginning.
+type badSector struct{ disk.FS }
+
+type badFile struct{ disk.File }
+
+const readableBytes = 100
+
+func (b badSector) OpenFile(path string, flag int, perm fs.FileMode) (disk.File, error) {
+	f, err := b.FS.OpenFile(path, flag, perm)
+	if err == nil && strings.HasSuffix(path, firstIncr) {
+		f = badFile{f}
+	}
+	return f, err
+}
+
+func (f badFile) ReadAt(p []byte, at int64) (int, error) {
+	n, err := f.File.ReadAt(p, at)
+	if left := max(readableBytes-int(at), 0); n > left {
+		return left, syscall.EIO
+	}
+	return n, err
+}
+
+func TestReadErrorIsNotTheEndOfTheLog(t *testing.T) {
+	content := bytes.Repeat(cmds("INCR a"), 20)
+	f := logWith(t, content, "")
+	if err := newLab(t, badSector{f}, "data", nil).aof.Open(); !errors.Is(err, syscall.EIO) {
+		t.Errorf("Open: %v", err)
+	}
+	wantContent(t, f, firstIncr, content)
+}
+
+// A file from before Redis 7 lies beside the folder whose base it once became.
+func TestSingleFileDoesNotReplaceANewerLog(t *testing.T) {
+	f := logWith(t, cmds("INCR a"), "")
+	put(t, f, "appendonly.aof", cmds("SET a 10"))
+	put(t, f, "appendonly.aof.manifest", []byte("file appendonly.aof seq 1 type b\n"+oneIncr))
+	put(t, f, "../appendonly.aof", cmds("SET a 1"))
+	if got := newLab(t, f, "data", nil).open().Client().Reply("GET a").Text(); got != "11" {
+		t.Errorf("a is %q, want 11", got)
+	}
+}
+
+func TestFailedSyncCutsNoLongTailWithoutACopy(t *testing.T) {
+	f := logWith(t, nil, "")
+	l := newLab(t, f, "data", func(s *aof.Settings) { s.Fsync = aof.Never }).open()
+	f.Fail(func(op, _ string) error {
+		if op == "sync" || op == "open" {
+			return syscall.EIO
+		}
+		return nil
+	})
+	for range 3 {
+		l.Client().Do("APPEND a " + strings.Repeat("x", 30000))
+	}
+	if l.aof.Flush() == nil {
+		t.Error("Flush succeeds")
+	}
+	if size, err := f.Stat(logDir + firstIncr); size < 90000 {
+		t.Errorf("%d bytes are left, %v", size, err)
 	}
 }
