@@ -40,6 +40,7 @@ func TestSuccessorOfTarget(t *testing.T) {
 			from, to := h.Sides(t)
 			successor := h.Other(to)
 			h.Writers.Progress(t, 50, "before the move")
+			h.C.WaitAgreed(proc.Patience)
 
 			reached := h.Relays.HoldAt("FAILOVER-GRANTED")
 			defer h.Relays.Release()
@@ -50,6 +51,7 @@ func TestSuccessorOfTarget(t *testing.T) {
 			case <-time.After(proc.Patience):
 				t.Fatalf("no grant: %v", workload.LastJob(t, from))
 			}
+			to.Must("CLUSTER", "SAVECONFIG") // if a pending save failed first, the target would refuse the slots
 			heal := breakConf(t, to)
 			if late {
 				successor.Freeze()
