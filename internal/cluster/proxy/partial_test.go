@@ -84,13 +84,14 @@ func TestAbandonedTransactionWritesNothing(t *testing.T) {
 	other.want("SET a changed", "OK")
 	c.want("MULTI; SET a 1; EXEC; GET a", "OK; QUEUED; nil; changed")
 
-	// A WATCH that could not be placed still counts when the slot is back.
-	c.want("WATCH {a}absent", "OK")
-	cluster.MoveSlots(15495, 15495, second)
+	// A missing key of an open slot cannot be watched, so the transaction must fail.
+	owner := dial(t, first.Addr())
 	c.want("WATCH a", "OK")
-	other.want("SET a again", "OK")
-	cluster.MoveSlots(15495, 15495, first)
-	c.want("MULTI; SET a 1; EXEC; GET a", "OK; QUEUED; nil; again")
+	owner.want("CLUSTER SETSLOT 15495 MIGRATING "+dial(t, second.Addr()).do("CLUSTER MYID"), "OK")
+	c.want("WATCH {a}new", "OK")
+	owner.want("CLUSTER SETSLOT 15495 STABLE", "OK")
+	owner.await("SET {a}new 1", "OK")
+	c.want("MULTI; SET a 1; EXEC; GET a", "OK; QUEUED; nil; changed")
 }
 
 // halfMove moves one key of the slot of "a" to the owner of "b", and leaves the slot open.

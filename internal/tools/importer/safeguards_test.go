@@ -183,8 +183,8 @@ func TestImportNeedsAnOwnerForEverySlot(t *testing.T) {
 	t.Parallel()
 	server, incomplete := skeintest.Server(t), skeintest.Cluster(t, 1, 0, skeintest.Settings{"cluster-require-full-coverage": "no"}).Owner("a")
 	do(t, incomplete, "CLUSTER DELSLOTS 7")
-	for _, args := range [][]string{{server.Addr(), incomplete.Addr()}, {incomplete.Addr(), server.Addr()}} {
-		_, err := importWith(nil, args...)
-		wantText(t, err, "slot 7 has no owner")
-	}
+	_, err := importWith(nil, server.Addr(), incomplete.Addr())
+	wantText(t, err, "slot 7 has no owner")
+	_, err = find(t.Context(), place{addr: incomplete.Addr(), dial: client.Dial}, "")
+	wantText(t, err, "slot 7 has no owner")
 }
