@@ -51,8 +51,8 @@ export SKEIN_FULL := $(LONG)
 TEST_BIN ?= $(CURDIR)/$(BIN)/test/skein
 RACE_BIN := $(CURDIR)/$(BIN)/race/skein
 PROCESS_TEST = SKEIN_BIN=$(TEST_BIN) $(GO) test -C $(1) -vet=off -count=1 -timeout 40m -run '$(T)'
-# Many unit tests wait, so more packages run at once than two cores would allow by default.
-UNIT_FLAGS = -vet=off $(SHORT) -p 4 -timeout 40m $(UNCACHED)
+# Many unit tests wait, so more of them run at once than two cores would allow by default.
+UNIT_FLAGS = -vet=off $(SHORT) -p 4 -parallel 4 -timeout 40m $(UNCACHED)
 
 .PHONY: check
 check: lint unit ## the quick check before a commit: lint, unit and dialogue tests
