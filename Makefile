@@ -110,7 +110,7 @@ libraries:
 
 .PHONY: smoke
 smoke: test-bin
-	$(call PROCESS_TEST,test) $(SHORT) ./smoke
+	$(call PROCESS_TEST,test) $(SHORT) $(QUICK_TESTS)
 
 .PHONY: e2e
 e2e: test-bin ## tests with real processes; T=Failover selects, LONG=1 runs the long form
