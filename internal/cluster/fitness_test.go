@@ -117,6 +117,17 @@ func TestElectionAfterAPowerCut(t *testing.T) {
 			w.crash(1)
 			w.run(2 * testTimeout)
 		}, -1},
+		{"the primary took writes after the only copy fell silent", func(w *world) {
+			w.peers[2].status.Unsynced = true
+			w.partition([]int{1}, []int{0, 2})
+			for range 7 {
+				w.peers[0].offset++
+				w.run(model.TickPeriod)
+			}
+			w.peers[0].offset++
+			w.crash(1)
+			w.heal()
+		}, -1},
 		{"the only copy stopped with the primary", func(w *world) { w.peers[2].status.Unsynced = true }, 1},
 	} {
 		w := votingShard(t)
