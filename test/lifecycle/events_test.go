@@ -1,5 +1,7 @@
 package lifecycle
 
+import "testing"
+
 // An event is something that happens to a deployment while the workloads run. It leaves all nodes
 // running, and may lose acknowledged writes only inside deployment.outage.
 type event struct {
@@ -45,7 +47,11 @@ var events = []event{
 // repeat gives a short event several chances to fall into the middle of a request.
 func repeat(times int, run func(*deployment)) func(*deployment) {
 	return func(d *deployment) {
-		for range times {
+		rounds := times
+		if testing.Short() {
+			rounds = (times + 1) / 2
+		}
+		for range rounds {
 			run(d)
 			d.traffic.waitProgress(2)
 		}
