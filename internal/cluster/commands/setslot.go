@@ -138,10 +138,11 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 }
 
 // withdrawSetSlot takes back a SETSLOT that is in the stream but has failed here, by sending the slot's
-// true state after it. A primary that has been replaced cannot, so it closes the connection without a reply.
+// true state after it. A primary that is handing over, or has been replaced, must not add to the stream,
+// so it closes the connection without a reply.
 func (cl *Cluster) withdrawSetSlot(s *engine.Session, cmd model.SetSlot) {
 	v := cl.bus.Newest()
-	if v.Myself().Flags.Has(model.FlagReplica) {
+	if v.Myself().Flags.Has(model.FlagReplica) || cl.opt.Engine.PausedFor("failover", "shutdown") {
 		s.Kill()
 		return
 	}

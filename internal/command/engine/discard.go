@@ -1,6 +1,12 @@
 package engine
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
 
 // The cluster may replace a primary, or give one of its slots away, without waiting for its commands.
 // A transaction or a script that is running then still runs to its end, and the node drops all its writes
@@ -41,14 +47,20 @@ func (s *Session) onClusterPrimary() bool {
 	return s.terms.view.Cluster && !s.terms.view.Replica && s.special&specialPrimary == 0
 }
 
-// replaced reports whether the node has lost its role, or the slot of the first write, since admission.
+// replaced reports whether the node has lost its role, or a slot that the command has written to, since
+// admission. A transaction that changes the cluster itself may have given the slot away with its keys.
 func (s *Session) replaced() bool {
 	then, now := s.terms.view, s.e.view.Load()
-	if now == then {
+	changesCluster := func(q queued) bool { return q.spec.Group == command.Cluster && q.spec.Flags&command.Admin != 0 }
+	if now == then || slices.ContainsFunc(s.multi.queue, changesCluster) {
 		return false
 	}
-	slot := s.multi.wroteSlot
-	return now.Replica || slot >= 0 && now.Foreign(uint16(slot)) && !then.Foreign(uint16(slot))
+	for slot := range uint16(store.Slots) {
+		if s.nested.has(slot) && s.held.has(slot) && now.Foreign(slot) && !then.Foreign(slot) {
+			return true
+		}
+	}
+	return now.Replica
 }
 
 // mayBeReplaced reports whether another node may have taken over, unknown to this one, since the command began.

@@ -32,10 +32,9 @@ type multiState struct {
 	replyAt int           // where the reply to EXEC begins in the buffer
 
 	gathered
-	file      *gathered // if not nil, what the append-only file gets instead (readers.go)
-	wroteSlot int16     // of the first write; -1 if that has no keys
-	slot      int16     // of the queued commands' keys, -1 if none has one
-	db        int32     // where the next command to be queued will run
+	file *gathered // if not nil, what the append-only file gets instead (readers.go)
+	slot int16     // of the queued commands' keys, -1 if none has one
+	db   int32     // where the next command to be queued will run
 
 	*execPlan // nil until the first EXEC
 }
@@ -53,11 +52,7 @@ func (m *multiState) begin() {
 
 // noteCommand comes before each of their commands.
 func (m *multiState) noteCommand(c *command.Ctx) {
-	if !m.wrote && c.Spec.Flags&command.Write != 0 {
-		if m.wrote, m.wroteSlot = true, -1; len(c.Keys) > 0 {
-			m.wroteSlot = int16(c.Keys[0].Slot)
-		}
-	}
+	m.wrote = m.wrote || c.Spec.Flags&command.Write != 0
 }
 
 // gathered holds the effects of a transaction until it ends.

@@ -205,6 +205,10 @@ func (s *Session) PauseClients(ms int64, all bool) bool {
 	e := s.e
 	if s.multi.running { // the transaction has every lock, so only commands without keys can be running
 		e.BeginPause("client", s.ctx.Now+ms, all)
+		s.terms.gates |= GatePauseWrite // for the blocked clients that the transaction wakes
+		if all {
+			s.terms.gates |= GatePauseAll
+		}
 		s.Later(func() { e.awaitRunning() })
 		return true
 	}

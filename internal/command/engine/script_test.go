@@ -42,6 +42,7 @@ func scriptedSpec() *command.Spec {
 	scripted := func(c *command.Ctx) {
 		calls := c.Argv[1:]
 		r := engine.SessionOf(c).BeginScript(c)
+		r.AllowCross = true
 		var replies []byte
 		for _, call := range calls {
 			replies = append(replies, r.Call(bytes.Split(call, []byte(",")))...)

@@ -74,6 +74,15 @@ func TestRefusalLastsUntilTheEnd(t *testing.T) {
 	c.want("+OK +QUEUED +QUEUED +QUEUED *3 *1 -MISCONF +OK *1 -MISCONF")
 }
 
+func TestOwnPauseHoldsBlockedClients(t *testing.T) {
+	l := newLab(t)
+	c, worker := l.dial(), l.dial()
+	worker.send("BLPOP q 0")
+	l.until("BLPOP waits", worker.s.Parked)
+	c.send("MULTI", "RPUSH q job", "CLIENT PAUSE 600000 WRITE", "EXEC", "LLEN q")
+	c.want("+OK +QUEUED +QUEUED *2 :1 +OK :1")
+}
+
 // growingShard is the only shard until a migration begins.
 type growingShard struct {
 	onlyShard
@@ -139,10 +148,10 @@ func TestAskWaitsForOlderScript(t *testing.T) {
 	c.want(":2")
 }
 
-// taken has given its slots to another node.
+// taken has given the slot of k to another node.
 type taken struct{ elsewhere }
 
-func (taken) Foreign(uint16) bool { return true }
+func (taken) Foreign(slot uint16) bool { return slot == slotOf("k") }
 
 // Nobody hears of a script whose node was replaced while it ran. If the node was only in doubt, its messages leave.
 func TestDiscardedScriptIsSilent(t *testing.T) {
@@ -172,7 +181,7 @@ func TestDiscardedScriptIsSilent(t *testing.T) {
 			subscriber.do("SUBSCRIBE c")
 			worker.send("BLPOP k 0")
 			l.blocked(1)
-			l.holding(script, "SCRIPTED RPUSH,k,job PUBLISH,c,m HOLD")
+			l.holding(script, "SCRIPTED INCR,a RPUSH,k,job PUBLISH,c,m HOLD")
 			tt.during(l.lab)
 			if l.goOn(); tt.after != nil {
 				l.awaitCall("writesDiscarded")
