@@ -158,8 +158,7 @@ func directivesDoc(c *config.Config) string {
 	var b strings.Builder
 	b.WriteString("# Directives\n\n" +
 		"A directive can be given in the configuration file (`maxmemory 2gb`), on the command line (`--maxmemory 2gb`) and, unless it is\n" +
-		"marked *startup only*, with `CONFIG SET`. Names after the first in a row are aliases.\n" +
-		"At the [proxy port](proxy.md#settings-and-users), `CONFIG SET` changes all nodes, unless the directive is marked *per node*.\n\n" +
+		"marked *startup only*, with `CONFIG SET`. Names after the first in a row are aliases.\n\n" +
 		"Unless other values are listed in parentheses, a switch takes `yes` or `no`, a number is 0 or more, and any other directive takes text.\n" +
 		"A size is a number of bytes with an optional unit: kb, mb and gb are powers of 1024, and k, m and g powers of 1000.\n\n" +
 		"A file may also have the lines `include FILE`, `user NAME RULE...` and `rename-command OLD NEW`, which work as in Redis,\n" +
@@ -187,9 +186,6 @@ func directivesDoc(c *config.Config) string {
 		}
 		if !slices.Contains([]string{"yes, no", "0 or more", "text"}, d.Values()) {
 			def += " (" + strings.TrimSuffix(d.Values(), ", 0 or more") + ")"
-		}
-		if d.Has(config.PerNode) {
-			description += " *Per node.*"
 		}
 		if d.Has(config.Immutable) {
 			description += " *Startup only.*"

@@ -18,7 +18,6 @@ const (
 	Sensitive                   // a secret: kept out of logs, MONITOR and SLOWLOG
 	NoEffect                    // accepted and kept so that files load, but changes nothing in Skein
 	NotLoading                  // CONFIG SET refuses while a data set is being loaded
-	PerNode                     // it may have to differ between nodes, so CONFIG SET at the proxy port changes only one
 )
 
 // Directive is one entry of the table.

@@ -259,6 +259,9 @@ func (c *Client) single(b engine.Batch, i int) {
 			c.endTransaction()
 			c.closeFeeds()
 		}
+		if spec.Flags&command.ChangesUsers != 0 {
+			c.p.awaitSharedUsers()
+		}
 		if p.listens && !b.Stopped() {
 			c.updateFeeds(r)
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -70,7 +71,8 @@ func (c *Client) onAllNodes(r request) reply {
 
 // onAnyNode succeeds if the command does on some node.
 func (c *Client) onAnyNode(r request) reply {
-	replies := c.askSome(r, c.p.timeout(), func(*model.NodeView) bool { return true })
+	untilSlow := time.Duration(min(c.p.o.Config.BusyReplyThreshold.Get(), math.MaxInt32)) * time.Millisecond // SCRIPT KILL waits for that
+	replies := c.askSome(r, c.p.timeout()+max(untilSlow, time.Second), func(*model.NodeView) bool { return true })
 	slices.SortFunc(replies, func(a, b reply) int { return bytes.Compare(a, b) }) // UNKILLABLE tells more than NOTBUSY
 	return pick(replies, false, errorReply("CLUSTERDOWN No node has answered"))
 }

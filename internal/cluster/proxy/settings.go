@@ -3,46 +3,60 @@ package proxy
 import (
 	"slices"
 	"sync"
+	"time"
 
-	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
 )
 
-// A client of the proxy port sees one server, so its changes of settings and users are for all nodes.
-
-// configSet sets directives on all nodes, except those that belong to one node.
+// configSet sets notify-keyspace-events everywhere, because applications set it for themselves, and
+// requirepass, because any node leads to all data. Other directives may have to differ between nodes.
 func (c *Client) configSet(r request) reply {
-	own, all := request{r.spec, r.argv[:2:2]}, request{r.spec, r.argv[:2:2]}
+	if len(r.argv) == 4 && command.Word(r.argv[2], "notify-keyspace-events") {
+		return c.onAllNodes(r)
+	}
+	cfg, protects := c.p.o.Config, false
+	logins, rest := request{r.spec, r.argv[:2:2]}, request{r.spec, r.argv[:2:2]}
 	for pair := range slices.Chunk(r.argv[2:], 2) {
-		switch d := c.p.o.Config.Directive(string(pair[0])); {
-		case d == nil || len(pair) < 2:
-			return c.atHome(r) // for the error
-		case d.Flags&(config.PerNode|config.Immutable) != 0:
-			own.argv = append(own.argv, pair...)
+		switch d := cfg.Directive(string(pair[0])); d {
+		case cfg.Directive("requirepass"), cfg.Directive("masterauth"), cfg.Directive("masteruser"):
+			logins.argv, protects = append(logins.argv, pair...), protects || d == cfg.Directive("requirepass")
 		default:
-			all.argv = append(all.argv, pair...)
+			rest.argv = append(rest.argv, pair...)
 		}
 	}
-	if len(own.argv) > 2 {
-		if result := c.atHome(own); result == nil || result.failed() || len(all.argv) == 2 {
+	if !protects || len(r.argv)%2 != 0 {
+		return c.atHome(r)
+	}
+	others, failure := c.willingNodes(logins)
+	if failure != nil {
+		return failure
+	}
+	if len(rest.argv) > 2 { // first, because these values may be invalid
+		if result := c.atHome(rest); result == nil || result.failed() {
 			return result
 		}
 	}
-	return c.changeNodes(all)
+	// This node comes last, because the new password may end its logins at the others.
+	return outcome(append(c.sendEach(logins, others...), c.sendEach(logins, c.p.o.View().Myself().ID)...))
 }
 
-// changeUsers runs ACL SETUSER and ACL DELUSER.
-func (c *Client) changeUsers(r request) reply {
-	if !c.p.o.Config.ClusterACLSync.Get() {
-		return c.changeNodes(r)
+// awaitSharedUsers waits briefly until the other nodes have a change of users, so that the client can use it.
+func (p *Proxy) awaitSharedUsers() {
+	shared := make(chan struct{})
+	p.spawn(func() {
+		p.o.ShareUsers()
+		close(shared)
+	})
+	select {
+	case <-shared:
+	case <-time.After(patience):
 	}
-	defer c.p.o.ShareUsers()
-	return outcome(c.sendEach(r, c.p.o.View().Myself().ID))
 }
 
-// changeNodes runs a command on all reachable Skein nodes, once each has said that the user may. This node
-// comes last, because a new password may end its logins at the others.
-func (c *Client) changeNodes(r request) reply {
+// willingNodes returns the other Skein nodes that are running, once each has said that the user may run
+// a command. Otherwise failure is the client's reply.
+func (c *Client) willingNodes(r request) (nodes []model.NodeID, failure reply) {
 	for {
 		v := c.p.o.View()
 		var others []model.NodeID
@@ -56,7 +70,7 @@ func (c *Client) changeNodes(r request) reply {
 		for i, trial := range c.sendEach(c.p.trial(r), others...) {
 			switch failure, ends := c.failure(trial); {
 			case ends:
-				return failure
+				return nil, failure
 			case trial.state == answered:
 				ready = append(ready, others[i])
 			case trial.state == declined || v.Node(others[i]).Answers: // otherwise it is down
@@ -64,10 +78,10 @@ func (c *Client) changeNodes(r request) reply {
 			}
 		}
 		if silent == nil {
-			return outcome(append(c.sendEach(r, ready...), c.sendEach(r, v.Myself().ID)...))
+			return ready, nil
 		}
 		if !c.pause() {
-			return errorReply("CLUSTERDOWN The command was not run, because a node did not answer within proxy-timeout: " + silent.why())
+			return nil, errorReply("CLUSTERDOWN The command was not run, because a node did not answer within proxy-timeout: " + silent.why())
 		}
 	}
 }
