@@ -180,6 +180,7 @@ type clusterRepl struct {
 
 func (c clusterRepl) SetEpoch(epoch uint64) { c.changes.SetEpoch(epoch) }
 func (c clusterRepl) EndRecovery()          { c.changes.EndRecovery() }
+func (c clusterRepl) LeaveHistory()         { c.changes.ChangeID() }
 func (c clusterRepl) Complete() bool        { return c.changes.Complete() }
 func (c clusterRepl) Distrust()             { c.changes.SetComplete(false) }
 func (c clusterRepl) Doubt()                { c.changes.MarkMissedWrites() }

@@ -211,6 +211,72 @@ func TestNothingIsSetAsideUnlessWritesAreLost(t *testing.T) {
 	}
 }
 
+// In each case the new data descends from the old, although the old has the last copy of keys that are wanted.
+func TestDataIsSetAsideDespiteItsHistory(t *testing.T) {
+	t.Parallel()
+	// outrun leaves n with one new key, and a backlog from which nobody can continue.
+	outrun := func(n *proc.Node) {
+		for range 4 {
+			n.WaitSet("{k}new", strings.Repeat("x", 100_000))
+		}
+	}
+	for name, tt := range map[string]struct {
+		cluster bool
+		run     func(t *testing.T, p, r *proc.Node) (loser *proc.Node)
+	}{
+		"a replica is reset and gets the slots": {true, func(t *testing.T, p, r *proc.Node) *proc.Node {
+			p.Stop()
+			r.Must("CLUSTER", "RESET")
+			r.Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+			r.Must("CLUSTER", "BUMPEPOCH")
+			outrun(r)
+			p.Start()
+			r.Must("CLUSTER", "MEET", "127.0.0.1", p.Port)
+			return p
+		}},
+		"a backup is restored after a crash": {false, func(t *testing.T, p, r *proc.Node) *proc.Node {
+			p.Kill() // its files are now what a backup from before the FLUSHALL would be
+			r.Must("REPLICAOF", "NO", "ONE")
+			r.Must("FLUSHALL")
+			outrun(r)
+			p.Start()
+			p.Must("REPLICAOF", "127.0.0.1", r.Port)
+			return p
+		}},
+		"a replica has writes of its own": {false, func(t *testing.T, p, r *proc.Node) *proc.Node {
+			p.Must("FLUSHALL")
+			proc.WaitForSync(t, p, r)
+			r.Must("CONFIG", "SET", "replica-read-only", "no", "masterauth", "wrong")
+			setKeys(r, "own", 100)
+			p.Must("CLIENT", "KILL", "TYPE", "replica")
+			outrun(p)
+			r.Must("CONFIG", "SET", "masterauth", "")
+			return r
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			skein, args := proc.Skein(t), append([]string{"--repl-diskless-sync-delay", "0", "--repl-backlog-size", "16kb"}, withAOF...)
+			var p, r *proc.Node
+			if tt.cluster {
+				c := proc.FormShardsOf(t, []proc.Shard{{Primary: skein, Replicas: []proc.Program{skein}}}, args...)
+				p, r = c.Nodes[0], c.Nodes[1]
+			} else {
+				p, r = proc.StartNode(t, skein, args...), proc.StartNode(t, skein, args...)
+				r.Must("REPLICAOF", "127.0.0.1", p.Port)
+			}
+			proc.WaitForSync(t, p, r)
+			p.WaitSet("{k}0", 0)
+			setKeys(p, "{k}", 100)
+			proc.WaitForSync(t, p, r)
+			awaitFiles(t, p, r)
+			if got := keysSetAside(t, tt.run(t, p, r), "appendonlydir.aside"); got != "100" {
+				t.Errorf("the copy has %s keys, want 100", got)
+			}
+		})
+	}
+}
+
 // If the old data cannot be kept, the replica does not give it up.
 func TestFullSyncWaitsForRoomToSetDataAside(t *testing.T) {
 	t.Parallel()

@@ -56,6 +56,8 @@ type Replication interface {
 	Follow(host string, port int, full bool)
 	// Promote ends replication and keeps the data.
 	Promote()
+	// LeaveHistory begins a replication history that continues no other.
+	LeaveHistory()
 	// Offset returns the node's replication offset: that of its log on a primary, that of
 	// the last applied byte on a replica.
 	Offset() int64

@@ -75,6 +75,7 @@ func (f *fakeRepl) Link() (bool, time.Duration) {
 	}
 	return true, time.Duration(f.age.Load())
 }
+func (f *fakeRepl) LeaveHistory()            {}
 func (f *fakeRepl) Complete() bool           { return !f.foreign.Load() }
 func (f *fakeRepl) Doubt()                   {}
 func (f *fakeRepl) Origin() string           { return "" }

@@ -118,6 +118,7 @@ func (a *applier) carryOut(e model.Task) {
 			eng.DropShown(slot)
 		})
 	case model.FlushAll:
+		b.opt.Repl.LeaveHistory() // or the former shard would take the empty data set for a later state of its own
 		eng.FlushAll()
 		if b.opt.SyncAOF == nil {
 			break

@@ -59,6 +59,7 @@ type Keeper struct {
 	rdbRisk, aofRisk *risk
 	own              ownFiles
 	backup           changelog.Point // of the loaded data, if that may be a backup
+	unchecked        changelog.Point // of the loaded data, if this primary would not have noticed a backup
 	shortLog         bool            // the append-only file that was loaded had far fewer keys than the present RDB file
 	oldLog           bool            // the append-only file on disk was not loaded, so saves leave it behind
 }
@@ -112,12 +113,26 @@ type FullSync struct {
 	Logged   bool               // the append-only file has the present data
 }
 
+// pointToReach returns the point that the new data must include to make the present data needless.
+// It is zero if no history can do that.
+func (k *Keeper) pointToReach(s FullSync) changelog.Point {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	p := k.o.Data.Changes.DataPoint()
+	restored := p == k.backup // because it lacks the later writes
+	doubtful := p == k.unchecked || k.o.Data.Changes.HasOwnWrites()
+	if restored || doubtful && s.Keys >= 0 && farMore(k.keys(), s.Keys) {
+		return changelog.Point{}
+	}
+	return p
+}
+
 // BeforeFullSync is called while the node still has its old data. If the files lack most of that, or
 // lack some and many keys are about to be lost, it writes a snapshot aside.
 // After an error the data must not be dropped.
 func (k *Keeper) BeforeFullSync(ctx context.Context, s FullSync) error {
 	keys := k.keys()
-	continued := s.Ancestry.Includes(k.o.Data.Changes.DataPoint())
+	continued := s.Ancestry.Includes(k.pointToReach(s))
 	k.expired.Store(k.enabled() && !continued && k.allExpired(ctx))
 	if !k.enabled() || !k.Persistent() || s.Logged || continued || k.expired.Load() || k.o.Data.Engine.Dirty() == 0 {
 		return nil
@@ -141,15 +156,13 @@ func (k *Keeper) BeforeFullSync(ctx context.Context, s FullSync) error {
 // Dropping is called when a full sync drops the data in memory. No snapshot of that data can begin
 // any more.
 func (k *Keeper) Dropping(s FullSync) {
+	point := k.pointToReach(s)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	drops := k.drops.Add(1)
-	dropped := &risk{reason: otherHistory, keys: k.keys(), memory: k.o.Data.Engine.Store.Heap.Used(), point: k.o.Data.Changes.DataPoint(), drops: drops}
+	dropped := &risk{reason: otherHistory, keys: k.keys(), memory: k.o.Data.Engine.Store.Heap.Used(), point: point, drops: drops}
 	if k.expired.Load() {
 		dropped.keys = 0
-	}
-	if dropped.point == k.backup { // it was restored because it lacks the later writes
-		dropped.point = changelog.Point{}
 	}
 	// After an earlier sync the files may still hold what that one has dropped.
 	k.aofRisk = cmp.Or(k.aofRisk, dropped) // also while appendonly is off: switching it on replaces the files

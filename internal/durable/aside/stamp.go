@@ -153,6 +153,8 @@ func (k *Keeper) Loaded(log aof.Files) {
 	}
 	if k.restored.Load() || unstamped {
 		k.backup, k.own.backup = k.o.Data.Changes.DataPoint(), loaded
+	} else if !k.complete.Load() && !k.o.Data.Changes.OfReplica() {
+		k.unchecked = k.o.Data.Changes.DataPoint()
 	}
 	k.shortLog = !loaded && farMore(k.own.rdbKeys(), k.keys())
 	if !k.restored.Load() && !k.own.unknown {

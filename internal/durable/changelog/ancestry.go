@@ -88,6 +88,13 @@ func (l *Log) ancestry() Ancestry {
 	return l.ancestors.With(Point{l.id, l.off})
 }
 
+// HasOwnWrites reports whether clients of this replica have changed its data. No history has those writes.
+func (l *Log) HasOwnWrites() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.ownWrites
+}
+
 // idleTail is the end of a primary's stream, if that has only PINGs and deletions of keys that had expired in its files.
 type idleTail struct{ from, to Point }
 

@@ -432,12 +432,12 @@ func (l *Log) MissedWrites() bool {
 	return l.synced && !l.whole
 }
 
-// ChangeID gives the history a new ID that continues no other (DEBUG CHANGE-REPL-ID):
+// ChangeID gives the history a new ID that continues no other:
 // every replica that reconnects needs a full sync.
 func (l *Log) ChangeID() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.id, l.id2, l.second = l.nextID(), noID, -1
+	l.id, l.id2, l.second, l.ancestors = l.nextID(), noID, -1, nil
 	l.use()
 	l.moved()
 }
