@@ -38,8 +38,11 @@ func TestEverydayStories(t *testing.T) {
 		{"slow replica after a clean shutdown with AOF", long, withAOF, (*story).slowReplica},
 		{"replica fails at the end of every load", long, withSaves, (*story).replicaNeverLoads},
 		{"cache loses a primary", long, anyAge, (*story).cacheLosesPrimary},
+		{"primary of a cache loads a snapshot", long, anyAge, (*story).cacheLoadsSnapshot},
+		{"successor loads slowly", long, withSaves, (*story).slowSuccessor},
 		{"flushed cache restarts", short, nil, (*story).flushedCache},
 		{"flushed cache restarts beside a Redis replica", long, nil, (*story).flushedCacheBesideRedis},
+		{"cache restarts with two snapshots", long, nil, (*story).powerCut},
 		{"requirepass changes first", long, nil, (*story).requirepassFirst},
 	} {
 		for name, program := range map[string]func(testing.TB) proc.Program{"skein": proc.Skein, "redis": storyRedis} {
@@ -225,14 +228,14 @@ func (s *story) rebootsOnSmallDisks() {
 	s.serves(storyKeys)
 }
 
-// slowLoad makes the replica's next loads take so long. It answers clients meanwhile.
-func (s *story) slowLoad(d time.Duration) {
-	s.replica.Args = slices.Concat(s.replica.Args, []string{"--key-load-delay", fmt.Sprint(d.Microseconds() / storyKeys), "--loading-process-events-interval-bytes", "1024"})
+// slowLoad makes a node's next loads take so long. It answers clients meanwhile.
+func slowLoad(n *proc.Node, d time.Duration) {
+	n.Args = slices.Concat(n.Args, []string{"--key-load-delay", fmt.Sprint(d.Microseconds() / storyKeys), "--loading-process-events-interval-bytes", "1024"})
 }
 
 func (s *story) slowReplica() {
 	s.stopAll((*proc.Node).Stop)
-	s.slowLoad(time.Minute)
+	slowLoad(s.replica, time.Minute)
 	s.replica.Launch()
 	s.launchPrimaries()
 	if s.serves(storyKeys); strings.Contains(s.primary.Log(), "waits until replica") {
@@ -245,7 +248,7 @@ func (s *story) replicaNeverLoads() {
 	s.cutPower()
 	dump := readWhole(s.t, s.replica.Path("dump.rdb"))
 	writeWhole(s.t, s.replica.Path("dump.rdb"), dump[:len(dump)-20])
-	s.slowLoad(3 * time.Second)
+	slowLoad(s.replica, 3*time.Second)
 	s.launchPrimaries()
 	proc.Wait(s.t, 2*proc.Patience, "the primary takes writes", func() string {
 		if !s.replica.Running() {
@@ -265,6 +268,30 @@ func (s *story) cacheLosesPrimary() {
 		n.Launch()
 	}
 	s.serves(0)
+}
+
+// The load takes so long that the primary is marked as failed.
+func (s *story) cacheLoadsSnapshot() {
+	s.primary.Must("SAVE")
+	s.stopAll((*proc.Node).Kill)
+	slowLoad(s.primary, 10*time.Second)
+	s.replica.Launch()
+	s.launchPrimaries()
+	s.serves(storyKeys)
+}
+
+// The replica is promoted while all other nodes are down, so only it knows of that.
+func (s *story) slowSuccessor() {
+	s.stopAll((*proc.Node).Stop)
+	s.replica.Start()
+	s.replica.Must("CLUSTER", "FAILOVER", "TAKEOVER")
+	s.replica.Stop()
+	slowLoad(s.replica, 6*time.Second)
+	s.replica.Launch()
+	s.launchPrimaries()
+	if s.serves(storyKeys) == s.primary && s.primary.Program.Skein {
+		s.t.Error("the replaced primary takes writes, which will be lost")
+	}
 }
 
 func (s *story) flushedCache() {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -24,6 +25,7 @@ func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaS
 	err = b.withClient(ctx, n, nodelogin.Needed, probeTimeout, func(c *client.Conn) error {
 		_, err := c.Call("PING") // this needs no right to INFO
 		s.Loading = client.HasCode(err, "LOADING")
+		s.Promoted = s.Loading && callsItselfPrimary(c)
 		for _, section := range []string{"server", "replication", "persistence", "keyspace"} {
 			info, err := c.Call("INFO", section)
 			if err != nil {
@@ -42,6 +44,12 @@ func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaS
 		err = b.readStatus(f, &s)
 	}
 	return s, f["run_id"], err
+}
+
+// callsItselfPrimary reports whether a node confirms that it is a primary. INFO says that of every node that loads its files.
+func callsItselfPrimary(c *client.Conn) bool {
+	reply, err := c.Call("CLUSTER", "NODES")
+	return err == nil && strings.Contains(reply.Text(), " myself,master")
 }
 
 // hasSetting reports whether a node confirms that a directive has this value.

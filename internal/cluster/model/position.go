@@ -52,6 +52,7 @@ type ReplicaStatus struct {
 	NoFailover   bool // only an operator may promote it
 	Restarted    bool // its data comes from its files: it has had no link to a primary since its start
 	Leftover     bool // it has no persistence, so nothing has kept those files up to date
+	Promoted     bool // it is loading, and has become a primary; only a probe can tell
 }
 
 // Origin says whose data a node's files hold: that of a shard, under the named primary. Both are

@@ -14,9 +14,18 @@ func (gd *Guard) HasLeftover() bool {
 	return gd.env.Cfg.NoPersistence && gd.loaded.HasKeys && gd.env.Local.PrimaryLinkAge < 0 && gd.env.Local.Position.Offset == gd.loaded.Offset
 }
 
-// ignoresLeftover reports whether a replica has only such data, and self is meant to start empty too.
+// ignoresLeftover reports whether a replica has only such data, and self has started empty, as it is meant to.
+// If self has loaded a snapshot too, the newer one is the better.
 func (gd *Guard) ignoresLeftover(a *replicaAnswer) bool {
-	return a.Leftover && gd.env.Cfg.NoPersistence
+	return a.Leftover && gd.env.Cfg.NoPersistence && !gd.state.Own.HasKeys
+}
+
+// watchPrimary records that self's primary accepts connections. The link alone does not show that, because
+// it is opened anew while the primary is silent.
+func (gd *Guard) watchPrimary() {
+	if p := gd.self.Primary; p != nil && p.Out != nil && p.Out.Up {
+		gd.primaryOpenAt = gd.env.Now.Mono
+	}
 }
 
 // NothingToLose reports whether self, a replica, may be elected without a complete copy of its shard's data.
@@ -28,6 +37,8 @@ func (gd *Guard) NothingToLose() bool {
 		return false
 	case !p.IsFail() || gd.nodes.Answers(p) || gd.env.Since(p.FailTime) < MinReplicaWait: // the FAIL may come from nodes.conf
 		return false
+	case gd.env.Since(gd.primaryOpenAt) < ListenTime && gd.env.Since(p.FailTime) < LoadWait:
+		return false // the primary may be loading its files
 	case cfg.KeyCount() > 0 && (local.Unsynced || !gd.HasLeftover()):
 		return false // it would serve another shard's keys, or data with holes
 	}

@@ -14,7 +14,7 @@
 //   - A replica that does not answer is given a few seconds, counted from when the primary can
 //     reach a majority. One that is ahead counts until the cluster agrees that it has failed.
 //   - A replica that is loading is awaited until a deadline (loading.go), and not at all after a clean shutdown.
-//   - Without persistence, a snapshot that a replica has found at its start does not count (cache.go).
+//   - Without persistence, an empty primary ignores a snapshot that a replica has found at its start (cache.go).
 //
 // Positions travel over the bus. For a replica that does not answer there, such as
 // Redis, the driver uses a client connection (ProbeReplica, PromoteReplica). If that is refused,

@@ -15,7 +15,7 @@ type replicaLoad struct {
 	since    model.Millis // when it was first seen loading; 0: never
 	process  string       // the run ID of the first load; "" if unknown
 	repeated bool         // another process has been loading since
-	promised bool         // it has had newer data, or was applying a full sync from self's last run
+	promised bool         // it has had newer data, has replaced self, or was applying a full sync from self's last run
 }
 
 // record stores a replica's answer. process is its run ID, or "".
@@ -37,7 +37,7 @@ func (gd *Guard) record(r *node, a *replicaAnswer, process string) {
 		load.process = process
 	}
 	load.repeated = load.repeated || process != "" && process != load.process
-	load.promised = load.promised || a.overAt != 0 && !gd.env.Cfg.CompleteFiles
+	load.promised = load.promised || a.Promoted || a.overAt != 0 && !gd.env.Cfg.CompleteFiles
 }
 
 // awaitsLoad reports whether the primary still waits for a replica that is loading.

@@ -15,6 +15,8 @@ type Guard struct {
 	deps
 	state  *state         // nil unless self is a restarted primary that does not serve yet
 	loaded model.Position // of the data at self's start
+
+	primaryOpenAt model.Millis // when the bus port of self's primary was last open
 }
 
 // Times of the recovery.
@@ -89,6 +91,7 @@ var reasonAsking = model.Reason{Code: reasons.ComparingData, Text: "this primary
 
 // Tick asks the replicas for their positions, and acts on the answers.
 func (gd *Guard) Tick() {
+	gd.watchPrimary()
 	rc := gd.state
 	if rc == nil {
 		return
@@ -192,8 +195,8 @@ func (gd *Guard) logDoubt(r *node) {
 	case a == nil:
 		gd.out.Log(model.LevelWarn, "A replica does not answer, so this primary serves the data that it has loaded"+drops, r)
 	case gd.ignoresLeftover(a):
-		gd.out.Log(model.LevelWarn, "A replica without persistence has started from an old snapshot, which this primary ignores. The file stays on the replica's disk", r)
-	case a.Loading && gd.env.Cfg.CompleteFiles:
+		gd.out.Log(model.LevelWarn, "A replica without persistence has started from an old snapshot, which this primary ignores. A Skein replica keeps the file", r)
+	case a.Loading && gd.env.Cfg.CompleteFiles && !a.load.promised:
 		gd.out.Log(model.LevelInfo, "This primary was shut down with all its data, so it does not wait for a replica that is still loading", r)
 	case a.Loading:
 		gd.out.Log(model.LevelWarn, "A replica has not finished loading in time, so this primary serves the data that it has loaded"+drops, r)

@@ -67,6 +67,7 @@ func TestWaitForALoadingReplicaEnds(t *testing.T) {
 		{name: "and the replica keeps restarting", restarts: true, want: LoadWait},
 		{name: "after a clean shutdown", keys: 1, complete: true},
 		{name: "neither node has persistence", cache: true},
+		{name: "but the primary has loaded a snapshot too", keys: 1, cache: true, want: LoadWait},
 	} {
 		b := parttest.New("ar", membership.Neighbours{})
 		b.Replicate('r', 'a')
