@@ -34,6 +34,7 @@ func run(commands []string, out io.Writer) bool {
 	for i, err := range errs {
 		if err != nil {
 			t.failures = append(t.failures, fmt.Sprintf("%s (%v)", commands[i], err))
+			t.total["fail"] = max(t.total["fail"], 1) // it may have ended before it reported any failure
 		}
 	}
 	fmt.Fprintln(out)

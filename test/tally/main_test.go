@@ -24,7 +24,7 @@ func TestVerdict(t *testing.T) {
 		{"a test fails", printing("output:A pass:A output:B/x fail:B/x fail:B fail"), "1 passed, 1 failed, 0 skipped", "log of B/x.", false},
 		{"a test never ends", printing("pass:A output:B fail"), "1 passed, 1 failed, 0 skipped", "log of B.", false},
 		{"a package does not compile", printing("pass:A pass fail") + "echo syntax", "1 passed, 1 failed, 0 skipped", "syntax", false},
-		{"the command fails", printing("pass:A pass") + "exit 3", "1 passed, 0 failed, 0 skipped", "exit status 3", false},
+		{"the command fails", printing("pass:A pass") + "exit 3", "1 passed, 1 failed, 0 skipped", "exit status 3", false},
 		{"nothing runs", "true", "0 passed, 0 failed, 0 skipped", "", false},
 	} {
 		var out strings.Builder
