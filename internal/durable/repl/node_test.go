@@ -117,7 +117,7 @@ func (b *logBook) String() string {
 	return strings.Join(b.lines, "")
 }
 
-func newNode(t testing.TB, change func(*Settings)) *node {
+func newNode(t testing.TB, change func(*Settings), more ...*command.Spec) *node {
 	t.Helper()
 	heap, err := mem.New(mem.Options{Reserve: 160 << 20})
 	if err != nil {
@@ -141,7 +141,7 @@ func newNode(t testing.TB, change func(*Settings)) *node {
 		return n.set
 	}, NewSpool: func() (Spool, error) { return os.CreateTemp(dir, "spool") }, DiskFree: func() int64 { return 1 << 40 }})
 	n.repl.retry = 20 * time.Millisecond
-	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), n.repl.Specs()))
+	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), n.repl.Specs(), more))
 	if _, err := n.net.ListenTCP([]string{"127.0.0.1"}, n.port, 128, nil); err != nil { // last: sessions need all of it
 		t.Fatal(err)
 	}

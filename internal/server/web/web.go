@@ -73,30 +73,16 @@ func (s *server) reopen(ctx context.Context) error {
 		flags = "--tls"
 	}
 	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Flags: flags, Auth: s.ownLogin, LogIn: s.logIn, Dial: s.dial})
-	login := func() dashboard.Login {
-		return dashboard.Login{User: s.Config.MetricsUser.Get(), Password: s.Config.MetricsPassword.Get(), Token: s.Config.MetricsToken.Get()}
-	}
 	private := func() bool {
 		_, password := s.ownLogin() // it opens other nodes, even if this one needs no password
 		return s.ACL.Required() || password != ""
 	}
-	live := dashboard.New(dashboard.Options{Watcher: look, Login: login, Private: private,
+	live := dashboard.New(dashboard.Options{Watcher: look, Login: s.readerLogin, Private: private,
 		Data: &dashboard.Data{Dial: s.dialTrusted, Refusal: s.dataRefusal}})
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
-		if s.Protected() && !dashboard.Loopback(r.RemoteAddr) {
-			http.Error(w, "protected mode: only connections from this machine", http.StatusForbidden)
-			return
-		}
-		if l := login(); l.Needed() && !l.Admits(r) {
-			l.Refuse(w)
-			return
-		}
-		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-		w.Write(s.Observer.Metrics())
-	})
+	mux.HandleFunc("GET /metrics", s.serveMetrics)
 	mux.Handle("/", live)
-	srv := newHTTPServer(s.Config, s.Budget, mux, func(r *http.Request) bool { return login().Admits(r) })
+	srv := newHTTPServer(s.Config, s.Budget, mux, func(r *http.Request) bool { return s.readerLogin().Admits(r) })
 	for _, l := range lns {
 		s.wg.Go(func() {
 			s.Config.Settled(func() {}) // the CONFIG SET that opens the port may also set a password
@@ -112,4 +98,22 @@ func (s *server) reopen(ctx context.Context) error {
 	})
 	s.http, s.stop = srv, stop
 	return nil
+}
+
+func (s *server) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	if s.Protected() && !dashboard.Loopback(r.RemoteAddr) {
+		http.Error(w, "protected mode: only connections from this machine", http.StatusForbidden)
+		return
+	}
+	if l := s.readerLogin(); l.Needed() && !l.Admits(r) {
+		l.Refuse(w)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	w.Write(s.Observer.Metrics())
+}
+
+// readerLogin returns what readers of the metrics and the dashboard must present.
+func (s *server) readerLogin() dashboard.Login {
+	return dashboard.Login{User: s.Config.MetricsUser.Get(), Password: s.Config.MetricsPassword.Get(), Token: s.Config.MetricsToken.Get()}
 }

@@ -23,15 +23,17 @@ func wantRefusal(t *testing.T, want string, args ...string) {
 	}
 }
 
-func send(t *testing.T, n *skeintest.Node, line string) {
+func send(t *testing.T, n *skeintest.Node, line string) (reply string) {
 	t.Helper()
 	c, err := client.Login{Dial: client.Dial}.Open(t.Context(), n.Addr())
-	if err == nil {
-		_, err = c.Call(strings.Fields(line)...)
+	if err != nil {
+		t.Fatal(err)
 	}
+	v, err := c.Call(strings.Fields(line)...)
 	if err != nil {
 		t.Fatalf("%s: %v", line, err)
 	}
+	return v.Text()
 }
 
 func TestChangesThatCouldLoseKeysAreRefused(t *testing.T) {

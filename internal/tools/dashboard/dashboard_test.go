@@ -46,6 +46,7 @@ func TestWhoIsLetIn(t *testing.T) {
 		{name: "a password is set", path: "/", from: "127.0.0.1:5", host: "127.0.0.1:80", login: Login{Password: "pw"}, code: 401},
 		{name: "with it", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{Password: "pw"}, as: [2]string{"", "pw"}, code: 200},
 		{name: "with another", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{User: "ann", Password: "pw"}, as: [2]string{"ann", "p"}, code: 401},
+		{name: "as another user", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{User: "ann", Password: "pw"}, as: [2]string{"bob", "pw"}, code: 401},
 		{name: "a token is set", path: "/", from: "127.0.0.1:5", host: "127.0.0.1:80", login: Login{Token: "t"}, code: 401},
 		{name: "with it", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{Token: "t"}, bearer: "t", code: 200},
 		{name: "with another one", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{Token: "t"}, bearer: "u", code: 401},

@@ -1,0 +1,85 @@
+package unshard
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/route"
+	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/types"
+)
+
+// newKeeper returns the Keeper of a primary, and a client of its database 1.
+func newKeeper(t *testing.T, more ...*command.Spec) (*Keeper, *labtest.Client) {
+	n, v := labtest.New(t, labtest.NewDisk(), 16<<20), &model.View{State: model.StateOK, Mine: new(model.SlotSet), Open: new(model.SlotSet)}
+	t.Cleanup(n.Close)
+	v.Mine.Add(7)
+	k, err := New(Options{Engine: n.E, Clock: new(clock.Clock), Log: n.Log, FS: labtest.NewDisk(), Path: "data/rules",
+		View: func() *model.View { return v }, Moving: func() bool { return false }, Announce: func() {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Serve(more)
+	c := n.Client()
+	c.Do("SELECT 1")
+	all := [256]uint64(slices.Repeat([]uint64{1<<64 - 1}, 256))
+	n.E.SetView(&route.View{Cluster: true, Own: &all})
+	return k, c
+}
+
+func wantReply(t *testing.T, got, want string) {
+	if t.Helper(); !strings.Contains(got, want) || want == "" && got != "" {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestHoldNoticesAWriteThatWasAlreadyRunning(t *testing.T) {
+	set := command.NewTable(types.Specs()).ByName("set")
+	slow, running := *set, make(chan struct{})
+	var k *Keeper
+	slow.Name, slow.Run = "slowset", func(c *command.Ctx) {
+		for close(running); !k.busy.Load(); {
+			time.Sleep(time.Millisecond)
+		}
+		set.Run(c)
+	}
+	k, c := newKeeper(t, &slow)
+	var writer sync.WaitGroup
+	writer.Go(func() { c.Do("SLOWSET a value") })
+	<-running
+	wantReply(t, k.hold(1), "has keys")
+	writer.Wait()
+	wantReply(t, c.Do("GET a"), "value")
+}
+
+func TestHoldKeepsTheDatabaseEmptyUntilItEnds(t *testing.T) {
+	k, c := newKeeper(t)
+	wantReply(t, k.hold(1), "")
+	wantReply(t, c.Do("SET a 1"), "TRYAGAIN")
+	wantReply(t, k.MayMove(nil), "cannot move")
+	k.o.Clock.Move(2 * holdTime)
+	wantReply(t, k.set(1, rule{2, 7}), "is not held")
+	wantReply(t, c.Do("SET a 1"), "OK")
+}
+
+func TestNoHoldWhileKeysMayArrive(t *testing.T) {
+	k, _ := newKeeper(t)
+	k.o.Moving = func() bool { return true }
+	wantReply(t, k.hold(1), "being migrated")
+	k, _ = newKeeper(t)
+	k.o.View().Open.Add(7)
+	wantReply(t, k.hold(1), "being migrated")
+}
+
+func TestRuleThatIsNotSavedIsNoSuccess(t *testing.T) {
+	k, _ := newKeeper(t)
+	k.o.Path = "missing/rules"
+	wantReply(t, k.hold(1), "")
+	wantReply(t, k.set(1, rule{2, 7}), "cannot be saved")
+}
