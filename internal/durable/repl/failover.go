@@ -145,8 +145,13 @@ func (r *Repl) beginFailover() {
 	r.mu.Lock()
 	r.failover.need = r.log.Offset()
 	r.mu.Unlock()
-	r.askAcks(r.log.Offset())
 	r.checkFailover()
+	r.mu.Lock()
+	waits := r.failover.phase == failoverWait
+	r.mu.Unlock()
+	if waits { // a GETACK that the target has not read when it is promoted would cost a full sync
+		r.askAcks(r.log.Offset())
+	}
 }
 
 func (f *failoverState) target() string {
