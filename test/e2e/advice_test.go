@@ -294,7 +294,7 @@ func TestAdviceForCluster(t *testing.T) {
 			}
 		},
 		"a restarted primary waits for its replica": func(t *testing.T) {
-			c := proc.FormShards(t, []int{1}, "--cluster-node-timeout", "600000")
+			c := proc.FormShards(t, []int{1}, "--cluster-node-timeout", "600000", "--save", "3600 1")
 			primary, replica := c.Nodes[0], c.Nodes[1]
 			primary.WaitSet(key, 1)
 			primary.Must("EVAL", "for i = 1, 10000 do redis.call('SET', KEYS[1] .. i, i) end return 1", 1, key)

@@ -41,7 +41,7 @@ func TestClusterDirectives(t *testing.T) {
 		{"cluster-safe-writes", "yes", "maybe"}, {"cluster-safe-mixed", "yes", "maybe"}, {"cluster-safe-alone", "yes", "maybe"},
 		{"cluster-safe-replica-timeout", "5000", "10"},
 		{"cluster-secret", "a-secret-of-enough-length", ""}, {"cluster-secret-also", "another-secret-of-enough-length", ""},
-		{"cluster-health-failover", "no", "maybe"}, {"cluster-reported-mode", "standalone", "sentinel"},
+		{"cluster-health-failover", "no", "maybe"}, {"cluster-busy-failover-timeout", "60000", "-2"}, {"cluster-reported-mode", "standalone", "sentinel"},
 		{"cluster-sentinel-name", "orders", ""}, {"cluster-standalone", "no", "maybe"}, {"cluster-witness", "yes", "maybe"},
 		{"cluster-sentinel-port", strconv.Itoa(testport.Free(t)), "70000"}, {"cluster-sentinel-password", "a-password", ""},
 		{"cluster-scripts-one-slot", "yes", "maybe"}, {"cluster-bus-trusted", "yes", "maybe"},

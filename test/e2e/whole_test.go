@@ -28,8 +28,8 @@ func TestTransactionKeepsItsScripts(t *testing.T) {
 		"loaded by itself":          {ping, load, flush, call, "1"},
 		"loaded by its EVAL":        {ping, []any{"EVAL", body, 0}, flush, call, "1"},
 		"flushed by itself":         {load, flush, load, call, "NOSCRIPT"},
-		"its own function":          {ping, function, ping, fcall, "1"},
-		"its own setting":           {ping, []any{"CONFIG", "SET", "min-replicas-to-write", 1}, ping, write, "NOREPLICAS"},
+		"its own function":          {ping, function, nil, fcall, "1"},
+		"its own setting":           {ping, []any{"CONFIG", "SET", "min-replicas-to-write", 1}, nil, write, "NOREPLICAS"},
 		"another client's setting":  {ping, ping, []any{"CONFIG", "SET", "min-replicas-to-write", 1}, write, "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -44,7 +44,9 @@ func TestTransactionKeepsItsScripts(t *testing.T) {
 				close(ended)
 			}()
 			awaitScriptStep(t, n, "spinning")
-			n.Must(tt.beside...)
+			if tt.beside != nil {
+				n.Must(tt.beside...)
+			}
 			release()
 			<-ended
 			got, err := last.Result()
