@@ -87,10 +87,10 @@ func TestAuthGate(t *testing.T) {
 // password is that of the only user, who may do everything.
 type password string
 
-func (p password) Required() bool        { return true }
-func (p password) First() engine.Account { return anyone{} }
+func (p password) Required() bool             { return true }
+func (p password) First() engine.Account      { return anyone{} }
 func (p password) Proves(string, []byte) bool { return true }
-func (p password) Denied(engine.Denial)  {}
+func (p password) Denied(engine.Denial)       {}
 
 func (p password) Authenticate(user string, pass []byte) engine.Account {
 	if user == "default" && string(pass) == string(p) {
