@@ -15,8 +15,9 @@ func TestStampOfRelease040(t *testing.T) {
 	const stamp = `{"keys":0,"manifest":{"size":88,"sum":789225066,"mtime":1798614589439285187}}`
 	const manifest = "file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n"
 	for content, restored := range map[string]bool{manifest: false, manifest + "file appendonly.aof.2.incr.aof seq 2 type i\n": true} {
-		dir, cfg := t.TempDir(), config.New()
+		dir := t.TempDir()
 		t.Chdir(dir)
+		cfg := config.New() // it takes the working directory
 		if err := cfg.Set([]string{"appendonly", "yes"}, true); err != nil {
 			t.Fatal(err)
 		}
