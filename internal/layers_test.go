@@ -21,9 +21,10 @@ const layerFolders = `
 	types: types/*
 	search: search/*
 	durable: insync changelog snapshot persist aof aside repl ack
-	cluster: model step membership slots quorum recovery safewrites fitness wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
-	tools: unsharder terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset backup restorer inspect
+	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
+	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
+	testkit: testlimit testport testseed fakepeer labtest
 `
 
 // shortName is how layers calls a package: by its path without the layer.
@@ -33,7 +34,7 @@ func shortName(path string) string {
 		return layer + "/*"
 	}
 	if _, rules := parseRules(nil, layerFolders); ok && rules[layer] != nil {
-		return name
+		return strings.TrimPrefix(name, "protocol/")
 	}
 	return path
 }
@@ -76,12 +77,12 @@ const layers = `
 	quorum: model step membership reasons
 	recovery: model step membership reasons
 	safewrites: model step membership slots recovery reasons
-	fitness: model step membership
-	cluster: model step membership slots quorum recovery safewrites reasons fitness
+	eligibility: model step membership
+	protocol: model step membership slots quorum recovery safewrites reasons eligibility
 	wire: model
 	linkauth:
 	nodesconf: model
-	sim: cluster model insync nodesconf wire reasons
+	sim: protocol model insync nodesconf wire reasons
 
 	# data
 	ds: mem
@@ -132,7 +133,7 @@ const layers = `
 	migration/byslot: hashslot command config engine rdb resp stats store yield client
 	configmerge: command config clock
 	nodelogin: acl model command config engine resp client
-	bus: cluster model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
+	bus: protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
 	fanout: bus model command config engine nodelogin resp route client
 	unshard: clock command disk engine hashslot model stats store
 	proxy: acl clock command config engine hashslot model nodelogin pubsub resp store
@@ -144,7 +145,7 @@ const layers = `
 	# users of servers, from outside
 	terminal:
 	cmdline: client terminal
-	unsharder: client hashslot resp
+	dbrule: client hashslot resp
 	health: hashslot config resp client terminal reasons
 	status: client cmdline health terminal
 	prompt: resp terminal
@@ -152,14 +153,14 @@ const layers = `
 	explorer: client health prompt resp terminal
 	dashboard: balance client explorer health
 	kube: client cmdline health terminal
-	clusteradmin: balance unsharder resp client cmdline health terminal
+	clusteradmin: balance dbrule resp client cmdline health terminal
 	indexcopy: client resp search/*
 	importer: indexcopy search/* hashslot resp client cmdline terminal
 	archive: hashslot resp
 	s3store: archive
 	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
 	backup: indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
-	restorer: indexcopy search/* unsharder hashslot resp rdb types types/* archive dataset client cmdline terminal
+	restorer: indexcopy search/* dbrule hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
 	cli: prompt config hashslot resp client clusteradmin cmdline terminal
 
@@ -190,7 +191,7 @@ const layers = `
 	# nodes inside other programs, and the packages for those
 	embedded: confcheck config server
 	..: embedded
-	../skeintest: unsharder bus model disk embedded hashslot journal clock nodesconf resp server client
+	../skeintest: dbrule bus model disk embedded hashslot journal clock nodesconf resp server client
 
 	../cmd/skein: s3store backup restorer inspect types aof cli clusteradmin kube cmdline importer sim disk rdb server devcluster status terminal
 `
@@ -220,7 +221,7 @@ const outside = `
 	lualib: net os time
 	aof: net
 	repl: net(JoinHostPort SplitHostPort) os
-	cluster: net os time sync math/rand math/rand/v2 crypto/rand
+	protocol: net os time sync math/rand math/rand/v2 crypto/rand
 	wire: net os time
 	nodesconf: net os time
 	sim: net
@@ -290,9 +291,9 @@ func TestLayers(t *testing.T) {
 	names, rules := parseRules(t, layers)
 	_, forbidden := parseRules(t, outside)
 	_, others := parseRules(t, modules)
-	machine := append([]string{"cluster"}, rules["cluster"]...)
+	machine := append([]string{"protocol"}, rules["protocol"]...)
 	for _, part := range machine {
-		forbidden[part] = forbidden["cluster"]
+		forbidden[part] = forbidden["protocol"]
 	}
 	for i, name := range names {
 		for _, dep := range rules[name] {

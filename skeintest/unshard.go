@@ -6,7 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/unsharder"
+	"github.com/skeindb/skein/internal/tools/dbrule"
 )
 
 // Unshard keeps all keys of an empty database, from 1 on, together on one shard, as "skein cluster unshard"
@@ -20,8 +20,8 @@ func (c *Nodes) Unshard(db int) {
 			shards[n.i] = append(shards[n.i], slot)
 		}
 	}
-	slot, _ := unsharder.ChooseSlot(shards, hashslot.PinsOf(client.Fields(w.nodes[0].must("INFO", "cluster").Text())))
-	all := unsharder.Cluster{Nodes: c.Addrs(), Do: func(addr string, args ...string) (resp.Reply, error) { return w.at(addr).do(args...) }}
+	slot, _ := dbrule.ChooseSlot(shards, hashslot.PinsOf(client.Fields(w.nodes[0].must("INFO", "cluster").Text())))
+	all := dbrule.Cluster{Nodes: c.Addrs(), Do: func(addr string, args ...string) (resp.Reply, error) { return w.at(addr).do(args...) }}
 	if err := all.Set(context.Background(), db, slot); err != nil {
 		w.t.Fatalf("skeintest: Unshard(%d): %v", db, err)
 	}

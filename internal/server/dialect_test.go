@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // expect runs lines "request => pattern". The pattern is a regular expression for the reply, whose line

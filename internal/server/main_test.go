@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/testlimit"
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testport"
 )
 
 // The test binary is the server too: with this variable it runs Main.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // What several nodes show to clients, tools and readers of the log.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // What a script has used is freed when it has ended, and what a library keeps is counted.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // words splits a line of a dialogue at spaces; 'a b' is one word, \n in it a line's end.

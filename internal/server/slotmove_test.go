@@ -12,7 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // startNode runs a node of a cluster until the test ends.

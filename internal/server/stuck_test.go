@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/status"
 )

@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/server/tlsconf"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // authority is a CA whose files lie in a directory: ca.crt, and what issue adds.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // Goal: what a user with some keys may do that names no key, or names keys by what a list

@@ -18,7 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
 
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testport"
 )
 
 var compare = flag.Bool("sentinel", false, "compare failovers with those of Redis Sentinel, on an idle machine")

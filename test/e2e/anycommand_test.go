@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testseed"
+	"github.com/skeindb/skein/internal/testkit/testseed"
 	"github.com/skeindb/skein/test/proc"
 	"github.com/skeindb/skein/test/workload"
 )

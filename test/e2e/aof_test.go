@@ -15,7 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/skeindb/skein/internal/testseed"
+	"github.com/skeindb/skein/internal/testkit/testseed"
 	"github.com/skeindb/skein/test/proc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testport"
 	"github.com/skeindb/skein/test/proc"
 )
 

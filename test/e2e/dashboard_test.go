@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testport"
 	"github.com/skeindb/skein/test/proc"
 )
 

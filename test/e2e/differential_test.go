@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/testseed"
+	"github.com/skeindb/skein/internal/testkit/testseed"
 	"github.com/skeindb/skein/test/proc"
 	"github.com/skeindb/skein/test/workload"
 )

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testport"
 	"github.com/skeindb/skein/test/proc"
 )
 

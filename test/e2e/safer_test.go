@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/fakepeer"
+	"github.com/skeindb/skein/internal/testkit/fakepeer"
 	"github.com/skeindb/skein/test/proc"
 )
 

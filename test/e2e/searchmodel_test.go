@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/testseed"
+	"github.com/skeindb/skein/internal/testkit/testseed"
 	"github.com/skeindb/skein/test/proc"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/skeindb/skein"
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testport"
 )
 
 func start(t *testing.T, settings map[string]string) *skein.Server {

@@ -20,8 +20,8 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
-	"github.com/skeindb/skein/internal/fakepeer"
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/fakepeer"
+	"github.com/skeindb/skein/internal/testkit/testport"
 	"github.com/skeindb/skein/test/proc"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testport"
 )
 
 // Longest time a server may need to start or to stop on a busy machine.

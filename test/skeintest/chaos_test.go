@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testseed"
+	"github.com/skeindb/skein/internal/testkit/testseed"
 	"github.com/skeindb/skein/skeintest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // limited runs f in a state that is stopped after a second and has little memory. A fault

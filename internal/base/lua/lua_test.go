@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // run runs a chunk as the program lua5.1 would, and returns what it prints and how it ends.

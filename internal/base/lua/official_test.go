@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // The official tests of Lua 5.1 lie in a Go module. They belong to others, so they are

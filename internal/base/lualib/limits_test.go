@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/lua"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 func call(src string, args ...string) error {

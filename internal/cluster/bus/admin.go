@@ -3,8 +3,8 @@ package bus
 import (
 	"errors"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // ErrStopping says that the node is stopping or has stopped: the command may or may not
@@ -35,7 +35,7 @@ func (b *Bus) adminUntil(until stage, cmd model.Command) (model.AdminReply, erro
 	}
 	var reply model.AdminReply
 	var refusal error
-	if err := b.callForClient(until, func(m *cluster.Machine, now model.Times) { reply, refusal = m.Admin(now, cmd) }); err != nil {
+	if err := b.callForClient(until, func(m *protocol.Machine, now model.Times) { reply, refusal = m.Admin(now, cmd) }); err != nil {
 		return model.AdminReply{}, err
 	}
 	return reply, refusal
@@ -47,10 +47,10 @@ func (b *Bus) Running() bool { return b.running.Load() }
 // AwaitView waits until View shows everything that the machine has decided so far. The caller must
 // hold no slot locks.
 func (b *Bus) AwaitView() error {
-	return b.callForClient(untilShown, func(*cluster.Machine, model.Times) {})
+	return b.callForClient(untilShown, func(*protocol.Machine, model.Times) {})
 }
 
 // AwaitInForce is like AwaitView, and also waits until no running command uses an earlier view.
 func (b *Bus) AwaitInForce() error {
-	return b.callForClient(untilInForce, func(*cluster.Machine, model.Times) {})
+	return b.callForClient(untilInForce, func(*protocol.Machine, model.Times) {})
 }

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/linkauth"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
@@ -29,7 +29,7 @@ func TestLinksAreBoundToTheirNodes(t *testing.T) {
 	}
 	self, dialer, other := n.View().Myself().ID, id('a'), id('b')
 	requests := func() (count uint64) {
-		n.call(untilRun, func(m *cluster.Machine, _ model.Times) { count = m.Counters().Received[model.TypeAuthRequest] })
+		n.call(untilRun, func(m *protocol.Machine, _ model.Times) { count = m.Counters().Received[model.TypeAuthRequest] })
 		return count
 	}
 	for _, tt := range []struct {

@@ -40,10 +40,10 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/durable/insync"
@@ -150,7 +150,7 @@ type Router interface {
 // Bus is one node's part in the cluster.
 type Bus struct {
 	opt   Options
-	m     *cluster.Machine // the driver only
+	m     *protocol.Machine // the driver only
 	lock  *disk.Lock
 	clock *clock.Clock // the time between nodes
 	start time.Time
@@ -264,7 +264,7 @@ func New(o Options) (*Bus, error) {
 	b.known = known{log: cmp.Or(o.Known, slog.New(slog.DiscardHandler)), valkey: o.Engine.Env.Valkey}
 	b.clock = o.Engine.Nodes
 	b.start = b.clock.Now()
-	b.m = cluster.New(set, chance{}, boot, b.now())
+	b.m = protocol.New(set, chance{}, boot, b.now())
 	if err := b.obey(); err != nil {
 		lock.Unlock()
 		return nil, err
@@ -405,7 +405,7 @@ func (b *Bus) Close() {
 		return
 	}
 	close(b.closing)
-	b.call(untilInForce, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.SaveConfig{}) })
+	b.call(untilInForce, func(m *protocol.Machine, now model.Times) { m.Admin(now, model.SaveConfig{}) })
 	close(b.quit)
 	for _, l := range b.lns {
 		l.Close()
@@ -420,7 +420,7 @@ func (b *Bus) Close() {
 // Reconfigure applies changed directives. The caller may hold locks. Before Start it
 // returns at once, and Start applies them.
 func (b *Bus) Reconfigure() {
-	configure := func(m *cluster.Machine, now model.Times) {
+	configure := func(m *protocol.Machine, now model.Times) {
 		m.Configure(now, b.settings())
 		b.checkSecrets()
 	}

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"math"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // KillLinks closes the links to or from a node (DEBUG CLUSTERLINK KILL). The
@@ -16,7 +16,7 @@ func (b *Bus) KillLinks(to, from bool, node string) error {
 	if !ok {
 		return err
 	}
-	b.call(untilRun, func(m *cluster.Machine, now model.Times) {
+	b.call(untilRun, func(m *protocol.Machine, now model.Times) {
 		if m.View().Node(id) == nil {
 			return
 		}
@@ -42,7 +42,7 @@ func (b *Bus) CloseOnDrop(on bool) { b.dropClose.Store(on) }
 // SetRandomPing turns the ping of a random node on or off.
 func (b *Bus) SetRandomPing(on bool) {
 	b.noRandomPing.Store(!on)
-	b.call(untilRun, func(m *cluster.Machine, now model.Times) { m.Configure(now, b.settings()) })
+	b.call(untilRun, func(m *protocol.Machine, now model.Times) { m.Configure(now, b.settings()) })
 }
 
 // SetDialing lets new connections to other nodes be made, or fail.

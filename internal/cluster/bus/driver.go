@@ -9,9 +9,9 @@ import (
 
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/reasons"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -26,7 +26,7 @@ const turnEvents = 128
 // event is one thing for the driver: an input of the machine, or a call.
 type event struct {
 	in      model.Input
-	call    func(m *cluster.Machine, now model.Times)
+	call    func(m *protocol.Machine, now model.Times)
 	until   stage
 	reached chan struct{} // closed when the consequences have reached that stage; nil: nobody waits
 }
@@ -55,14 +55,14 @@ func (b *Bus) post(in model.Input) {
 // others may need a running command to end. Before Start it waits, except with untilRun,
 // which then does nothing. It returns false if the node is stopping; then f may or may not
 // have run.
-func (b *Bus) call(until stage, f func(m *cluster.Machine, now model.Times)) bool {
+func (b *Bus) call(until stage, f func(m *protocol.Machine, now model.Times)) bool {
 	return b.callUnless(nil, until, f)
 }
 
 // callForClient is like call, but returns an error instead of waiting while the driver is stuck saving
 // a claim, so that the client gets an answer. After an error f may still run, so the caller must not
 // read what f writes.
-func (b *Bus) callForClient(until stage, f func(m *cluster.Machine, now model.Times)) error {
+func (b *Bus) callForClient(until stage, f func(m *protocol.Machine, now model.Times)) error {
 	block := b.blocked.Load()
 	if err := block.reply(); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (b *Bus) callForClient(until stage, f func(m *cluster.Machine, now model.Ti
 }
 
 // callUnless is call, but also returns false when giveUp is closed.
-func (b *Bus) callUnless(giveUp <-chan struct{}, until stage, f func(m *cluster.Machine, now model.Times)) bool {
+func (b *Bus) callUnless(giveUp <-chan struct{}, until stage, f func(m *protocol.Machine, now model.Times)) bool {
 	if until == untilRun && !b.running.Load() {
 		return false
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/fakepeer"
+	"github.com/skeindb/skein/internal/testkit/fakepeer"
 )
 
 // Elections of a node on real sockets among forged peers.

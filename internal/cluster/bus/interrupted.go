@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 const (
@@ -61,7 +61,7 @@ func (b *Bus) watchDivided() {
 			}
 			delete(idle, m)
 			b.opt.Log.Info(slotWhole, "slot", m.Slot, "node", m.Node)
-			b.call(untilSaved, func(mc *cluster.Machine, now model.Times) {
+			b.call(untilSaved, func(mc *protocol.Machine, now model.Times) {
 				mc.Admin(now, model.Undivide{Slot: int(m.Slot), Node: m.Node})
 			})
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/fakepeer"
+	"github.com/skeindb/skein/internal/testkit/fakepeer"
 )
 
 // An accepted link asks a silent peer in time, and gives up in time.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // known logs events with the wording of Redis and Valkey, which alerts and runbooks search for. These
@@ -107,7 +107,7 @@ func (k *known) scheduled(info string) {
 }
 
 // sent logs the line for an outgoing message, if there is one.
-func (k *known) sent(m *cluster.Machine, e model.Envelope) {
+func (k *known) sent(m *protocol.Machine, e model.Envelope) {
 	to := func() string {
 		id, _ := m.LinkNode(e.Link)
 		return k.name(id)

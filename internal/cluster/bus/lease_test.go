@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // A lease that was taken under a long node timeout does not outlast a shorter one.
@@ -13,7 +13,7 @@ func TestLowerTimeoutShortensTheLease(t *testing.T) {
 	n, other := servingNode(t), newNode(t) // a node that knows no other needs no lease
 	n.is(fmt.Sprintf("CLUSTER MEET 127.0.0.1 %d %d", other.port-10000, other.port), "+OK\r\n")
 	setTimeout := func(timeout model.Millis) {
-		n.call(untilSaved, func(m *cluster.Machine, now model.Times) {
+		n.call(untilSaved, func(m *protocol.Machine, now model.Times) {
 			set := m.Settings()
 			set.NodeTimeout = timeout
 			m.Configure(now, set)

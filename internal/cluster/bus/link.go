@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/connlimit"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/linkauth"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
@@ -385,7 +385,7 @@ func (l *link) receive(dec *wire.Decoder, frame []byte, peer, local string) bool
 	}
 	if msg.Light {
 		select {
-		case b.events <- event{call: func(m *cluster.Machine, now model.Times) {
+		case b.events <- event{call: func(m *protocol.Machine, now model.Times) {
 			m.Step(now, model.Heard{Link: l.id})
 			if _, ok := m.LinkNode(l.id); ok && msg.Pub != nil {
 				b.deliver(msg)

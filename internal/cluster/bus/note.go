@@ -11,7 +11,7 @@ import (
 
 // redis-cli opens, assigns and closes thousands of empty slots one after another, and waits
 // for each. Syncing nodes.conf every time would take minutes on some disks. So a change
-// that may wait (cluster.Ready.Later) is appended to a second file, which survives if the
+// that may wait (protocol.Ready.Later) is appended to a second file, which survives if the
 // process is killed; the driver makes the change durable within a second. After each text
 // come its length and a checksum of the text, of the nodes.conf that it follows and of the
 // machine's boot id:

@@ -12,7 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/fakepeer"
+	"github.com/skeindb/skein/internal/testkit/fakepeer"
 )
 
 // movingNode owns a quarter of the slots, on a file system that a test can stop; b owns

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // rejoinPatience is how long SETSLOT waits for a primary that was cut off to hear that it has not
@@ -23,7 +23,7 @@ func (b *Bus) CheckSetSlot(cmd model.SetSlot, mayWait bool) error {
 	opens := cmd.Action == model.SlotMigrating || cmd.Action == model.SlotImporting
 	for end := b.clock.Now().Add(rejoinPatience); ; {
 		var refusal error
-		if err := b.callForClient(untilRun, func(m *cluster.Machine, _ model.Times) { refusal = m.CheckSetSlot(cmd) }); err != nil {
+		if err := b.callForClient(untilRun, func(m *protocol.Machine, _ model.Times) { refusal = m.CheckSetSlot(cmd) }); err != nil {
 			return err
 		}
 		temporary := refusal == model.ErrMayBeReplaced || refusal == nil && opens && b.View().Recovery.Active
@@ -44,7 +44,7 @@ func (b *Bus) PrepareImport() {
 	again := b.clock.NewTicker(handPoll)
 	defer again.Stop()
 	for end := b.clock.Now().Add(handPatience); b.clock.Now().Before(end); {
-		if b.callForClient(untilShown, func(m *cluster.Machine, now model.Times) { m.ExpectSlots(now) }) != nil {
+		if b.callForClient(untilShown, func(m *protocol.Machine, now model.Times) { m.ExpectSlots(now) }) != nil {
 			return
 		}
 		if safe := b.View().Safe; safe.Mixed || safe.Leads && len(safe.Must) >= min(b.OwnLiveReplicas(), 1) {
@@ -75,7 +75,7 @@ func (b *Bus) HandSlot(cmd model.SetSlot, limit time.Duration, mayBlock bool) er
 	for {
 		var r model.AdminReply
 		var refusal error
-		err := b.callForClient(until, func(m *cluster.Machine, now model.Times) {
+		err := b.callForClient(until, func(m *protocol.Machine, now model.Times) {
 			r, refusal = m.Admin(now, hand)
 			_, hand.Asked = m.View().Safe.Move(hand.ID)
 		})
@@ -110,7 +110,7 @@ const handPoll = 2 * time.Millisecond
 // FollowSetSlot carries out a SETSLOT from this replica's primary, and returns when it is saved.
 func (b *Bus) FollowSetSlot(cmd model.SetSlot) {
 	cmd.Propagated = true
-	b.call(untilSaved, func(m *cluster.Machine, now model.Times) {
+	b.call(untilSaved, func(m *protocol.Machine, now model.Times) {
 		m.Admin(now, cmd)
 		b.early.note(m.View(), cmd)
 	})
@@ -136,7 +136,7 @@ func (e *earlyMarks) note(v *model.View, cmd model.SetSlot) {
 
 // apply opens the slots whose nodes and owners are known by now. The machine refuses those
 // that have changed hands meanwhile.
-func (e *earlyMarks) apply(m *cluster.Machine, now model.Times) {
+func (e *earlyMarks) apply(m *protocol.Machine, now model.Times) {
 	if len(e.bySlot) == 0 {
 		return
 	}
@@ -181,7 +181,7 @@ func (b *Bus) LoadSlotStates(text string) {
 		b.opt.Log.Warn("Cannot read the migrating and importing slots that came with the full sync")
 		return
 	}
-	b.call(untilSaved, func(m *cluster.Machine, now model.Times) {
+	b.call(untilSaved, func(m *protocol.Machine, now model.Times) {
 		if !m.View().Myself().Flags.Has(model.FlagReplica) {
 			return
 		}

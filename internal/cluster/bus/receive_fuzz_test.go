@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 	"github.com/skeindb/skein/internal/cluster/wire"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -315,7 +315,7 @@ func (e *receiveEnv) run(t *testing.T, program []byte) {
 	b.links.init()
 	b.dropFilter.Store(-1)
 	seeded := rand.New(rand.NewPCG(uint64(kind), 1))
-	m := cluster.New(set, seeded, e.confs[kind/linkKinds&1], b.now())
+	m := protocol.New(set, seeded, e.confs[kind/linkKinds&1], b.now())
 	b.m = m
 	b.view.Store(m.View())
 	step := func(in model.Input) model.Ready { m.Step(b.now(), in); return m.Ready() }
@@ -367,7 +367,7 @@ func (e *receiveEnv) run(t *testing.T, program []byte) {
 	if len(stream)%8 != 0 { // the dearest check, on some
 		return
 	}
-	reborn := cluster.New(set, seeded, back, b.now())
+	reborn := protocol.New(set, seeded, back, b.now())
 	if err := reborn.CheckInvariants(); err != nil {
 		t.Fatalf("started from its own nodes.conf: %v\n%s", err, text)
 	}

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // While nodes.conf cannot be saved the node goes on: it serves, and sends and receives
@@ -115,7 +115,7 @@ func (b *Bus) Saved() bool { return !b.owed.Load() }
 // one after another. The caller may hold slot locks.
 func (b *Bus) KeepSlots() {
 	if b.later.Load() {
-		b.call(untilSaved, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.SaveConfig{}) })
+		b.call(untilSaved, func(m *protocol.Machine, now model.Times) { m.Admin(now, model.SaveConfig{}) })
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/fakepeer"
+	"github.com/skeindb/skein/internal/cluster/protocol"
+	"github.com/skeindb/skein/internal/testkit/fakepeer"
 )
 
 // fullDisk starts a node with slots whose file system is then full, and the forged
@@ -80,7 +80,7 @@ func TestFullDiskWithholdsClaims(t *testing.T) {
 	done := make(chan error, 1)
 	mark := b.Mark()
 	go func() { // as a command that came before the first failure
-		n.call(untilInForce, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.BumpEpoch{}) })
+		n.call(untilInForce, func(m *protocol.Machine, now model.Times) { m.Admin(now, model.BumpEpoch{}) })
 		done <- nil
 	}()
 	until(t, "the failure to save", func() string { return unsaved(n, syscall.ENOSPC) })

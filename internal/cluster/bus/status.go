@@ -3,8 +3,8 @@ package bus
 import (
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // Status returns the current view and, for each of its nodes, the ping times and offset. Those change
@@ -21,7 +21,7 @@ func (b *Bus) Status() (*model.View, []model.NodeStatus) {
 			}
 			return v, last
 		}
-		if b.callUnless(block.begun, untilRun, func(m *cluster.Machine, now model.Times) { st = m.NodeStatus(now, v) }) {
+		if b.callUnless(block.begun, untilRun, func(m *protocol.Machine, now model.Times) { st = m.NodeStatus(now, v) }) {
 			return v, st
 		}
 		if block.reply() == nil {
@@ -39,7 +39,7 @@ type LinkStatus struct {
 // Links lists the links. There are none while the bus is not running.
 func (b *Bus) Links() ([]LinkStatus, error) {
 	var known []model.LinkStatus
-	if b.callForClient(untilRun, func(m *cluster.Machine, now model.Times) { known = m.LinkStatus(now, nil) }) != nil {
+	if b.callForClient(untilRun, func(m *protocol.Machine, now model.Times) { known = m.LinkStatus(now, nil) }) != nil {
 		return nil, b.blocked.Load().reply()
 	}
 	all := make([]LinkStatus, len(known))

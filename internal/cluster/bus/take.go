@@ -3,8 +3,8 @@ package bus
 import (
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // LeaveWhole records that another node is about to take the slots with all their data. Keys that are
@@ -12,7 +12,7 @@ import (
 func (b *Bus) LeaveWhole(each func(slot func(int))) {
 	set := new(model.SlotSet)
 	each(set.Add)
-	b.call(untilSaved, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.Whole{Slots: set}) }) // cannot fail
+	b.call(untilSaved, func(m *protocol.Machine, now model.Times) { m.Admin(now, model.Whole{Slots: set}) }) // cannot fail
 }
 
 // Revoke ends the offer of slots to another node (model.Revoke).
@@ -23,7 +23,7 @@ func (b *Bus) Revoke(from string, each func(slot func(int))) {
 	}
 	set := new(model.SlotSet)
 	each(set.Add)
-	b.call(untilSaved, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.Revoke{Slots: set, From: id}) }) // cannot fail
+	b.call(untilSaved, func(m *protocol.Machine, now model.Times) { m.Admin(now, model.Revoke{Slots: set, From: id}) }) // cannot fail
 }
 
 // Outbid keeps slots here for good (model.Outbid), and reports whether that is saved.
@@ -32,7 +32,7 @@ func (b *Bus) Outbid(successor string, each func(slot func(int))) bool {
 	set := new(model.SlotSet)
 	each(set.Add)
 	var refused error
-	err := b.callForClient(untilSaved, func(m *cluster.Machine, now model.Times) {
+	err := b.callForClient(untilSaved, func(m *protocol.Machine, now model.Times) {
 		_, refused = m.Admin(now, model.Outbid{Slots: set, Successor: id})
 	})
 	return err == nil && refused == nil
@@ -55,7 +55,7 @@ func (b *Bus) TakeSlots(from string, until time.Time, each func(take func(slot i
 	each(set.Add)
 	limit := max(b.now().Mono+model.Millis(time.Until(until).Milliseconds()), 1)
 	var err error
-	if !b.call(untilShown, func(m *cluster.Machine, now model.Times) {
+	if !b.call(untilShown, func(m *protocol.Machine, now model.Times) {
 		_, err = m.Admin(now, model.TakeSlots{Slots: set, From: id, Until: limit})
 	}) {
 		return ErrStopping
@@ -66,7 +66,7 @@ func (b *Bus) TakeSlots(from string, until time.Time, each func(take func(slot i
 // OfferSlots says whether this node may still give slots away in a move (model.OfferSlots).
 func (b *Bus) OfferSlots(move string, over bool) {
 	if id, ok := model.ParseID(move); ok {
-		b.call(untilSaved, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.OfferSlots{ID: id, Over: over}) }) // cannot fail
+		b.call(untilSaved, func(m *protocol.Machine, now model.Times) { m.Admin(now, model.OfferSlots{ID: id, Over: over}) }) // cannot fail
 	}
 }
 
@@ -99,7 +99,7 @@ func (b *Bus) moveSlots(move, other string, each func(visit func(slot int)), cmd
 		return "", err
 	}
 	var r model.AdminReply
-	if !b.call(untilShown, func(m *cluster.Machine, now model.Times) { r, err = m.Admin(now, c) }) {
+	if !b.call(untilShown, func(m *protocol.Machine, now model.Times) { r, err = m.Admin(now, c) }) {
 		return "", ErrStopping
 	}
 	return r.Pending, err

@@ -3,8 +3,8 @@ package bus
 import (
 	"net"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // Settle returns when the driver has handled all timers and events that were pending at the call, and
@@ -12,7 +12,7 @@ import (
 // is not running.
 func (b *Bus) Settle() bool {
 	for due := true; due; {
-		if !b.call(untilSaved, func(*cluster.Machine, model.Times) { due = b.overdue() }) {
+		if !b.call(untilSaved, func(*protocol.Machine, model.Times) { due = b.overdue() }) {
 			return false
 		}
 	}

@@ -3,8 +3,8 @@ package bus
 import (
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -38,13 +38,13 @@ func (b *Bus) HoldFor(s *engine.Session) {
 	if !s.InTransaction() || !b.running.Load() {
 		return
 	}
-	b.callForClient(untilSaved, func(*cluster.Machine, model.Times) { // the command itself reports an error
+	b.callForClient(untilSaved, func(*protocol.Machine, model.Times) { // the command itself reports an error
 		if _, known := b.transactions[s]; !known {
 			b.transactions[s] = true
 		}
 	})
 	s.Later(func() {
-		release := func(*cluster.Machine, model.Times) { delete(b.transactions, s) }
+		release := func(*protocol.Machine, model.Times) { delete(b.transactions, s) }
 		if b.callForClient(untilRun, release) != nil {
 			go b.call(untilRun, release) // EXEC is answered meanwhile
 		}

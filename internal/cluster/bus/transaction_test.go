@@ -6,11 +6,11 @@ import (
 
 	"github.com/skeindb/skein/internal/command/clientcmd"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/fakepeer"
+	"github.com/skeindb/skein/internal/testkit/fakepeer"
 )
 
 // withMeanwhile returns a node beside a primary b with a greater epoch, and a command MEANWHILE
@@ -43,7 +43,7 @@ func TestNoMessageInTransaction(t *testing.T) {
 func TestLongTransaction(t *testing.T) {
 	pings := 0
 	n := withMeanwhile(t, func(n *node, b *fakepeer.Peer) {
-		n.call(untilRun, func(*cluster.Machine, model.Times) {
+		n.call(untilRun, func(*protocol.Machine, model.Times) {
 			if pings > 0 && n.transactions.hold() {
 				t.Error("the transaction holds messages back a second time")
 			}
@@ -55,7 +55,7 @@ func TestLongTransaction(t *testing.T) {
 	if pings != 2 {
 		t.Errorf("%d pings were answered, want 2", pings)
 	}
-	n.call(untilRun, func(*cluster.Machine, model.Times) {
+	n.call(untilRun, func(*protocol.Machine, model.Times) {
 		if len(n.transactions) != 0 {
 			t.Error("the transaction is remembered after its end")
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/skeindb/skein/internal/command/route"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 // fixed is a random source that always returns the same number.
@@ -35,7 +35,7 @@ func routeView(t *testing.T, replica, coverage bool) *model.View {
 	return routeMachine(t, replica, coverage).View()
 }
 
-func routeMachine(t *testing.T, replica, coverage bool) *cluster.Machine {
+func routeMachine(t *testing.T, replica, coverage bool) *protocol.Machine {
 	t.Helper()
 	a, r, marks := "myself,master", "slave", "[100->-bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb] [6000-<-bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb]"
 	if replica {
@@ -49,7 +49,7 @@ func routeMachine(t *testing.T, replica, coverage bool) *cluster.Machine {
 	set := model.DefaultSettings()
 	set.StartDelay, set.WakeGuard, set.StalePrimaryGuard, set.RequireFullCoverage = 0, false, false, coverage
 	set.Ports = model.Addr{Port: 7001, TLSPort: 7101, BusPort: 17001}
-	m := cluster.New(set, fixed{}, boot, model.Times{Mono: 1, Wall: 1})
+	m := protocol.New(set, fixed{}, boot, model.Times{Mono: 1, Wall: 1})
 	m.Step(model.Times{Mono: 101, Wall: 101}, model.Tick{})
 	return m
 }

@@ -13,7 +13,7 @@ type NodesConf struct {
 	Gaps          uint64 // see SafeLead
 	Unchecked     []Unchecked
 	Shards        []ConfShard
-	Current       []NodeID // the replicas that have kept up with their shards (package fitness)
+	Current       []NodeID // the replicas that have kept up with their shards (package eligibility)
 	Voters        VoterState
 	Nodes         []ConfNode // exactly one has FlagMyself
 }

@@ -119,7 +119,7 @@ type Settings struct {
 	// (membership/watch.go). Servers set it.
 	WatchPrimary bool
 
-	// ShareHealth makes the node tell its Health to the others (package fitness). Servers set it.
+	// ShareHealth makes the node tell its Health to the others (package eligibility). Servers set it.
 	ShareHealth bool
 	// HealthFailover makes a primary that cannot serve hand over to a healthy replica.
 	HealthFailover bool

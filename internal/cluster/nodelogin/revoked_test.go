@@ -10,7 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // halfway is a connection that calls a function between the challenge of a login and its response.

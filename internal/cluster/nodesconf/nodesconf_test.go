@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
 const (
@@ -337,7 +337,7 @@ func FuzzParse(f *testing.F) {
 		if text := Encode(back); !bytes.Equal(text, again) {
 			t.Fatalf("saved\n%s\nloaded and saved\n%s", again, text)
 		}
-		m := cluster.New(model.DefaultSettings(), rand.New(rand.NewPCG(1, 2)), c, model.Times{Mono: 1000, Wall: 1_700_000_000_000})
+		m := protocol.New(model.DefaultSettings(), rand.New(rand.NewPCG(1, 2)), c, model.Times{Mono: 1000, Wall: 1_700_000_000_000})
 		if err := m.CheckInvariants(); err != nil {
 			t.Fatalf("%v after\n%s", err, text)
 		}
@@ -350,7 +350,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil || len(skipped) > 0 {
 			t.Fatalf("a machine's own file: %v, skipped %q\n%s", err, skipped, saved)
 		}
-		m = cluster.New(model.DefaultSettings(), rand.New(rand.NewPCG(1, 3)), back, model.Times{Mono: 1000, Wall: 1_700_000_000_000})
+		m = protocol.New(model.DefaultSettings(), rand.New(rand.NewPCG(1, 3)), back, model.Times{Mono: 1000, Wall: 1_700_000_000_000})
 		if again := Encode(m.Conf()); !bytes.Equal(again, saved) {
 			t.Fatalf("saved\n%s\nstarted from it and saved\n%s", saved, again)
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 var (

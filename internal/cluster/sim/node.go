@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/cluster/protocol"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
@@ -26,7 +26,7 @@ type node struct {
 	boot       uint32 // number of the process
 	id         model.NodeID
 
-	m          *cluster.Machine
+	m          *protocol.Machine
 	view       *model.View
 	inbox      []event
 	dialled    []*conn // by link id; nil for closed ones
@@ -205,7 +205,7 @@ func (n *node) start() {
 	if cfg.SafeWrites {
 		cfg.Keys = n
 	}
-	n.m = cluster.New(cfg, rand.NewPCG(seed, uint64(n.i)), conf, n.times())
+	n.m = protocol.New(cfg, rand.NewPCG(seed, uint64(n.i)), conf, n.times())
 	n.w.tracef(n, "starts")
 	n.obey()
 	if n.up && n.w.err == nil {

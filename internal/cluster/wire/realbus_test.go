@@ -18,8 +18,8 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
-	"github.com/skeindb/skein/internal/testlimit"
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testport"
 )
 
 var update = flag.Bool("update", false, "record the messages and files of the real server as golden ones")

@@ -14,17 +14,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/testlimit"
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/cluster/protocol"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testport"
 )
 
 // live runs one machine on real sockets, in one goroutine, with no data: the
 // least driver that lets it live among real servers.
 type live struct {
 	t     *testing.T
-	m     *cluster.Machine
+	m     *protocol.Machine
 	port  uint16
 	start time.Time
 	do    chan func()
@@ -48,7 +48,7 @@ func startLive(t *testing.T) *live {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.m = cluster.New(cfg, rand.NewPCG(1, uint64(l.port)), nil, l.now())
+	l.m = protocol.New(cfg, rand.NewPCG(1, uint64(l.port)), nil, l.now())
 	go func() {
 		for {
 			c, err := ln.Accept()

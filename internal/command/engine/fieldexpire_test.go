@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // The sweep deletes fields whose time has come, of small hashes and of big ones,

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // BLPOP of ten times as many keys may take forty times as long, not a hundred.

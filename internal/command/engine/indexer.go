@@ -5,7 +5,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// Indexer keeps search indexes equal to the keys; package catalog implements it. Its methods are called under the locks
+// Indexer keeps search indexes equal to the keys; package indexing implements it. Its methods are called under the locks
 // of what has changed, after the change has entered the log.
 type Indexer interface {
 	// Update indexes changed keys, all at once. It and the next two are called only after SetIndexed(true).

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // A delay is as long as it says, told of meanwhile, and given up at once.

@@ -25,7 +25,7 @@ const (
 	ValkeyIndexes
 )
 
-// Indexes are the definitions of search indexes as a file has them. Package registry understands them.
+// Indexes are the definitions of search indexes as a file has them. Package indexdefs understands them.
 type Indexes struct {
 	Format   IndexFormat
 	Encoded  []byte // of SkeinIndexes

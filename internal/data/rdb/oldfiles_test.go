@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // Files that old servers really wrote are the test data of Go modules about them.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testport"
 )
 
 // oracle is a real server that loads the same files. It follows a primary that does

@@ -8,7 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/ds"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // One key, touched n times in a second.

@@ -17,8 +17,8 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
-	"github.com/skeindb/skein/internal/labtest"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/labtest"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 func always(s *aof.Settings) { s.Fsync = aof.Always }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // A log is off, the data set is saved, the log is switched on, and the machine stops before

@@ -9,7 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/aof"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // lab is a node of the laboratory with an append-only file, in the directory "data"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // A file system may make changes to a directory durable in any order. So when a manifest is

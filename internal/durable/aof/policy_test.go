@@ -12,8 +12,8 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
-	"github.com/skeindb/skein/internal/labtest"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/labtest"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // With appendfsync always, writes of connections that come while one waits for the

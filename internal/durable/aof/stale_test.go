@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // afterBase is a disk that calls a function when a new base is in place.

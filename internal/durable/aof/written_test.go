@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // slowDisk calls beforeSync at the start of each fsync of an increment. Unlike a hook of

@@ -20,8 +20,8 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/snapshot"
-	"github.com/skeindb/skein/internal/labtest"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/labtest"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 const dump = "dump.rdb"

@@ -18,8 +18,8 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/snapshot"
-	"github.com/skeindb/skein/internal/labtest"
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/labtest"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/types/list/quicklist"
 	"github.com/skeindb/skein/internal/types/zset/zpack"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // atEachCut is an append-only file that calls a function whenever a save fixes its data.

@@ -11,7 +11,7 @@ import (
 	"testing/iotest"
 
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // A write that arrives while DEBUG RELOAD saves is refused, or is there afterwards.

@@ -8,7 +8,7 @@ import (
 	"testing/iotest"
 
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 func TestOnlyAWholeLoadedSnapshotReplacesTheRDBFile(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/snapshot"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // A file that Redis 8.8.0 has saved loads whole. Each snapshot after that has the oldest version that

@@ -28,8 +28,8 @@ import (
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/server/netio"
-	"github.com/skeindb/skein/internal/testlimit"
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testport"
 	"github.com/skeindb/skein/internal/types"
 )
 

@@ -1,7 +1,7 @@
 // Package defsync gives all primaries of a cluster the same definitions of search indexes. Replicas get them from
 // their primaries.
 //
-// A sync reads the definitions of the other primaries, merges them (package registry), and sends each primary what it
+// A sync reads the definitions of the other primaries, merges them (package indexdefs), and sends each primary what it
 // lacks. A node syncs before and after it changes a definition, when a query meets a shard with another version of its
 // index, when a client names an index that it does not know, and in the background. A cluster without indexes sends nothing
 // in the background. rank.go keeps a joining node from changing the cluster's indexes.
@@ -20,8 +20,8 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/search/catalog"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
+	"github.com/skeindb/skein/internal/search/indexing"
 )
 
 // DumpCommand asks a node for its definitions. The argument is a digest. The reply has the encoded definitions, or null if
@@ -31,17 +31,17 @@ const DumpCommand = "ft._dump"
 // Syncer is one node's part. It is safe for concurrent use.
 type Syncer struct {
 	e        *engine.Engine
-	catalog  *catalog.Catalog
+	catalog  *indexing.Catalog
 	changed  chan struct{}
 	ownSlots func() int
 
 	mu      sync.Mutex
 	rank    int
-	pending registry.Set // published, and not yet known to the slot owners
+	pending indexdefs.Set // published, and not yet known to the slot owners
 }
 
 // New returns the Syncer of a cluster node, and sets the catalog's hooks. ownSlots counts the node's slots.
-func New(e *engine.Engine, cat *catalog.Catalog, ownSlots func() int) *Syncer {
+func New(e *engine.Engine, cat *indexing.Catalog, ownSlots func() int) *Syncer {
 	s := &Syncer{e: e, catalog: cat, changed: make(chan struct{}, 1), ownSlots: ownSlots, rank: member}
 	cat.Flushed = s.flushed
 	cat.Changed = func() {
@@ -56,7 +56,7 @@ func New(e *engine.Engine, cat *catalog.Catalog, ownSlots func() int) *Syncer {
 // peer is a primary during one sync.
 type peer struct {
 	command.Primary
-	has     registry.Set
+	has     indexdefs.Set
 	rank    int
 	usedDBs []resp.Reply
 	err     error
@@ -71,7 +71,7 @@ func (s *Syncer) peers() (all []*peer) {
 
 // Sync returns the definitions of the cluster. The error says that a primary which has slots, and is not known to have
 // failed, may have others. The caller holds no locks.
-func (s *Syncer) Sync() (all registry.Set, err error) {
+func (s *Syncer) Sync() (all indexdefs.Set, err error) {
 	peers := s.peers()
 	all = s.sync(peers)
 	return all, ownersError(peers)
@@ -92,7 +92,7 @@ func ownersAnswered(peers []*peer) bool {
 }
 
 // sync syncs with some peers, which must be all unless this node is a member. drops are new tombstones.
-func (s *Syncer) sync(peers []*peer, drops ...*registry.Record) registry.Set {
+func (s *Syncer) sync(peers []*peer, drops ...*indexdefs.Record) indexdefs.Set {
 	s.Publish(drops)
 	rank := s.updateRank(s.peers())
 	own := s.catalog.Definitions()
@@ -109,7 +109,7 @@ func (s *Syncer) sync(peers []*peer, drops ...*registry.Record) registry.Set {
 		return err
 	})
 	all := combine(own, rank, peers).Merge(slices.Concat(pending, drops))
-	var overruled registry.Set
+	var overruled indexdefs.Set
 	if rank != member && ownersAnswered(peers) {
 		overruled = all.Lacks(own)
 	}
@@ -117,7 +117,7 @@ func (s *Syncer) sync(peers []*peer, drops ...*registry.Record) registry.Set {
 	for _, owners := range []bool{true, false} { // in this order, because the others discard a change that no slot owner has
 		each(peers, func(p *peer) (err error) {
 			if news := p.has.Lacks(all); len(news) > 0 && p.HasSlots == owners {
-				_, err = p.Ask(registry.MergeCommand, string(news.Encode()))
+				_, err = p.Ask(indexdefs.MergeCommand, string(news.Encode()))
 			}
 			return err
 		})
@@ -141,7 +141,7 @@ func each(peers []*peer, do func(*peer) error) {
 	wg.Wait()
 }
 
-func (p *peer) pull(own registry.Set, digest string) error {
+func (p *peer) pull(own indexdefs.Set, digest string) error {
 	reply, err := p.Ask(DumpCommand, digest)
 	if err != nil {
 		return err
@@ -149,13 +149,13 @@ func (p *peer) pull(own registry.Set, digest string) error {
 		return fmt.Errorf("the reply of node %s is malformed", p.ID)
 	}
 	if p.has, p.usedDBs, p.rank = own, reply.Elems[1].Elems, int(reply.Elems[2].Int); !reply.Elems[0].Null {
-		p.has, err = registry.Decode(reply.Elems[0].Str)
+		p.has, err = indexdefs.Decode(reply.Elems[0].Str)
 	}
 	return err
 }
 
 // Dump runs DumpCommand. s is nil outside a cluster.
-func Dump(c *command.Ctx, cat *catalog.Catalog, s *Syncer) {
+func Dump(c *command.Ctx, cat *indexing.Catalog, s *Syncer) {
 	rank, hasDigest := 0, len(c.Argv) > 1
 	if s != nil {
 		rank = s.updateRank(s.peers())
@@ -179,7 +179,7 @@ func Dump(c *command.Ctx, cat *catalog.Catalog, s *Syncer) {
 }
 
 // adopt merges records into this node's definitions and discards others, if it may write now. Otherwise a later sync does.
-func (s *Syncer) adopt(records, discard registry.Set) {
+func (s *Syncer) adopt(records, discard indexdefs.Set) {
 	e := s.e
 	if len(s.catalog.Definitions().Lacks(records))+len(discard) == 0 || e.View().Replica || !e.Store.LockGlobalUnless(e.ScriptBusy) {
 		return
@@ -194,7 +194,7 @@ func (s *Syncer) adopt(records, discard registry.Set) {
 		return
 	}
 	e.AddDirty(1)
-	argv := [][]byte{[]byte(registry.MergeCommand), news.Encode()}
+	argv := [][]byte{[]byte(indexdefs.MergeCommand), news.Encode()}
 	if len(discard) > 0 {
 		argv = append(argv, discard.Encode())
 	}
@@ -241,7 +241,7 @@ func (s *Syncer) Run(ctx context.Context) {
 
 // flushed follows a client's FLUSHDB or FLUSHALL. That drops indexes, but it empties only one shard, and the others may
 // still need them. So this node takes the definitions back, and drops them everywhere if it was the last shard with keys.
-func (s *Syncer) flushed(c *command.Ctx, db int, before registry.Set) {
+func (s *Syncer) flushed(c *command.Ctx, db int, before indexdefs.Set) {
 	kept, now := s.catalog.Definitions().Lacks(before), c.Now
 	// A node that is alone may have its definitions from a cluster. If it came back, tombstones would drop them there.
 	if len(kept) == 0 || len(s.peers()) == 0 {
@@ -252,17 +252,17 @@ func (s *Syncer) flushed(c *command.Ctx, db int, before registry.Set) {
 	}
 	s.catalog.Merge(kept) // cannot fail, since the node had these databases
 	c.Propagate(c.Argv...)
-	c.Propagate([]byte(registry.MergeCommand), kept.Encode())
+	c.Propagate([]byte(indexdefs.MergeCommand), kept.Encode())
 	if len(before.In(db)) > 0 {
 		engine.SessionOf(c).AfterLocks(func() { s.dropIfEmpty(kept.In(db), now) })
 	}
 }
 
 // dropIfEmpty drops those of the indexes whose database is known to be empty on all other primaries.
-func (s *Syncer) dropIfEmpty(indexes registry.Set, nowMs int64) {
+func (s *Syncer) dropIfEmpty(indexes indexdefs.Set, nowMs int64) {
 	peers := s.peers()
 	s.sync(peers)
-	unused := indexes.Filter(func(r *registry.Record) bool {
+	unused := indexes.Filter(func(r *indexdefs.Record) bool {
 		return !slices.ContainsFunc(peers, func(p *peer) bool {
 			return p.HasSlots && p.err != nil || slices.ContainsFunc(p.usedDBs, func(db resp.Reply) bool { return db.Int == int64(r.DB) })
 		})
@@ -272,7 +272,7 @@ func (s *Syncer) dropIfEmpty(indexes registry.Set, nowMs int64) {
 	}
 }
 
-func tombstones(indexes registry.Set, nowMs int64) (all registry.Set) {
+func tombstones(indexes indexdefs.Set, nowMs int64) (all indexdefs.Set) {
 	for _, r := range indexes {
 		all = append(all, r.Tombstone(nowMs))
 	}
@@ -280,6 +280,6 @@ func tombstones(indexes registry.Set, nowMs int64) (all registry.Set) {
 }
 
 // Withdraw drops an index that this node has just created, because another node was first with the name.
-func (s *Syncer) Withdraw(r *registry.Record, nowMs int64) {
+func (s *Syncer) Withdraw(r *indexdefs.Record, nowMs int64) {
 	s.sync(s.peers(), r.Tombstone(nowMs))
 }

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 )
 
 // A node's rank says whose definitions count when it joins a cluster with some of its own. Nodes of one rank merge theirs.
@@ -37,7 +37,7 @@ func (s *Syncer) updateRank(peers []*peer) int {
 
 // Publish marks records as a change that a client makes to the cluster through this node, so that they count whatever
 // its rank is. The next sync sends them. Call it before they enter the catalog.
-func (s *Syncer) Publish(records registry.Set) {
+func (s *Syncer) Publish(records indexdefs.Set) {
 	if slices.ContainsFunc(s.peers(), hasSlots) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -46,8 +46,8 @@ func (s *Syncer) Publish(records registry.Set) {
 }
 
 // combine returns the definitions of the cluster from those of its nodes.
-func combine(own registry.Set, rank int, peers []*peer) registry.Set {
-	byRank := map[int]registry.Set{rank: own}
+func combine(own indexdefs.Set, rank int, peers []*peer) indexdefs.Set {
+	byRank := map[int]indexdefs.Set{rank: own}
 	for _, p := range peers {
 		if p.err == nil {
 			byRank[p.rank] = byRank[p.rank].Merge(byRank[p.rank].Lacks(p.has))
@@ -63,7 +63,7 @@ func combine(own registry.Set, rank int, peers []*peer) registry.Set {
 }
 
 // settle ends a sync in which the slot owners have received all.
-func (s *Syncer) settle(all, delivered registry.Set) {
+func (s *Syncer) settle(all, delivered indexdefs.Set) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pending = s.pending.Without(delivered); s.rank != member && s.ownSlots() > 0 && len(all.Lacks(s.catalog.Definitions())) == 0 {

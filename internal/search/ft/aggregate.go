@@ -5,9 +5,9 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/search/aggregate"
-	"github.com/skeindb/skein/internal/search/catalog"
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
+	"github.com/skeindb/skein/internal/search/indexing"
 	"github.com/skeindb/skein/internal/search/merge"
 	"github.com/skeindb/skein/internal/search/schema"
 )
@@ -20,7 +20,7 @@ func (s *Search) parseAggregate(def *schema.Index, args [][]byte, dialect int) (
 	t := pipelineTask(def, plan, index.Request{Query: plan.Query, Order: plan.Order, Limit: plan.Limit, Scorer: plan.Scorer})
 	if plan.Splits() {
 		t.reduce = func(c *command.Ctx, a merge.Answer, deadline time.Time) merge.Answer {
-			part, err := plan.Partial(inputs(&a), aggregate.Limits{Deadline: deadline, Bytes: catalog.Room(c)})
+			part, err := plan.Partial(inputs(&a), aggregate.Limits{Deadline: deadline, Bytes: indexing.Room(c)})
 			if err != nil {
 				return merge.Answer{Error: err.Error()}
 			}
@@ -28,7 +28,7 @@ func (s *Search) parseAggregate(def *schema.Index, args [][]byte, dialect int) (
 		}
 	}
 	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
-		rows, total, err := runPlan(plan, &answers[0], aggregate.Limits{Deadline: deadline, Bytes: catalog.Room(c)})
+		rows, total, err := runPlan(plan, &answers[0], aggregate.Limits{Deadline: deadline, Bytes: indexing.Room(c)})
 		switch most := int(s.config.SearchMaxAggregateResults.Get()); {
 		case err != nil:
 			return err
@@ -68,7 +68,7 @@ func (s *Search) parseHybrid(def *schema.Index, args [][]byte, _ int) (*task, er
 	}
 	t := pipelineTask(def, &h.Plan, h.Text, h.Vector)
 	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
-		rows, total, err := h.Fuse(inputs(&answers[0]), inputs(&answers[1]), aggregate.Limits{Deadline: deadline, Bytes: catalog.Room(c)})
+		rows, total, err := h.Fuse(inputs(&answers[0]), inputs(&answers[1]), aggregate.Limits{Deadline: deadline, Bytes: indexing.Room(c)})
 		if err != nil {
 			return err
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/search/index"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/search/merge"
-	"github.com/skeindb/skein/internal/search/registry"
 	"github.com/skeindb/skein/internal/search/schema"
 	"github.com/skeindb/skein/internal/search/shard"
 )
@@ -38,7 +38,7 @@ const (
 
 // The errors for a missing index. Frameworks know one for queries, and the other for all else.
 func noSuchIndex(name []byte) error { return schema.Errorf("%.100s: no such index", name) }
-func unknownIndex([]byte) error     { return registry.ErrNoIndex }
+func unknownIndex([]byte) error     { return indexdefs.ErrNoIndex }
 
 func (s *Search) querySpec(name string, arity int, parse parser, missing func([]byte) error, syntax, summary string) *command.Spec {
 	spec := newSpec(name, arity, reads, func(c *command.Ctx) error { return s.run(c, parse, missing) }, syntax, summary)
@@ -47,7 +47,7 @@ func (s *Search) querySpec(name string, arity int, parse parser, missing func([]
 }
 
 // definitions returns those of the cluster, or this node's where it cannot ask the others.
-func (s *Search) definitions(c *command.Ctx) (registry.Set, error) {
+func (s *Search) definitions(c *command.Ctx) (indexdefs.Set, error) {
 	if s.Syncer == nil || c.Global {
 		return s.Catalog.Definitions(), nil
 	}
@@ -59,7 +59,7 @@ func (s *Search) definitions(c *command.Ctx) (registry.Set, error) {
 }
 
 // find returns the latest definition of the index that the command's first argument names.
-func (s *Search) find(c *command.Ctx, missing func([]byte) error) (*registry.Record, error) {
+func (s *Search) find(c *command.Ctx, missing func([]byte) error) (*indexdefs.Record, error) {
 	all, err := s.definitions(c)
 	if r := all.Find(c.Client.DBIndex(), string(c.Arg(1))); r != nil && err == nil {
 		return r, nil
@@ -109,7 +109,7 @@ func (s *Search) run(c *command.Ctx, parse parser, missing func([]byte) error) (
 	}
 }
 
-func (s *Search) question(c *command.Ctx, r *registry.Record) merge.Question {
+func (s *Search) question(c *command.Ctx, r *indexdefs.Record) merge.Question {
 	return merge.Question{ID: r.ID, Version: r.Version, Patterns: engine.SessionOf(c).KeyPatterns(false),
 		Dialect: int(s.config.SearchDefaultDialect.Get()), TimeoutMs: int(s.config.SearchTimeout.Get()),
 		MinPrefix: int(s.config.SearchMinPrefix.Get()), MaxExpansions: int(s.config.SearchMaxPrefixExpansions.Get())}

@@ -11,10 +11,10 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/search/catalog"
 	"github.com/skeindb/skein/internal/search/defsync"
 	"github.com/skeindb/skein/internal/search/index"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
+	"github.com/skeindb/skein/internal/search/indexing"
 	"github.com/skeindb/skein/internal/search/schema"
 )
 
@@ -27,7 +27,7 @@ const (
 )
 
 // define runs a command that changes definitions.
-func (s *Search) define(c *command.Ctx, cmd *registry.Command) (err error) {
+func (s *Search) define(c *command.Ctx, cmd *indexdefs.Command) (err error) {
 	switch session := engine.SessionOf(c); {
 	case s.Syncer == nil || session.IsPrimary():
 		_, err = s.defineHere(c, cmd)
@@ -45,14 +45,14 @@ func (s *Search) define(c *command.Ctx, cmd *registry.Command) (err error) {
 
 // defineEverywhere makes a change on all primaries. If another node has changed the same index at the same time and its
 // version has won, the change is made again on top of that one.
-func (s *Search) defineEverywhere(c *command.Ctx, cmd *registry.Command) error {
+func (s *Search) defineEverywhere(c *command.Ctx, cmd *indexdefs.Command) error {
 	if _, err := s.Syncer.Sync(); err != nil {
 		return needsAllShards(err)
 	}
 	const attempts = 20
 	for attempt := range attempts {
 		records, err := s.defineHere(c, cmd)
-		if attempt > 0 && registry.Conflict(err) {
+		if attempt > 0 && indexdefs.Conflict(err) {
 			return nil // the other version was built on this one
 		} else if err != nil {
 			return err
@@ -66,7 +66,7 @@ func (s *Search) defineEverywhere(c *command.Ctx, cmd *registry.Command) error {
 		for _, r := range records.In(-1) {
 			if winner := all.Find(r.DB, r.Def.Name); winner != nil && winner.ID != r.ID {
 				s.Syncer.Withdraw(r, c.Now)
-				return registry.ErrExists
+				return indexdefs.ErrExists
 			} else if winner != nil && winner.Version != r.Version {
 				lost = true
 			}
@@ -83,7 +83,7 @@ func needsAllShards(err error) error {
 }
 
 // plan returns what the command would do now, if the user may do that.
-func (s *Search) plan(c *command.Ctx, cmd *registry.Command) (registry.Change, error) {
+func (s *Search) plan(c *command.Ctx, cmd *indexdefs.Command) (indexdefs.Change, error) {
 	definitions := s.Catalog.Definitions()
 	change, err := cmd.Plan(definitions, c.Client.DBIndex(), c.Argv[1:], c.Now)
 	patterns := engine.SessionOf(c).KeyPatterns(change.DeleteDocuments != nil)
@@ -107,7 +107,7 @@ func coversPrefixes(patterns []string, def *schema.Index) bool {
 }
 
 // defineHere changes this node's definitions, and returns the new records.
-func (s *Search) defineHere(c *command.Ctx, cmd *registry.Command) (registry.Set, error) {
+func (s *Search) defineHere(c *command.Ctx, cmd *indexdefs.Command) (indexdefs.Set, error) {
 	if c.NoPropagate(); c.Global {
 		s.Catalog.Expose()
 	}
@@ -119,7 +119,7 @@ func (s *Search) defineHere(c *command.Ctx, cmd *registry.Command) (registry.Set
 	if err != nil {
 		return nil, err
 	} else if !c.LockAll() {
-		return nil, catalog.ErrBusy
+		return nil, indexing.ErrBusy
 	}
 	defer c.Unlock()
 	c.DB = s.e.Store.DB(c.Client.DBIndex())
@@ -136,7 +136,7 @@ func (s *Search) defineHere(c *command.Ctx, cmd *registry.Command) (registry.Set
 	case err != nil || len(change.Records) == 0:
 		return nil, err
 	case s.Syncer != nil:
-		c.Propagate([]byte(registry.MergeCommand), change.Records.Encode())
+		c.Propagate([]byte(indexdefs.MergeCommand), change.Records.Encode())
 	case change.DeleteDocuments != nil:
 		c.Propagate([]byte("FT.DROPINDEX"), c.Arg(1))
 	default:
@@ -149,7 +149,7 @@ func (s *Search) defineHere(c *command.Ctx, cmd *registry.Command) (registry.Set
 }
 
 // apply merges records under the global lock.
-func (s *Search) apply(c *command.Ctx, records registry.Set) error {
+func (s *Search) apply(c *command.Ctx, records indexdefs.Set) error {
 	if err := s.Catalog.Merge(records); err != nil {
 		return schema.Errorf("ERR %v", err)
 	}
@@ -157,7 +157,7 @@ func (s *Search) apply(c *command.Ctx, records registry.Set) error {
 	return nil
 }
 
-func (s *Search) beginBuilds(c *command.Ctx, records registry.Set) {
+func (s *Search) beginBuilds(c *command.Ctx, records indexdefs.Set) {
 	for _, r := range records {
 		if x := s.Catalog.Index(r.ID); x != nil {
 			s.Catalog.Build(x, inlineBuild)
@@ -176,10 +176,10 @@ func (s *Search) merge(c *command.Ctx) error {
 	} else if err := s.Catalog.BeginWrite(c); err != nil {
 		return err
 	}
-	var discard registry.Set
-	records, err := registry.Decode(c.Arg(1))
+	var discard indexdefs.Set
+	records, err := indexdefs.Decode(c.Arg(1))
 	if err == nil && len(c.Argv) > 2 {
-		discard, err = registry.Decode(c.Arg(2))
+		discard, err = indexdefs.Decode(c.Arg(2))
 	}
 	if err == nil {
 		records = s.Catalog.Definitions().Without(discard).Lacks(records)
@@ -198,10 +198,10 @@ func (s *Search) dump(c *command.Ctx) error {
 	return nil
 }
 
-// deleteCommand runs catalog.DeleteDocuments on another primary. It replies with the next cursor and the number of deleted keys.
+// deleteCommand runs indexing.DeleteDocuments on another primary. It replies with the next cursor and the number of deleted keys.
 const deleteCommand = "ft._deletedocs"
 
-// deleteStep is catalog.DeleteDocuments on some node.
+// deleteStep is indexing.DeleteDocuments on some node.
 type deleteStep func(cursor uint64) (next uint64, deleted int, err error)
 
 // deleteDocuments deletes the documents of an index on all shards. After an error the index stays, so the command can be repeated.
@@ -225,7 +225,7 @@ func (s *Search) deleteDocuments(c *command.Ctx, id uint64) error {
 		for _, step := range nodes {
 			for cursor, more := uint64(0), true; more; more = cursor != 0 {
 				next, deleted, err := step(cursor)
-				if registry.Conflict(err) { // another client has dropped the index
+				if indexdefs.Conflict(err) { // another client has dropped the index
 					return err
 				} else if err != nil {
 					return schema.Errorf("%v. Some documents may have been deleted", err)
@@ -244,7 +244,7 @@ func (s *Search) deleteHere(c *command.Ctx, id uint64) deleteStep {
 	return func(cursor uint64) (uint64, int, error) {
 		x := s.Catalog.Index(id)
 		if x == nil {
-			return 0, 0, registry.ErrNoIndex
+			return 0, 0, indexdefs.ErrNoIndex
 		}
 		next, deleted, err := s.Catalog.DeleteDocuments(c, x, cursor)
 		if errors.Is(err, index.ErrClosed) {

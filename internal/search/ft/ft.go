@@ -15,9 +15,9 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/search/catalog"
 	"github.com/skeindb/skein/internal/search/defsync"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
+	"github.com/skeindb/skein/internal/search/indexing"
 	"github.com/skeindb/skein/internal/search/schema"
 	"github.com/skeindb/skein/internal/search/shard"
 	"github.com/skeindb/skein/internal/types/suggest"
@@ -25,7 +25,7 @@ import (
 
 // Search is the search feature of one node. It is safe for concurrent use.
 type Search struct {
-	Catalog *catalog.Catalog
+	Catalog *indexing.Catalog
 	Syncer  *defsync.Syncer // nil outside a cluster
 
 	e       *engine.Engine
@@ -36,7 +36,7 @@ type Search struct {
 
 // New returns the Search of an engine. In a cluster, Env.Shards must be set, and ownSlots counts the node's slots.
 func New(e *engine.Engine, cfg *config.Config, ownSlots func() int) *Search {
-	s := &Search{Catalog: catalog.New(e), e: e, config: cfg, cursors: cursors{heap: e.Store.Heap}}
+	s := &Search{Catalog: indexing.New(e), e: e, config: cfg, cursors: cursors{heap: e.Store.Heap}}
 	if s.shard = shard.New(s.Catalog); e.Env.Shards != nil {
 		s.Syncer = defsync.New(e, s.Catalog, ownSlots)
 	}
@@ -56,7 +56,7 @@ func newSpec(name string, arity int, flags command.Flags, run func(*command.Ctx)
 	return &command.Spec{Name: name, Group: suggest.Group, Since: "8.0.0", Arity: arity, Flags: flags, Syntax: syntax, Summary: summary,
 		Complexity: "O(N), N being the size of the definitions or of the documents concerned.",
 		Run: func(c *command.Ctx) {
-			if err := run(c); err != nil && registry.Conflict(err) {
+			if err := run(c); err != nil && indexdefs.Conflict(err) {
 				c.Mismatch(err.Error())
 			} else if err != nil {
 				c.Error(err.Error())
@@ -97,10 +97,10 @@ func (s *Search) Specs() []*command.Spec {
 			newSpec("get", 3, command.Admin|command.Session|command.NoScript, s.getConfig, "option", "Returns search directives."),
 			newSpec("set", 4, command.Admin|command.Session|command.NoScript, s.setConfig, "option value", "Sets a search directive of this node.")),
 		newSpec(defsync.DumpCommand, -1, forPeers|command.Admin|command.AllDBs|command.Session|command.Stale, s.dump, "[digest]", "Returns the definitions of all indexes, for nodes and tools."),
-		newSpec(registry.MergeCommand, -2, forPeers|command.Write|command.Global, s.merge, "definitions [discarded]", "Carries definitions of indexes between nodes."),
+		newSpec(indexdefs.MergeCommand, -2, forPeers|command.Write|command.Global, s.merge, "definitions [discarded]", "Carries definitions of indexes between nodes."),
 		newSpec(deleteCommand, 3, forPeers|command.Write|command.OwnLocks|command.OnlyDeletes, s.deleteForPeer, "id cursor:integer", "Used between nodes for FT.DROPINDEX DD."),
 	}
-	for _, cmd := range registry.Commands() {
+	for _, cmd := range indexdefs.Commands() {
 		flags := writes | command.DenyOOM
 		if cmd.Deletes {
 			flags = writes | command.OnlyDeletes

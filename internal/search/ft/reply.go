@@ -9,10 +9,10 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/search/aggregate"
-	"github.com/skeindb/skein/internal/search/catalog"
 	"github.com/skeindb/skein/internal/search/document"
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
+	"github.com/skeindb/skein/internal/search/indexing"
 	"github.com/skeindb/skein/internal/search/merge"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
@@ -58,7 +58,7 @@ func label(c *command.Ctx, name string) {
 func (call *searchCall) replyDocuments(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
 	a := &answers[0]
 	skip := min(call.offset, len(a.Hits))
-	if err := call.markRows(a.Rows[skip:], catalog.Room(c), deadline); err != nil {
+	if err := call.markRows(a.Rows[skip:], indexing.Room(c), deadline); err != nil {
 		return err
 	}
 	parts := 1 + command.BoolInt(call.withScores) + command.BoolInt(call.withPayloads) + command.BoolInt(call.withSortKeys) + command.BoolInt(!call.noContent)
@@ -102,7 +102,7 @@ func (call *searchCall) markRows(rows []document.Row, room int64, deadline time.
 	perMatch := int64(len(m.Open) + len(m.Close) + len(m.Separator))
 	for _, row := range rows {
 		if row.Bytes()/2*perMatch > room { // every other byte may be a match
-			return catalog.ErrTooLarge
+			return indexing.ErrTooLarge
 		}
 		for _, col := range call.columns {
 			if col.distance < 0 {

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/search/query"
-	"github.com/skeindb/skein/internal/testlimit"
-	"github.com/skeindb/skein/internal/testseed"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testseed"
 	"github.com/skeindb/skein/internal/types/module"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/search/offheap"
-	"github.com/skeindb/skein/internal/testseed"
+	"github.com/skeindb/skein/internal/testkit/testseed"
 )
 
 // A list must equal a map while it grows to many blocks of chunks and shrinks to nothing, with numbers of every length.

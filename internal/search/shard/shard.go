@@ -10,10 +10,10 @@ import (
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/search/catalog"
 	"github.com/skeindb/skein/internal/search/document"
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
+	"github.com/skeindb/skein/internal/search/indexing"
 	"github.com/skeindb/skein/internal/search/merge"
 	"github.com/skeindb/skein/internal/search/schema"
 )
@@ -41,12 +41,12 @@ const (
 
 // Shard is this node as a source of answers. It is safe for concurrent use.
 type Shard struct {
-	catalog *catalog.Catalog
+	catalog *indexing.Catalog
 	id      uint64
 }
 
 // New returns the Shard with a catalog's indexes.
-func New(cat *catalog.Catalog) *Shard { return &Shard{cat, rand.Uint64()} }
+func New(cat *indexing.Catalog) *Shard { return &Shard{cat, rand.Uint64()} }
 
 // errRestart says that the slots or the index have changed in a way that spoils an attempt.
 var errRestart = errors.New("shard: start again")
@@ -96,7 +96,7 @@ type run struct {
 	job     *Job
 	q       *merge.Question
 	request index.Request
-	x       *catalog.Index
+	x       *indexing.Index
 	scope   command.Scope
 }
 
@@ -109,7 +109,7 @@ func (r *run) attempt(scope func() command.Scope) (answers []merge.Answer, err e
 		r.catalog.Expose()
 	}
 	if _, ok := r.c.LockAnySlot(); !ok { // waits for a transaction that has exposed a part of its writes
-		return nil, catalog.ErrBusy
+		return nil, indexing.ErrBusy
 	}
 	exposures, record := r.catalog.Exposures(), r.catalog.Definitions().ByID(r.q.ID)
 	r.x = r.catalog.Index(r.q.ID)
@@ -219,7 +219,7 @@ func (r *run) search(request index.Request, has func(uint16) bool) (found index.
 		if err == nil {
 			rows, err = documents.Rows(r.c, found.Hits, version, request.Deadline)
 		}
-		if !errors.Is(err, catalog.ErrChanged) {
+		if !errors.Is(err, indexing.ErrChanged) {
 			return found, rows, err
 		} else if r.late() {
 			return found, nil, index.ErrTimeout

@@ -10,8 +10,8 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/dbrule"
 	"github.com/skeindb/skein/internal/tools/health"
-	"github.com/skeindb/skein/internal/tools/unsharder"
 )
 
 func (t *tool) unshardCommand() *cobra.Command {
@@ -48,7 +48,7 @@ func (t *tool) unshard(seed string, db int, to string, undo bool) error {
 	if err != nil {
 		return err
 	}
-	c, done := unsharder.Cluster{Do: t.do}, true
+	c, done := dbrule.Cluster{Do: t.do}, true
 	for _, n := range p.Nodes {
 		if !n.Up {
 			return fmt.Errorf("%s does not answer (%s), and may have keys in database %d. Start, replace or remove it first", n.Addr, n.Error, db)
@@ -66,7 +66,7 @@ func (t *tool) unshard(seed string, db int, to string, undo bool) error {
 	if err := c.Check(); err != nil {
 		return err
 	}
-	slot, result := unsharder.Sharded, "sharded"
+	slot, result := dbrule.Sharded, "sharded"
 	if undo {
 		fmt.Fprintf(t.out, "Spread the keys of database %d over all shards\n", db)
 	} else {
@@ -100,7 +100,7 @@ func slotForDatabase(p *health.Picture, name string) (int, error) {
 	for _, n := range nodes {
 		shards = append(shards, owned[n])
 	}
-	slot, ok := unsharder.ChooseSlot(shards, p.Pins())
+	slot, ok := dbrule.ChooseSlot(shards, p.Pins())
 	if !ok {
 		return 0, errors.New("the database needs a primary with a slot that holds no other unsharded database")
 	}
@@ -134,7 +134,7 @@ func (t *tool) checkKnowsDatabases(p *health.Picture, addr string) error {
 	if len(p.Pins()) == 0 {
 		return nil
 	}
-	return unsharder.Cluster{Nodes: []string{addr}, Do: t.do}.Check()
+	return dbrule.Cluster{Nodes: []string{addr}, Do: t.do}.Check()
 }
 
 // awaitRules waits until the target of a transfer has confirmed the unsharded databases to its source.

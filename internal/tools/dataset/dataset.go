@@ -19,7 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/rdb"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/types"
 )
@@ -53,7 +53,7 @@ type Part struct {
 
 	// Prepare sets these.
 	Functions map[string][]byte // sources of libraries, by name
-	Indexes   registry.Set
+	Indexes   indexdefs.Set
 	Warnings  []string
 	Pins      hashslot.Pins // the unsharded databases
 

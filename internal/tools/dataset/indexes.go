@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/skeindb/skein/internal/data/rdb"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/archive"
 )
 
@@ -18,7 +18,7 @@ func (p *Part) loadIndexes(d *rdb.Indexes) {
 // followIndexes applies a logged command to p.Indexes, and reports whether that is all it does.
 func (p *Part) followIndexes(db int, argv [][]byte) (done bool) {
 	switch name := argv[0]; {
-	case registry.IsCommand(name):
+	case indexdefs.IsCommand(name):
 		var err error
 		if p.Indexes, err = p.Indexes.Replay(db, argv); err != nil {
 			p.warn(fmt.Sprintf("a change of a search index is not restored: %s: %v", name, err))

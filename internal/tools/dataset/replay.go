@@ -19,7 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/types"
 )
@@ -78,7 +78,7 @@ func NewCommands() *Commands { return &Commands{newTable()} }
 // Has reports whether a command that is not quiet is in the set. The replay carries out some without its engine.
 func (c *Commands) Has(argv [][]byte) bool {
 	return c.table.Written(argv) != nil || archive.Is(argv[0], "function") || archive.Is(argv[0], "trimslots") || archive.IsFlushSlot(argv) ||
-		registry.IsCommand(argv[0])
+		indexdefs.IsCommand(argv[0])
 }
 
 // newReplay reads a part's changes. It returns nil if there are none.
@@ -179,7 +179,7 @@ func stride(name []byte) int {
 func (r *replay) study(db int, argv [][]byte) error {
 	is := func(name string) bool { return archive.Is(argv[0], name) }
 	switch {
-	case is("function"), registry.IsCommand(argv[0]):
+	case is("function"), indexdefs.IsCommand(argv[0]):
 		return nil
 	case is("trimslots"): // Redis deletes the keys of moved slots with it
 		r.single = true

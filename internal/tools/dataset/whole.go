@@ -9,7 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/archive"
 )
 
@@ -192,7 +192,7 @@ func (r *round) findSlots(l *links, unit []byte) error {
 			r.add(number(argv[2]) % hashslot.Count)
 		case is("flushall"), is("flushdb"), is("swapdb"):
 			databases = true
-		case is("function"), registry.IsCommand(argv[0]):
+		case is("function"), indexdefs.IsCommand(argv[0]):
 			functions = true
 		default:
 			if spec := r.table.Written(argv); spec != nil { // the replay refuses unknown commands

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/testkit/testport"
 )
 
 func TestPlan(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -43,7 +43,7 @@ type tool struct {
 	noReplication bool
 	runIDs        map[string]string // of the origin's primaries, by address
 	libraries     map[string]bool   // the function libraries that were copied
-	indexes       registry.Set      // likewise
+	indexes       indexdefs.Set     // likewise
 }
 
 // final is an error that another round would meet again.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/indexcopy"
 )
 
@@ -22,7 +22,7 @@ func (l *link) in(db int) indexcopy.Ask {
 
 // readIndexes returns the search indexes of the origin. All of its shards have the same. exact is false if they were
 // put together from FT.INFO.
-func (r *round) readIndexes(ctx context.Context) (all registry.Set, exact bool, err error) {
+func (r *round) readIndexes(ctx context.Context) (all indexdefs.Set, exact bool, err error) {
 	if r.t.noIndexes {
 		return nil, true, nil
 	}
@@ -58,7 +58,7 @@ func (r *round) readIndexes(ctx context.Context) (all registry.Set, exact bool, 
 	}
 	for db := range client.Keyspace(fields, "keys") {
 		if db != 0 && anyDB && !l.oneDB && err == nil {
-			var more registry.Set
+			var more indexdefs.Set
 			more, err = indexcopy.Describe(l.in(db), db)
 			all = append(all, more...)
 		}
@@ -86,7 +86,7 @@ func (r *round) indexes() error {
 			if _, err := l.in(old.DB)("FT._DROPINDEXIFX", old.Def.Name); err != nil {
 				return fmt.Errorf("search index %q: %w", old.Def.Name, err)
 			}
-			r.t.indexes = r.t.indexes.Filter(func(other *registry.Record) bool { return other != old })
+			r.t.indexes = r.t.indexes.Filter(func(other *indexdefs.Record) bool { return other != old })
 		}
 	}
 	for _, index := range wanted {

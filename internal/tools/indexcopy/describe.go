@@ -8,7 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/search/schema"
 )
 
@@ -16,7 +16,7 @@ import (
 const NotShown = "aliases, PHONETIC, EF_RUNTIME and EPSILON"
 
 // Describe returns the definitions in the database of ask, as far as FT.INFO shows them. It is for servers other than Skein.
-func Describe(ask Ask, db int) (all registry.Set, err error) {
+func Describe(ask Ask, db int) (all indexdefs.Set, err error) {
 	names, err := ask("FT._LIST")
 	if err != nil {
 		return nil, err

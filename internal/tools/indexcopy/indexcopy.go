@@ -8,26 +8,26 @@ import (
 	"slices"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 )
 
 // Ask runs a command in some database of a server. An error reply is returned as an error.
 type Ask func(args ...string) (resp.Reply, error)
 
 // Dump returns the definitions in all databases of a Skein server.
-func Dump(ask Ask) (registry.Set, error) {
+func Dump(ask Ask) (indexdefs.Set, error) {
 	reply, err := ask("FT._DUMP")
 	if err != nil {
 		return nil, err
 	} else if len(reply.Elems) == 0 {
 		return nil, errors.New("the reply to FT._DUMP is malformed")
 	}
-	all, err := registry.Decode(reply.Elems[0].Str)
+	all, err := indexdefs.Decode(reply.Elems[0].Str)
 	return all.Visible(), err
 }
 
 // Same reports whether two indexes have the same definition, aliases and synonyms.
-func Same(a, b *registry.Record) bool {
+func Same(a, b *indexdefs.Record) bool {
 	return a != nil && b != nil && slices.EqualFunc(a.Commands(), b.Commands(), slices.Equal)
 }
 
@@ -35,7 +35,7 @@ func Same(a, b *registry.Record) bool {
 var ErrOther = errors.New("the target has its own search index of that name")
 
 // Create creates an index with its aliases and synonyms in the database of ask, whose number is db. It never replaces an index.
-func Create(ask Ask, db int, r *registry.Record) error {
+func Create(ask Ask, db int, r *indexdefs.Record) error {
 	names, err := ask("FT._LIST")
 	commands := r.Commands()
 	if slices.ContainsFunc(names.Elems, func(name resp.Reply) bool { return name.Text() == r.Def.Name }) {

@@ -25,7 +25,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/dataset"
@@ -47,7 +47,7 @@ type restore struct {
 	out              *terminal.Progress
 	target           *target
 	needs            needs
-	indexes          registry.Set
+	indexes          indexdefs.Set
 	warnings         []string
 	written, expired atomic.Int64
 }

@@ -8,12 +8,12 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/dataset"
-	"github.com/skeindb/skein/internal/tools/unsharder"
+	"github.com/skeindb/skein/internal/tools/dbrule"
 )
 
 func (t *target) slotOf(k *dataset.Key) uint16 { return t.pins.Slot(k.DB, k.Name) }
 
-func (t *target) unsharder() unsharder.Cluster { return unsharder.Cluster{Nodes: t.nodes, Do: t.ask} }
+func (t *target) unsharder() dbrule.Cluster { return dbrule.Cluster{Nodes: t.nodes, Do: t.ask} }
 
 // planDatabase decides, once, whether a database that is unsharded in the source becomes so in the target.
 // It changes nothing there. The caller holds needs.mu, or has finished reading the source.
@@ -26,10 +26,10 @@ func (r *restore) planDatabase(db int) {
 	for slot, i := range t.owners {
 		shards[i] = append(shards[i], slot)
 	}
-	slot, free := unsharder.ChooseSlot(shards, t.pins)
+	slot, free := dbrule.ChooseSlot(shards, t.pins)
 	hasKeys := slices.ContainsFunc(t.primaries, func(p primary) bool { return client.Keyspace(p.info, "keys")[db] > 0 })
 	switch err := t.unsharder().Check(); {
-	case errors.Is(err, unsharder.ErrUnsupported), hasKeys && !(r.Replace && r.Match == ""), !free:
+	case errors.Is(err, dbrule.ErrUnsupported), hasKeys && !(r.Replace && r.Match == ""), !free:
 		n.staysSharded = append(n.staysSharded, db)
 		r.warn(fmt.Sprintf("database %d is unsharded in the source, but will be sharded, because the target has keys in it or does not support that", db))
 	case err != nil:

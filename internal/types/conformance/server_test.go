@@ -12,7 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 	"github.com/skeindb/skein/internal/types"
 	"github.com/skeindb/skein/skeintest"
 )

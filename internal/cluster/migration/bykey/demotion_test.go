@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/command/route"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 func TestSourceThatIsDemotedMeanwhileKeepsTheKey(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command/route"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // settled is a cluster in which no slots are on their way.

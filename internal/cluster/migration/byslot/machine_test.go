@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 func redisNote(operation, state string) string {

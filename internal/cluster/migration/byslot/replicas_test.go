@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // stream is what a primary tells its replicas.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
 // The source grants nothing before it has paused its writers and sent their last writes.

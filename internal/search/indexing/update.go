@@ -1,0 +1,92 @@
+package indexing
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// changedKey is a key that has to be indexed again.
+type changedKey struct {
+	db   *store.DB
+	slot uint16
+	name []byte
+}
+
+func (k changedKey) same(other changedKey) bool {
+	return k.db == other.db && bytes.Equal(k.name, other.name)
+}
+
+// appendCovered appends those of the changed keys that some index covers.
+func (cat *Catalog) appendCovered(keys []changedKey, changes []command.Change) []changedKey {
+	for i := range changes {
+		ch := &changes[i]
+		k := changedKey{cat.e.Store.DB(ch.DB), ch.Slot, ch.Key}
+		if !ch.OnlyEvent() && slices.ContainsFunc(cat.Indexes(), func(x *Index) bool { return x.covers(k) }) {
+			keys = append(keys, k)
+		}
+	}
+	return slices.CompactFunc(keys, changedKey.same)
+}
+
+// Update implements engine.Indexer.
+func (cat *Catalog) Update(changes []command.Change) {
+	var few [4]changedKey
+	cat.update(cat.appendCovered(few[:0], changes))
+}
+
+// Postpone implements engine.Indexer.
+func (cat *Catalog) Postpone(changes []command.Change) {
+	var few [4]changedKey
+	for _, k := range cat.appendCovered(few[:0], changes) {
+		if list := &cat.postponed[store.StripeOf(k.slot)]; len(*list) == 0 || !k.same((*list)[len(*list)-1]) {
+			*list = append(*list, changedKey{k.db, k.slot, bytes.Clone(k.name)})
+		}
+	}
+}
+
+// Commit implements engine.Indexer.
+func (cat *Catalog) Commit(held store.StripeSet) {
+	var keys []changedKey
+	held.Each(func(stripe int) {
+		if cat.postponed != nil {
+			keys, cat.postponed[stripe] = append(keys, cat.postponed[stripe]...), nil
+		}
+	})
+	slices.SortFunc(keys, func(a, b changedKey) int { return bytes.Compare(a.name, b.name) })
+	cat.update(slices.CompactFunc(keys, changedKey.same))
+}
+
+// Expose indexes what a transaction with the global lock has changed so far, so that its own queries find it.
+// Other queries that are running then must start again; they notice that by Exposures.
+func (cat *Catalog) Expose() {
+	if cat.postponed != nil && slices.ContainsFunc(cat.postponed[:], func(keys []changedKey) bool { return keys != nil }) {
+		cat.exposures.Add(1)
+		var all store.StripeSet
+		all.AddAll()
+		cat.Commit(all)
+	}
+}
+
+// Exposures returns how often indexes have shown a part of a transaction.
+func (cat *Catalog) Exposures() uint64 { return cat.exposures.Load() }
+
+func (cat *Catalog) update(keys []changedKey) {
+	if len(keys) == 0 {
+		return
+	}
+	for _, k := range keys {
+		cat.e.Store.FlushDeferred(k.slot) // a query must not find what is not in the log
+	}
+	now := cat.now()
+	for _, x := range cat.Indexes() {
+		if slices.ContainsFunc(keys, x.covers) {
+			x.update(keys, now)
+		}
+	}
+}
+
+// now returns the time by which the fields of hashes expire.
+func (cat *Catalog) now() int64 { return cat.e.Now() }
