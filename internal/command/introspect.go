@@ -17,7 +17,7 @@ func IntrospectSpecs() []*Spec {
 		return &Spec{Name: name, Group: Server, Since: since, Arity: arity, Syntax: syntax, Complexity: complexity, Summary: summary,
 			Flags: f, Categories: []string{"connection"}, Tips: tips, Run: run}
 	}
-	return []*Spec{{Name: "command", Group: Server, Since: "2.8.13", Arity: -1, Complexity: "O(N), N being the number of commands.",
+	return []*Spec{{Name: "command", Group: Server, Since: "2.8.13", Arity: -1, Proxy: Anywhere, Complexity: "O(N), N being the number of commands.",
 		Summary: "Describes every command.", Flags: f, Categories: []string{"connection"}, Tips: anyOrder, Run: commandAll,
 		Subs: []*Spec{
 			sub("count", "2.8.13", 2, "", "O(1)", "Returns the number of commands.", nil, func(c *Ctx) { c.Int(int64(len(c.Env.Table.list))) }),

@@ -201,6 +201,9 @@ type Spec struct {
 	// reach past the last argument.
 	Secrets  func(argv [][]byte) (from, to int)
 	Channels ChannelArgs
+	Proxy    ProxyRule
+	// TimeoutArg is the position of the timeout of a command that waits for keys. A negative one counts from the end.
+	TimeoutArg int
 
 	// Derived by NewTable.
 	ID     int    // dense index, for statistics

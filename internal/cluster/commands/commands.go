@@ -45,7 +45,7 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 		listEvents.Run = func(c *command.Ctx) { replyEvents(events, c) }
 	}
 	return []*command.Spec{
-		{Name: "cluster", Group: command.Cluster, Since: "3.0.0", Arity: -2, Complexity: "Depends on the subcommand", Summary: "A container for cluster commands.",
+		{Name: "cluster", Group: command.Cluster, Since: "3.0.0", Arity: -2, Proxy: command.ClusterOnly, Complexity: "Depends on the subcommand", Summary: "A container for cluster commands.",
 			Subs: []*command.Spec{
 				sub("addslots", -3, admin|command.LocksLate, "3.0.0", "slot...", "Assigns slots to this node.", changeSlots(add, !ranges)),
 				sub("addslotsrange", -4, admin|command.LocksLate, "7.0.0", "{range: start-slot end-slot}...", "Assigns ranges of slots to this node.", changeSlots(add, ranges)),
@@ -82,8 +82,8 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 				sub("refusecopies", 4, f|command.Admin|command.Internal, "7.2.4", "slot ticket", "Refuses late keys from an abandoned MIGRATE; used between servers.", refuseCopies),
 				sub("help", 2, f|command.Loading, "5.0.0", "", "Lists the subcommands.", help),
 			}},
-		session("readonly", "3.0.0", "Lets a replica serve reads of this connection.", command.Loading|command.Stale, setReadOnly(cl, true)),
-		session("readwrite", "3.0.0", "Ends READONLY.", command.Loading|command.Stale, setReadOnly(cl, false)),
+		session("readonly", "3.0.0", "Lets a replica serve reads of this connection.", command.Loading|command.Stale, setReadOnly(cl, true)).Proxied(command.ClusterOnly),
+		session("readwrite", "3.0.0", "Ends READONLY.", command.Loading|command.Stale, setReadOnly(cl, false)).Proxied(command.ClusterOnly),
 		session("asking", "3.0.0", "Lets the next command use a slot that is being imported.", 0, func(c *command.Ctx) {
 			if cl == nil {
 				c.Error(command.ErrNoCluster)
@@ -91,7 +91,7 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 			}
 			engine.SessionOf(c).SetAsking()
 			c.OK()
-		}),
+		}).Proxied(command.ClusterOnly),
 	}
 }
 

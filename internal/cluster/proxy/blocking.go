@@ -199,8 +199,8 @@ type timeLimit struct {
 }
 
 func (p *Proxy) timeLimit(r request) (t timeLimit) {
-	switch at := p.policies[r.spec.ID].timeout; {
-	case at == afterBlock:
+	switch at := r.spec.TimeoutArg; {
+	case at == command.AfterBlock:
 		t.optional = true
 		for i := 1; i+1 < len(r.argv) && !command.Word(r.argv[i], "streams"); i++ {
 			if command.Word(r.argv[i], "group") {
@@ -223,9 +223,6 @@ func (p *Proxy) timeLimit(r request) (t timeLimit) {
 	}
 	return t
 }
-
-// afterBlock is policy.timeout for a command with the option BLOCK.
-const afterBlock = math.MinInt32
 
 func (t timeLimit) left(c *clock.Clock) []byte {
 	ms := max(c.Until(t.end).Milliseconds(), 0) + 1

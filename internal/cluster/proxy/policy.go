@@ -10,7 +10,6 @@ type policy struct {
 	run     func(*Client, request) reply             // runs it in another way; a nil reply closes the connection
 	split   func(parts []*call, order []place) reply // merges the replies, if it may be split by slot
 	pop     *pop
-	timeout int    // the position of a blocking command's timeout; negative: from the end
 	step    step   // in a transaction
 	inline  string // the command that takes the script itself, not its hash
 	wide    bool   // it is about all shards, so a transaction cannot have it if there are several
@@ -37,77 +36,72 @@ const (
 
 // newPolicies returns the policy of each command, by its ID.
 func newPolicies(t *command.Table) []policy {
-	named := map[string]policy{}
-	set := func(p policy, names ...string) {
-		for _, name := range names {
-			named[name] = p
-		}
+	rules := [...]policy{
+		command.AtClient: {local: true},
+		command.Anywhere: {local: true, stateless: true},
+		command.LogsIn:   {local: true, logsIn: true},
+		command.Monitors: {local: true, run: (*Client).monitor},
+
+		command.ClusterOnly:  {refuse: command.ErrNoCluster},
+		command.ChangesRole:  {refuse: errNotHere + "this command, because the cluster chooses its primaries. Use skein cluster failover or skein import"},
+		command.NeedsSession: {refuse: errNotHere + "this command with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true},
+		command.Replicates:   {refuse: errNotHere + "replication with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true, streams: true},
+		command.Tracks:       {refuse: errNotHere + "client-side caching with several shards, with REDIRECT, or after SUBSCRIBE or WATCH. Turn it off in the client, or use a cluster client", session: true, clientOption: "redirect"},
+
+		command.BeginsMulti:   {step: begins, run: (*Client).multi},
+		command.CommitsMulti:  {step: commits, run: (*Client).exec},
+		command.DiscardsMulti: {run: (*Client).discard},
+		command.Watches:       {step: watches, run: (*Client).watch},
+		command.Unwatches:     {run: (*Client).unwatch},
+
+		command.SplitValues:  {split: mergeValues},
+		command.SplitOK:      {split: mergeOK},
+		command.SplitSum:     {split: mergeSum},
+		command.PopsLeft:     {pop: &pop{push: "lpush"}},
+		command.PopsRight:    {pop: &pop{push: "rpush"}},
+		command.PopsNamedEnd: {pop: &pop{}},
+		command.PopsMember:   {pop: &pop{push: "zadd"}},
+		command.ScriptByHash: {inline: "eval"},
+
+		command.ListsKeys:        {wide: true, onDB: true, run: (*Client).keys},
+		command.ScansKeys:        {wide: true, onDB: true, run: (*Client).scan},
+		command.SumsKeys:         {wide: true, onDB: true, run: (*Client).dbSize},
+		command.PicksKey:         {wide: true, onDB: true, run: (*Client).randomKey},
+		command.OnAllShards:      {wide: true, run: (*Client).onAllShards},
+		command.OnAllNodes:       {anyNode: true, run: (*Client).onAllNodes},
+		command.ClearsAllNodes:   {wide: true, anyNode: true, run: (*Client).onAllNodes},
+		command.OnAnyNode:        {anyNode: true, run: (*Client).onAnyNode},
+		command.FindsScripts:     {anyNode: true, run: (*Client).scriptExists},
+		command.BesideScripts:    {run: (*Client).besideScripts},
+		command.ChangesFunctions: {wide: true, run: (*Client).changeFunctions},
+		command.ChangesSettings:  {anyNode: true, run: (*Client).configSet},
+		command.DescribesServer:  {standalone: true, run: (*Client).info},
+		command.AwaitsWrites:     {run: (*Client).wait},
+
+		command.Publishes:         {anyNode: true, run: (*Client).publish},
+		command.ListsChannels:     {anyNode: true, run: (*Client).channels},
+		command.CountsSubscribers: {anyNode: true, run: (*Client).numSub},
+		command.CountsPatterns:    {standalone: true, run: (*Client).numPat},
 	}
-	set(policy{local: true}, "acl", "sentinel", "shutdown", "debug", "client")
-	set(policy{local: true, stateless: true}, "ping", "echo", "time", "command", "lolwut")
-	set(policy{local: true, stateless: true, selects: true}, "select")
-	set(policy{local: true, step: bypasses}, "quit")
-	set(policy{local: true, step: bypasses, resets: true, listens: true, logsIn: true}, "reset")
-	set(policy{local: true, logsIn: true}, "auth", "hello")
-	set(policy{local: true, listens: true}, "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe")
-	set(policy{local: true, run: (*Client).monitor}, "monitor")
-
-	set(policy{refuse: command.ErrNoCluster}, "cluster", "clusterscan", "asking", "readonly", "readwrite", "trimslots")
-	set(policy{refuse: errNotHere + "this command, because the cluster chooses its primaries. Use skein cluster failover or skein import"}, "replicaof", "slaveof", "failover")
-	set(policy{refuse: errNotHere + "replication with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true, streams: true}, "sync", "psync", "replconf")
-	set(policy{refuse: errNotHere + "client-side caching with several shards, with REDIRECT, or after SUBSCRIBE or WATCH. Turn it off in the client, or use a cluster client",
-		session: true, clientOption: "redirect"}, "client|tracking")
-	set(policy{refuse: errNotHere + "this command with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true}, "script|debug", "himport", "client|import-source")
-
-	set(policy{step: begins, run: (*Client).multi}, "multi")
-	set(policy{step: commits, run: (*Client).exec}, "exec")
-	set(policy{step: bypasses, run: (*Client).discard}, "discard")
-	set(policy{step: watches, run: (*Client).watch}, "watch")
-	set(policy{run: (*Client).unwatch}, "unwatch")
-
-	set(policy{split: mergeValues}, "mget")
-	set(policy{split: mergeOK}, "mset")
-	set(policy{split: mergeSum}, "del", "unlink", "exists", "touch")
-	set(policy{timeout: -1, pop: &pop{push: "lpush"}}, "blpop")
-	set(policy{timeout: -1, pop: &pop{push: "rpush"}}, "brpop")
-	set(policy{timeout: -1, pop: &pop{push: "zadd"}}, "bzpopmin", "bzpopmax")
-	set(policy{timeout: 1, pop: &pop{counted: true}}, "blmpop")
-	set(policy{timeout: 1, pop: &pop{counted: true, push: "zadd"}}, "bzmpop")
-	set(policy{timeout: -1}, "brpoplpush")
-	set(policy{timeout: 5}, "blmove", "blmovem")
-	set(policy{timeout: afterBlock}, "xread", "xreadgroup")
-	set(policy{inline: "eval"}, "evalsha")
-	set(policy{inline: "eval_ro"}, "evalsha_ro")
-
-	set(policy{wide: true, onDB: true, run: (*Client).keys}, "keys")
-	set(policy{wide: true, onDB: true, run: (*Client).scan}, "scan")
-	set(policy{wide: true, onDB: true, run: (*Client).dbSize}, "dbsize")
-	set(policy{wide: true, onDB: true, run: (*Client).randomKey}, "randomkey")
-	set(policy{wide: true, onDB: true, run: (*Client).onAllShards}, "flushdb")
-	set(policy{wide: true, run: (*Client).onAllShards}, "flushall", "function|flush")
-	set(policy{wide: true, run: (*Client).changeFunctions}, "function|load", "function|delete", "function|restore")
-	set(policy{wide: true, anyNode: true, run: (*Client).onAllNodes}, "script|flush")
-	set(policy{anyNode: true, run: (*Client).onAllNodes}, "script|load")
-	set(policy{anyNode: true, run: (*Client).scriptExists}, "script|exists")
-	set(policy{anyNode: true, run: (*Client).onAnyNode}, "script|show", "script|kill", "function|kill")
-	set(policy{anyNode: true, run: (*Client).configSet}, "config|set")
-	set(policy{run: (*Client).besideScripts}, "function|stats")
-	set(policy{standalone: true, run: (*Client).info}, "info")
-	set(policy{run: (*Client).wait}, "wait", "waitaof")
-
-	set(policy{anyNode: true, run: (*Client).publish}, "publish")
-	set(policy{anyNode: true, run: (*Client).channels}, "pubsub|channels", "pubsub|shardchannels")
-	set(policy{anyNode: true, run: (*Client).numSub}, "pubsub|numsub", "pubsub|shardnumsub")
-	set(policy{standalone: true, run: (*Client).numPat}, "pubsub|numpat")
-
 	policies := make([]policy, len(t.All()))
 	for _, spec := range t.All() {
-		p, ok := named[spec.Full]
-		if !ok && spec.Parent != nil {
-			p, ok = named[spec.Parent.Full]
+		rule, has := spec.Proxy, func(f command.Flags) bool { return spec.Flags&f != 0 }
+		if rule == command.AtOwner && spec.Parent != nil {
+			rule = spec.Parent.Proxy
 		}
-		p.local = p.local || !ok && spec.Group == command.Connection
-		p.onDB = p.onDB || spec.Program != nil || spec.Search != nil || spec.Flags&command.OnDatabase != 0
+		p := rules[rule]
+		p.resets, p.selects = p.logsIn && has(command.NotQueued), has(command.SelectsDB)
+		p.listens = p.resets || has(command.RepliesByPush)
+		p.local = p.local || p.listens || rule == command.AtOwner && spec.Group == command.Connection
+		p.onDB = p.onDB || spec.Program != nil || spec.Search != nil || has(command.OnDatabase)
+		switch {
+		case p.step == queues && has(command.NotQueued):
+			p.step = bypasses
+		case p.pop != nil:
+			p.pop = &pop{push: p.pop.push, counted: spec.TimeoutArg > 0}
+		case p.inline != "" && has(command.ReadOnly):
+			p.inline = "eval_ro"
+		}
 		policies[spec.ID] = p
 	}
 	return policies

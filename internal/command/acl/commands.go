@@ -31,7 +31,7 @@ func (a *ACL) Specs() []*command.Spec {
 		s.Tips = []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
 		return s
 	}
-	return []*command.Spec{{Name: "acl", Group: command.Server, Since: "6.0.0", Arity: -2, Complexity: "Depends on the subcommand.",
+	return []*command.Spec{{Name: "acl", Group: command.Server, Since: "6.0.0", Arity: -2, Proxy: command.AtClient, Complexity: "Depends on the subcommand.",
 		Summary: "A container for access control commands.", Flags: command.Session,
 		Subs: []*command.Spec{
 			sub("cat", "6.0.0", -2, anyone, "[category]", "O(1)", "Lists the categories, or the commands of one.", a.cat),

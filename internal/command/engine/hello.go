@@ -18,11 +18,11 @@ const (
 func helloSpecs() []*command.Spec {
 	const f = command.Session | command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy
 	return []*command.Spec{
-		{Name: "hello", Group: command.Connection, Since: "6.0.0", Arity: -1, Complexity: "O(1)", Summary: "Selects the protocol version, optionally logs in, and describes the server.",
+		{Name: "hello", Group: command.Connection, Since: "6.0.0", Arity: -1, Proxy: command.LogsIn, Complexity: "O(1)", Summary: "Selects the protocol version, optionally logs in, and describes the server.",
 			Syntax: "[arguments: protover [AUTH {auth: username password}] [SETNAME clientname]]", Flags: f, Secrets: helloSecrets, Run: helloRun},
-		{Name: "auth", Group: command.Connection, Since: "1.0.0", Arity: -2, Complexity: "O(N) with the passwords of the user", Summary: "Logs in.",
+		{Name: "auth", Group: command.Connection, Since: "1.0.0", Arity: -2, Proxy: command.LogsIn, Complexity: "O(N) with the passwords of the user", Summary: "Logs in.",
 			Syntax: "[username@6.0.0] password", Flags: f, Secrets: command.SecretFrom(1), Run: authRun},
-		{Name: "reset", Group: command.Connection, Since: "6.2.0", Arity: 1, Complexity: "O(1)", Summary: "Resets the connection to its initial state.",
+		{Name: "reset", Group: command.Connection, Since: "6.2.0", Arity: 1, Proxy: command.LogsIn, Complexity: "O(1)", Summary: "Resets the connection to its initial state.",
 			Flags: f | command.AllowSubscribed | command.NotQueued, Run: resetRun},
 	}
 }

@@ -309,9 +309,9 @@ func (l *Libraries) evalSpecs() []*command.Spec {
 	}
 	return []*command.Spec{
 		spec("eval", "2.6.0", "Runs a script.", command.MayReplicate, command.RW|command.Access|command.Update, eval, byText),
-		spec("evalsha", "2.6.0", "Runs a cached script by its SHA-1 digest.", command.MayReplicate, command.RW|command.Access|command.Update, evalsha, bySHA),
+		spec("evalsha", "2.6.0", "Runs a cached script by its SHA-1 digest.", command.MayReplicate, command.RW|command.Access|command.Update, evalsha, bySHA).Proxied(command.ScriptByHash),
 		spec("eval_ro", "7.0.0", "Runs a read-only script.", command.ReadOnly, command.RO|command.Access, eval, byText),
-		spec("evalsha_ro", "7.0.0", "Runs a cached read-only script by its SHA-1 digest.", command.ReadOnly, command.RO|command.Access, evalsha, bySHA),
+		spec("evalsha_ro", "7.0.0", "Runs a cached read-only script by its SHA-1 digest.", command.ReadOnly, command.RO|command.Access, evalsha, bySHA).Proxied(command.ScriptByHash),
 	}
 }
 

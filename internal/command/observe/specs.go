@@ -27,7 +27,7 @@ func (ob *Observer) Specs() []*command.Spec {
 			Flags: anyone, Run: run}
 	}
 	return []*command.Spec{
-		{Name: "info", Group: server, Since: "1.0.0", Arity: -1, Complexity: "O(1)", Summary: "Returns information and statistics about the server.",
+		{Name: "info", Group: server, Since: "1.0.0", Arity: -1, Proxy: command.DescribesServer, Complexity: "O(1)", Summary: "Returns information and statistics about the server.",
 			Syntax: "[section...]", Flags: anyone&^command.Session | command.OwnLocks | command.AllowPaused, Categories: []string{"dangerous"},
 			Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}, Run: ob.info},
 		{Name: "slowlog", Group: server, Since: "2.2.12", Arity: -2, Complexity: "Depends on the subcommand.", Flags: command.Session,

@@ -26,7 +26,7 @@ func importSpecs() []*command.Spec {
 	for _, s := range subs {
 		s.Group, s.Since = hashGroup, "8.10.0"
 	}
-	return []*command.Spec{{Name: "himport", Group: hashGroup, Since: "8.10.0", Arity: -2, Complexity: "Depends on the subcommand.",
+	return []*command.Spec{{Name: "himport", Group: hashGroup, Since: "8.10.0", Arity: -2, Proxy: command.NeedsSession, Complexity: "Depends on the subcommand.",
 		Summary: "Commands that write many hashes with the same fields.", Subs: subs}}
 }
 

@@ -26,7 +26,7 @@ const (
 )
 
 func clusterScanSpec() *command.Spec {
-	return &command.Spec{Name: "clusterscan", Group: command.Cluster, Since: "9.1.0", Arity: -2,
+	return &command.Spec{Name: "clusterscan", Group: command.Cluster, Since: "9.1.0", Arity: -2, Proxy: command.ClusterOnly,
 		Complexity: "O(1) for each call, O(N) for a whole iteration, N being the number of keys.",
 		Summary:    "Iterates over the keys of all nodes with a cursor.",
 		Syntax:     "cursor:string [MATCH match-pattern:pattern] [COUNT count] [TYPE type] [SLOT slot]",

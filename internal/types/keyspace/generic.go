@@ -12,18 +12,18 @@ func genericSpecs() []*command.Spec {
 	sum := []string{"request_policy:multi_shard", "response_policy:agg_sum"}
 	varies := []string{"nondeterministic_output"}
 	return []*command.Spec{
-		{Name: "del", Group: command.Generic, Since: "1.0.0", Arity: -2,
+		{Name: "del", Group: command.Generic, Since: "1.0.0", Arity: -2, Proxy: command.SplitSum,
 			Complexity: "O(N), N being the number of keys; the memory of big values is freed in the background.",
 			Summary:    "Deletes keys.", Syntax: "key...",
 			Flags: command.Write | command.OnlyDeletes, Keys: command.KeyRange(1, -1, 1, command.RM|command.Delete), Tips: sum, Run: del},
-		{Name: "unlink", Group: command.Generic, Since: "4.0.0", Arity: -2,
+		{Name: "unlink", Group: command.Generic, Since: "4.0.0", Arity: -2, Proxy: command.SplitSum,
 			Complexity: "O(N), N being the number of keys; the memory of big values is freed in the background.",
 			Summary:    "Deletes keys without waiting for their memory to be freed.", Syntax: "key...",
 			Flags: command.Write | command.Fast | command.OnlyDeletes, Keys: command.KeyRange(1, -1, 1, command.RM|command.Delete), Tips: sum, Run: del},
-		{Name: "exists", Group: command.Generic, Since: "1.0.0", Arity: -2, Complexity: "O(N), N being the number of keys.",
+		{Name: "exists", Group: command.Generic, Since: "1.0.0", Arity: -2, Proxy: command.SplitSum, Complexity: "O(N), N being the number of keys.",
 			Summary: "Counts which of the keys exist; a key named twice counts twice.", Syntax: "key...",
 			Flags: command.ReadOnly | command.Fast, Keys: command.KeyRange(1, -1, 1, command.RO), Tips: sum, Run: exists},
-		{Name: "touch", Group: command.Generic, Since: "3.2.1", Arity: -2, Complexity: "O(N), N being the number of keys.",
+		{Name: "touch", Group: command.Generic, Since: "3.2.1", Arity: -2, Proxy: command.SplitSum, Complexity: "O(N), N being the number of keys.",
 			Summary: "Updates the last access time of keys and counts those that exist.", Syntax: "key...",
 			Flags: command.ReadOnly | command.Fast, Keys: command.KeyRange(1, -1, 1, command.RO), Tips: sum, Run: touch},
 		{Name: "type", Group: command.Generic, Since: "1.0.0", Arity: 2, Complexity: "O(1)",

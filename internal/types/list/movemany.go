@@ -21,7 +21,7 @@ func moveManySpecs() []*command.Spec {
 		{Name: "lmovem", Group: listGroup, Since: "8.10.0", Arity: -5, Complexity: cost, Syntax: ends + howMany,
 			Summary: "Moves elements from an end of a list to an end of a list and returns them.",
 			Flags:   command.Write | command.DenyOOM, Keys: keys, Run: lmovem},
-		{Name: "blmovem", Group: listGroup, Since: "8.10.0", Arity: -6, Complexity: cost, Syntax: ends + "timeout:double " + howMany,
+		{Name: "blmovem", Group: listGroup, Since: "8.10.0", Arity: -6, TimeoutArg: 5, Complexity: cost, Syntax: ends + "timeout:double " + howMany,
 			Summary: "Moves elements from an end of a list to an end of a list and returns them; blocks until enough are available.",
 			Flags:   command.Write | command.DenyOOM | command.Blocking, Keys: keys, Run: lmovem},
 	}

@@ -19,12 +19,12 @@ func streamReadSpecs() []*command.Spec {
 		return []command.KeySpec{{Flags: command.RO | command.Access, Keyword: "STREAMS", StartFrom: start, Last: -1, Step: 1, Limit: 2}}
 	}
 	return []*command.Spec{
-		{Name: "xread", Group: streamGroup, Since: "5.0.0", Arity: -4,
+		{Name: "xread", Group: streamGroup, Since: "5.0.0", Arity: -4, TimeoutArg: command.AfterBlock,
 			Complexity: "O(N) for each stream, N being the number of entries returned.",
 			Summary:    "Returns the entries after the given IDs from one or more streams. Can block until an entry arrives.",
 			Syntax:     "[COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] STREAMS {streams: key... id...}",
 			Flags:      command.ReadOnly | command.Blocking, Keys: streams(1), Run: xread},
-		{Name: "xreadgroup", Group: streamGroup, Since: "5.0.0", Arity: -7,
+		{Name: "xreadgroup", Group: streamGroup, Since: "5.0.0", Arity: -7, TimeoutArg: command.AfterBlock,
 			Complexity: "O(M) for each stream, M being the number of entries returned; O(N) if N clients wait for the same stream.",
 			Summary:    "Returns new or pending entries for a consumer in a consumer group. Can block until an entry arrives.",
 			Syntax:     "GROUP {group-block: group consumer} [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] [CLAIM min-idle-time:integer] [NOACK] STREAMS {streams: key... id...}",

@@ -87,7 +87,7 @@ var subcommands = []subcommand{
 
 // Spec returns the SENTINEL command of a cluster node.
 func Spec(cl *commands.Cluster, cfg *config.Config) *command.Spec {
-	spec := &command.Spec{Name: "sentinel", Group: command.Cluster, Since: "2.8.4", Arity: -2, Complexity: "Depends on the subcommand",
+	spec := &command.Spec{Name: "sentinel", Group: command.Cluster, Since: "2.8.4", Arity: -2, Proxy: command.AtClient, Complexity: "Depends on the subcommand",
 		Summary: "A container for the commands with which Sentinel clients find the primary."}
 	for _, sub := range subcommands {
 		flags := command.Session | command.Stale | command.Loading | command.NoScript

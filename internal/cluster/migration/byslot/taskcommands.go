@@ -152,7 +152,7 @@ func (m *Mover) replyTasks(c *command.Ctx, selected func(*task) bool) {
 
 // TrimSpec returns the command TRIMSLOTS. m is nil in standalone mode.
 func TrimSpec(m *Mover) *command.Spec {
-	return &command.Spec{Name: "trimslots", Group: command.Server, Since: "8.4.0", Arity: -5, Flags: command.Write | command.OwnLocks | command.AllDBs | command.TrimsSlots,
+	return &command.Spec{Name: "trimslots", Group: command.Server, Since: "8.4.0", Arity: -5, Proxy: command.ClusterOnly, Flags: command.Write | command.OwnLocks | command.AllDBs | command.TrimsSlots,
 		Categories: []string{"keyspace", "dangerous"}, Syntax: "RANGES {ranges: numranges:integer {slots: startslot:integer endslot:integer}...}",
 		Summary: "Deletes the keys of slots that the node does not serve.", Complexity: "O(N) with the keys of the slots",
 		Run: func(c *command.Ctx) { trimSlots(m, c) }}

@@ -1,0 +1,65 @@
+package command
+
+// ProxyRule says how the proxy port treats a command. A subcommand without a rule has that of its container.
+type ProxyRule uint8
+
+const (
+	// AtOwner runs it at the owner of its keys or, if it has none, at the primary of the node's shard.
+	// But the group Connection and the commands with RepliesByPush run AtClient.
+	AtOwner ProxyRule = iota
+
+	AtClient // on the node that has the connection
+	Anywhere // likewise, but any node can run it as part of a transaction
+	LogsIn   // at the client, and may change its user; with NotQueued, it resets the connection
+	Monitors
+
+	ClusterOnly  // refused, as by a standalone server
+	ChangesRole  // refused
+	NeedsSession // needs one session with both the connection's state and all keys
+	Replicates   // likewise, and what follows its reply need not be RESP
+	Tracks       // turns client-side caching on or off
+
+	BeginsMulti
+	CommitsMulti
+	DiscardsMulti
+	Watches
+	Unwatches
+
+	SplitValues // may be split by slot, and replies with a value for each key
+	SplitOK     // likewise, with OK
+	SplitSum    // likewise, with a count
+	PopsLeft    // takes from the first of its keys that is not empty
+	PopsRight
+	PopsNamedEnd
+	PopsMember
+	ScriptByHash
+
+	ListsKeys // of all shards, as do the next three
+	ScansKeys
+	SumsKeys
+	PicksKey
+	OnAllShards
+	OnAllNodes
+	ClearsAllNodes // likewise, so a transaction on one of several shards cannot have it
+	OnAnyNode      // succeeds if it does on some node
+	FindsScripts
+	BesideScripts // must not wait behind a script
+	ChangesFunctions
+	ChangesSettings
+	DescribesServer
+	AwaitsWrites
+
+	Publishes
+	ListsChannels
+	CountsSubscribers
+	CountsPatterns
+)
+
+// AfterBlock is Spec.TimeoutArg for a timeout in milliseconds that follows the option BLOCK.
+const AfterBlock = -1 << 31
+
+// Proxied sets the rule of a spec that a function has made, and returns the spec.
+func (s *Spec) Proxied(rule ProxyRule) *Spec {
+	s.Proxy = rule
+	return s
+}
