@@ -21,7 +21,7 @@ const layerFolders = `
 	types: types/*
 	search: search/*
 	durable: insync changelog snapshot persist aof aside repl ack
-	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
+	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel peers fanout proxy unshard
 	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testseed fakepeer labtest
@@ -134,12 +134,13 @@ const layers = `
 	configmerge: command config clock
 	nodelogin: acl model command config engine resp client
 	bus: protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
-	fanout: bus model command config engine nodelogin resp route client
+	peers: client config engine model nodelogin resp
+	fanout: bus model command config engine peers resp route
 	unshard: clock command disk engine hashslot model stats store
 	proxy: acl clock command config engine hashslot model nodelogin pubsub resp store
 	commands: bus model command config engine insync journal nodelogin nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
-	configsync: ack acl bus model config disk engine function clock configmerge
+	configsync: peers ack acl bus model config disk engine function clock configmerge
 	ondisk: ack aof bus changelog model config disk engine clock
 
 	# users of servers, from outside
@@ -166,7 +167,7 @@ const layers = `
 
 	# the parts of a server process
 	tlsconf: config stats
-	network: model config netio tlsconf
+	network: config netio tlsconf
 	web: acl model config connlimit dashboard health network nodelogin observe
 	process: config connlimit logfmt netio
 	memlimit: config engine evict mem clock netio stats store yield
@@ -175,7 +176,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: search/* ack acl admin aof aside bus changelog clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict peers fanout proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
@@ -17,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/commands"
 	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/server/network"
@@ -27,6 +29,7 @@ func (s *Server) newBus() error {
 	c := s.Config
 	s.busPort = s.findBusPort()
 	s.logins = s.newLogins()
+	s.peers = peers.New(s.ctx, peers.Options{Config: c, Engine: s.engine, Logins: s.logins, View: s.newestView, Dial: s.dialer.Dial})
 	log, replication := s.Log.With(journal.Kind("cluster")), clusterRepl{s.repl, s.changes}
 	s.cluster = commands.New(commands.Options{
 		MayMoveKeys: func(slot int, to *model.NodeView) string { return s.unsharded.MayMoveKeys(slot, to) },
@@ -121,8 +124,8 @@ func (t busTransport) Dial(ctx context.Context, d *net.Dialer, addr string) (net
 	return t.s.env.Dial(ctx, d, addr)
 }
 
-func (t busTransport) DialClientPort(ctx context.Context, a model.Addr) (net.Conn, error) {
-	return t.s.dialer.Node(ctx, a)
+func (t busTransport) OpenClientPort(ctx context.Context, n *model.NodeView) (*client.Conn, error) {
+	return t.s.peers.Open(ctx, n.ID, peers.Partner)
 }
 
 // moveReplicas provides waits for replicas: those on both sides of a MIGRATE, and those of

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/cluster/proxy"
 	"github.com/skeindb/skein/internal/server/netio"
 )
@@ -17,8 +18,8 @@ func (s *Server) newProxy() *proxy.Proxy {
 		LogOffset:  s.changes.LastWrite,
 		ShareUsers: func() { s.keeper.Share(s.ctx, func(string) bool { return true }) },
 		DialSelf:   func() (net.Conn, error) { return s.net.Dial(true) },
-		Dial: func(ctx context.Context, a model.Addr) (net.Conn, error) {
-			conn, err := s.dialer.Peer(ctx, a)
+		Dial: func(ctx context.Context, id model.NodeID) (net.Conn, error) {
+			conn, err := s.peers.Dial(ctx, id, peers.Internal)
 			if tcp, ok := conn.(*net.TCPConn); ok {
 				tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
 			}

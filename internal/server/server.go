@@ -38,6 +38,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/ondisk"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/cluster/proxy"
 	"github.com/skeindb/skein/internal/cluster/unshard"
 	"github.com/skeindb/skein/internal/command"
@@ -111,6 +112,7 @@ type Server struct {
 	proxy      *proxy.Proxy        // likewise
 	unsharded  *unshard.Keeper     // likewise
 	logins     *nodelogin.Logins   // likewise
+	peers      *peers.Peers        // likewise
 	budget     *connlimit.Budget
 	observer   *observe.Observer
 	tls        *tlsconf.Provider
@@ -256,10 +258,10 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 			return nil, err
 		}
 		s.newMover()
-		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Logins: s.logins, Dial: s.dialer.Peer, Context: s.ctx})
+		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Peers: s.peers, Context: s.ctx})
 		s.cmdEnv.Shards = s.shards
 		s.proxy = s.newProxy()
-		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, ACL: s.acl,
+		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, Peers: s.peers, ACL: s.acl,
 			Functions: &s.functions, Ack: &s.ack, SimulatedFS: env.simulatedFS(), Configured: s.enforceLimits})
 	}
 	s.search = ft.New(s.engine, cfg, s.shards.OwnSlots)
@@ -395,6 +397,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		case <-ctx.Done():
 		}
 		s.mover.Start()
+		s.wg.Go(s.peers.Run)
 		s.wg.Go(func() { s.unsharded.Run(ctx) })
 		s.wg.Go(func() { s.keeper.Run(ctx) })
 		s.wg.Go(func() { s.search.Syncer.Run(ctx) })
@@ -430,7 +433,6 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 func (s *Server) closeServices() {
 	if s.mover != nil {
 		s.mover.Close()
-		s.shards.Close()
 		s.proxy.Close()
 	}
 	if s.bus != nil {

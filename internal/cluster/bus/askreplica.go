@@ -11,7 +11,6 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
 )
 
 // What a primary asks of its replicas over a client connection, which every implementation understands.
@@ -22,7 +21,7 @@ var errNotReplica = errors.New("bus: the node is not a replica of this one")
 // statusOf reads a replica's status and its run ID from INFO.
 func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaStatus, process string, err error) {
 	f := map[string]string{}
-	err = b.withClient(ctx, n, nodelogin.Needed, probeTimeout, func(c *client.Conn) error {
+	err = b.withClient(ctx, n, func(c *client.Conn) error {
 		_, err := c.Call("PING") // this needs no right to INFO
 		s.Loading = client.HasCode(err, "LOADING")
 		s.Promoted = s.Loading && callsItselfPrimary(c)
@@ -82,7 +81,7 @@ func (b *Bus) readStatus(f map[string]string, s *model.ReplicaStatus) (err error
 // orderFailover sends CLUSTER FAILOVER FORCE to a replica, if wanted still returns true for the
 // newest view just before.
 func (b *Bus) orderFailover(ctx context.Context, n *model.NodeView, wanted func(*model.View) bool) error {
-	return b.withClient(ctx, n, nodelogin.Needed, probeTimeout, func(c *client.Conn) error {
+	return b.withClient(ctx, n, func(c *client.Conn) error {
 		// Another replica may have been elected meanwhile, and this one may follow it by now.
 		table, err := c.Table()
 		if err != nil {

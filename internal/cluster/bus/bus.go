@@ -128,7 +128,7 @@ type Options struct {
 	// Config has the directives that the bus reads itself: bind-source-addr,
 	// cluster-link-sendbuf-limit, and the credentials for other nodes.
 	Config *config.Config
-	Logins *nodelogin.Logins // nil: the bus logs in to other nodes as Redis does
+	Logins *nodelogin.Logins // nil: the node does not offer the login between nodes
 	Budget *connlimit.Budget // counts accepted links; may be nil
 }
 

@@ -15,12 +15,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/clientcmd"
-
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -552,6 +552,7 @@ type clientPorts struct {
 	dial func(context.Context, model.Addr) (net.Conn, error)
 }
 
-func (c clientPorts) DialClientPort(ctx context.Context, a model.Addr) (net.Conn, error) {
-	return c.dial(ctx, a)
+func (c clientPorts) OpenClientPort(ctx context.Context, n *model.NodeView) (*client.Conn, error) {
+	conn, err := c.dial(ctx, n.Addr)
+	return client.New(conn), err
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
@@ -64,7 +63,7 @@ func (b *Bus) ClearCopies(slot uint16) {
 
 func (b *Bus) clearCopies(ctx context.Context, at *model.NodeView, slot uint16) error {
 	st := b.opt.Engine.Store
-	return b.withClient(ctx, at, nodelogin.Needed, probeTimeout, func(c *client.Conn) error {
+	return b.withClient(ctx, at, func(c *client.Conn) error {
 		if _, err := c.Call("CLUSTER", "REFUSECOPIES", strconv.Itoa(int(slot)), strconv.FormatInt(b.Ticket(), 10)); err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/protocol"
 )
 
@@ -70,7 +69,7 @@ func (b *Bus) watchDivided() {
 
 // keysAt asks a node how many keys of a slot it has, and whether it is importing the slot.
 func (b *Bus) keysAt(ctx context.Context, n *model.NodeView, slot int) (keys int, importing bool, err error) {
-	err = b.withClient(ctx, n, nodelogin.Needed, probeTimeout, func(c *client.Conn) error {
+	err = b.withClient(ctx, n, func(c *client.Conn) error {
 		// Ask for the marker first: once it is gone, no client can create a new key there.
 		table, err := c.Table()
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -22,11 +23,11 @@ type Transport interface {
 	// HandshakeFailed reports a failed TLS handshake with another node, in either direction. It
 	// may be called often.
 	HandshakeFailed(peer string, err error)
-	// DialClientPort connects to a node's client port, with TLS if replication uses it.
-	DialClientPort(ctx context.Context, a model.Addr) (net.Conn, error)
+	// OpenClientPort connects to a node's client port, with the rights of a replication link.
+	OpenClientPort(ctx context.Context, n *model.NodeView) (*client.Conn, error)
 }
 
-// plainTCP is the Transport without TLS.
+// plainTCP is the Transport without TLS and passwords.
 type plainTCP struct{}
 
 func (plainTCP) Opened(string) net.Listener      { return nil }
@@ -37,6 +38,7 @@ func (plainTCP) Dial(ctx context.Context, d *net.Dialer, addr string) (net.Conn,
 	return d.DialContext(ctx, "tcp", addr)
 }
 
-func (t plainTCP) DialClientPort(ctx context.Context, a model.Addr) (net.Conn, error) {
-	return t.Dial(ctx, new(net.Dialer), net.JoinHostPort(a.IP, strconv.Itoa(int(a.Port))))
+func (t plainTCP) OpenClientPort(ctx context.Context, n *model.NodeView) (*client.Conn, error) {
+	conn, err := client.Dial(ctx, net.JoinHostPort(n.Addr.IP, strconv.Itoa(int(n.Addr.Port))))
+	return client.New(conn), err
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
@@ -16,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/configmerge"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
@@ -29,6 +31,7 @@ type Options struct {
 	Clock     *clock.Clock
 	Engine    *engine.Engine
 	Bus       *bus.Bus
+	Peers     *peers.Peers
 	ACL       *acl.ACL
 	Functions *function.Libraries
 	Ack       *ack.Policy
@@ -113,7 +116,7 @@ func (s *node) awaitShared(ctx context.Context) {
 }
 
 // skeinNodes returns the other Skein nodes that can be reached.
-func (s *node) skeinNodes() (peers []configmerge.Peer) {
+func (s *node) skeinNodes() (all []configmerge.Peer) {
 	v := s.Bus.View()
 	for i, n := range v.Nodes {
 		const away = model.FlagFail | model.FlagPFail | model.FlagHandshake | model.FlagNoAddr
@@ -121,9 +124,12 @@ func (s *node) skeinNodes() (peers []configmerge.Peer) {
 			continue
 		}
 		id := n.ID
-		peers = append(peers, configmerge.Peer{ID: id.String(), Ask: func(ctx context.Context, args ...string) (string, error) {
-			return s.Bus.Ask(ctx, id, args...)
+		all = append(all, configmerge.Peer{ID: id.String(), Ask: func(ctx context.Context, args ...string) (string, error) {
+			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+			defer cancel()
+			reply, err := s.Peers.Ask(ctx, id, peers.Replication, args...)
+			return reply.Text(), err
 		}})
 	}
-	return peers
+	return all
 }

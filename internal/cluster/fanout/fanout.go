@@ -7,22 +7,22 @@
 // may have keys of it. That node is asked next, and then the owner again. Whichever way a key moves, it reaches
 // its new node before it leaves the old one, so one of the three answers has it.
 //
-// Read fanout.go (the asking node), serve.go (the asked node and the message), primaries.go, conns.go.
+// Read fanout.go (the asking node), serve.go (the asked node and the message), primaries.go.
 package fanout
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"sync"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/route"
@@ -33,22 +33,15 @@ type Options struct {
 	Config  *config.Config
 	Engine  *engine.Engine
 	Bus     *bus.Bus
-	Logins  *nodelogin.Logins
-	Dial    func(context.Context, model.Addr) (net.Conn, error)
+	Peers   *peers.Peers
 	Context context.Context // ends when the server stops
 }
 
 // Shards implements command.Shards. It is safe for concurrent use.
-type Shards struct {
-	o     Options
-	conns conns
-}
+type Shards struct{ o Options }
 
 // New returns the Shards of a node.
 func New(o Options) *Shards { return &Shards{o: o} }
-
-// Close closes the idle connections.
-func (s *Shards) Close() { s.conns.close() }
 
 const (
 	// settleTime is how long a search waits for the nodes to agree on who serves a slot.
@@ -102,7 +95,6 @@ func (s *Shards) Moving(c *command.Ctx, slot uint16) bool {
 // round asks for the slots in left, and removes those from it that it has a whole answer for.
 func (s *Shards) round(c *command.Ctx, q question, left *model.SlotSet) ([]command.Found, string) {
 	v := viewOf(engine.SessionOf(c).View())
-	s.conns.forget(s.o.Bus.View())
 	owners, assigned := plan{}, 0
 	for _, n := range v.Nodes {
 		if n.Slots.Overlaps(left) {
@@ -176,37 +168,38 @@ func (p plan) add(n *model.NodeView, slot int) {
 func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all answer, errText string) {
 	ctx, cancel := context.WithTimeout(s.o.Context, s.o.Config.NodeTimeout())
 	defer cancel()
-	var wg sync.WaitGroup
-	var mu sync.Mutex
+	type result struct {
+		answer
+		errText string
+	}
+	nodes := slices.Collect(maps.Keys(p))
+	if i := slices.Index(nodes, v.Myself()); i > 0 { // c belongs to this goroutine
+		nodes[0], nodes[i] = nodes[i], nodes[0]
+	}
 	all = answer{served: new(model.SlotSet), shared: map[int]model.NodeID{}}
-	merge := func(a answer, failure string) {
-		mu.Lock()
-		defer mu.Unlock()
-		if failure == "" {
-			all.add(&a)
-		} else if errText == "" {
-			errText = failure // the others may finish, because a cancelled question costs its connection
+	for _, r := range peers.Each(nodes, func(n *model.NodeView) (r result) {
+		q := q
+		if q.slots = p[n]; n == v.Myself() {
+			r.answer, r.errText = s.answer(c, &q)
+		} else {
+			r.answer, r.errText = s.ask(ctx, n, &q)
 		}
-	}
-	for n, slots := range p {
-		if q := q; n != v.Myself() {
-			q.slots = slots
-			wg.Go(func() { merge(s.ask(ctx, v, n, &q)) })
+		return r
+	}) {
+		if r.errText != "" {
+			return all, r.errText
 		}
+		all.add(&r.answer)
 	}
-	if q.slots = p[v.Myself()]; q.slots != nil {
-		merge(s.answer(c, &q))
-	}
-	wg.Wait()
-	return all, errText
+	return all, ""
 }
 
 // ask asks another node.
-func (s *Shards) ask(ctx context.Context, v *model.View, n *model.NodeView, q *question) (a answer, errText string) {
+func (s *Shards) ask(ctx context.Context, n *model.NodeView, q *question) (a answer, errText string) {
 	err := errors.New("it has failed")
 	if !n.Flags.Has(model.FlagFail) {
 		var reply resp.Reply
-		if reply, err = s.exchange(ctx, v, n, q.append(nil)); err == nil {
+		if reply, err = s.o.Peers.Ask(ctx, n.ID, peers.Internal, q.args()...); err == nil {
 			a, err = parseAnswer(&reply, q.slots, s.o.Engine.Store.DB(q.db).SlotOf)
 		}
 	}
@@ -217,7 +210,7 @@ func (s *Shards) ask(ctx context.Context, v *model.View, n *model.NodeView, q *q
 	case errors.As(err, &refusal) && refusal.Code() == "TRYAGAIN":
 		return a, string(refusal)
 	case errors.As(err, &refusal) && refusal.Code() == "ERR":
-		return a, fmt.Sprintf("ERR The command needs all shards, but node %s (%s) has refused it: %v", n.ID, s.address(n), err)
+		return a, fmt.Sprintf("ERR The command needs all shards, but %s has refused it: %v", s.o.Peers.Name(n), err)
 	}
-	return a, fmt.Sprintf("CLUSTERDOWN The command needs all shards, but node %s (%s) has not answered: %v", n.ID, s.address(n), err)
+	return a, fmt.Sprintf("CLUSTERDOWN The command needs all shards, but %s has not answered: %v", s.o.Peers.Name(n), err)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -17,9 +18,8 @@ const slotlessTimeout = time.Second
 func (s *Shards) Primaries() (all []command.Primary) {
 	v := s.o.Bus.View()
 	for _, n := range v.Nodes {
-		const absent = model.FlagFail | model.FlagPFail | model.FlagHandshake | model.FlagNoAddr
 		serves, timeout := !n.Slots.Empty(), s.o.Config.NodeTimeout()
-		if n == v.Myself() || !serves && (!n.Flags.Has(model.FlagPrimary) || n.Flags&absent != 0 || n.Witness || !n.Skein) {
+		if n == v.Myself() || !serves && (!n.Flags.Has(model.FlagPrimary) || !peers.Reachable(n) || n.Witness || !n.Skein) {
 			continue
 		} else if !serves {
 			timeout = slotlessTimeout
@@ -27,13 +27,13 @@ func (s *Shards) Primaries() (all []command.Primary) {
 		ask := func(args ...string) (resp.Reply, error) {
 			ctx, cancel := context.WithTimeout(s.o.Context, timeout)
 			defer cancel()
-			reply, err := s.exchange(ctx, v, n, resp.AppendCommandStrings(nil, args...))
-			if err != nil {
-				return reply, fmt.Errorf("node %s (%s) has not answered: %w", n.ID, s.address(n), err)
-			} else if err = reply.Err(); err != nil {
-				return reply, fmt.Errorf("node %s (%s) has refused it: %w", n.ID, s.address(n), err)
+			reply, err := s.o.Peers.Ask(ctx, n.ID, peers.Internal, args...)
+			if reply.Err() != nil {
+				err = fmt.Errorf("%s has refused it: %w", s.o.Peers.Name(n), err)
+			} else if err != nil {
+				err = fmt.Errorf("%s has not answered: %w", s.o.Peers.Name(n), err)
 			}
-			return reply, nil
+			return reply, err
 		}
 		all = append(all, command.Primary{ID: n.ID.String(), HasSlots: serves, Failed: n.Flags.Has(model.FlagFail), Ask: ask})
 	}

@@ -64,15 +64,18 @@ func Spec(s *Shards) *command.Spec {
 		}}
 }
 
-func (q *question) append(dst []byte) []byte {
+func (q *question) args() []string {
 	mode := "OWNER"
 	if q.asking {
 		mode = "ASKING"
 	} else if q.again {
 		mode = "AGAIN"
 	}
-	head := [][]byte{[]byte("CLUSTER"), []byte("SEARCHSHARD"), strconv.AppendInt(nil, int64(q.db), 10), q.slots[:], []byte(mode), []byte(q.spec.Name)}
-	return resp.AppendCommand(dst, append(head, q.argv[1:]...)...)
+	args := []string{"CLUSTER", "SEARCHSHARD", strconv.Itoa(q.db), string(q.slots[:]), mode, q.spec.Name}
+	for _, arg := range q.argv[1:] {
+		args = append(args, string(arg))
+	}
+	return args
 }
 
 func (s *Shards) serve(c *command.Ctx) {

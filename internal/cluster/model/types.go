@@ -64,15 +64,6 @@ type Addr struct {
 	BusPort uint16
 }
 
-// PeerPort returns the client port that other nodes use, and whether it is the TLS port. That is so
-// with tls-cluster, or if the node has no other.
-func (a Addr) PeerPort(tlsCluster bool) (port uint16, secure bool) {
-	if tlsCluster || a.Port == 0 {
-		return a.TLSPort, true
-	}
-	return a.Port, false
-}
-
 // SlotMark is an open slot of the local node: Slot is migrating to, or
 // importing from, Node.
 type SlotMark struct {

@@ -107,7 +107,7 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 		// A login that gives no more than AUTH outlasts its password, as AUTH does. So replicas stay
 		// connected when requirepass is changed before their masterauth.
 		likeAuth := h.method == byPassword && h.user == h.owner
-		l.grant(s, func(v *model.View) bool { return check(v, !likeAuth) == "" })
+		l.grant(s, &h, func(v *model.View) bool { return check(v, !likeAuth) == "" })
 		c.OK()
 		return ""
 	}
@@ -140,11 +140,7 @@ func (l *Logins) keysFor(h *hello) (keys []key) {
 		return keys
 	}
 	// While a password is being introduced, the dialer may need more proof than this node does.
-	keys = []key{passwordKey("")}
-	for _, c := range l.passwords() {
-		keys = append(keys, c.key)
-	}
-	return keys
+	return slices.Compact([]key{passwordKey(""), passwordKey(l.o.Config.MasterAuth.Get()), passwordKey(l.o.Config.RequirePass.Get())})
 }
 
 func (l *Logins) secretKeys() (keys []key) {
@@ -165,19 +161,7 @@ func (l *Logins) entitled(h *hello) bool {
 		return true
 	}
 	owner := l.o.ACL.ByName(h.owner)
-	if owner == nil {
-		return false
-	}
-	rights := owner.Rights()
-	if rights == nil || h.user == h.owner {
-		return true
-	}
-	psync := l.o.Engine.Table.ByName("psync")
-	if h.user != "" || psync == nil {
-		return false
-	}
-	lack, _ := rights.Check(engine.Call{Spec: psync, Argv: [][]byte{[]byte("psync"), []byte("?"), []byte("-1")}, DBs: l.o.Engine.Store.DBs()})
-	return lack == engine.LackNothing
+	return owner != nil && (owner.Rights() == nil || h.user == h.owner || h.user == "" && l.mayRun(h.owner, "psync ? -1"))
 }
 
 // LogInInternal implements engine.Peers.
@@ -192,7 +176,7 @@ func (l *Logins) LogInInternal(c *command.Ctx, secret []byte) {
 	s.LogInInternal(allows)
 	renewals := v.SecretRenewals
 	_, searches := secretUsers(v)
-	l.grant(s, func(v *model.View) bool {
+	l.grant(s, nil, func(v *model.View) bool {
 		redis, oldSkein := secretUsers(v)
 		return v.SecretRenewals == renewals && (oldSkein || redis && !searches)
 	})
@@ -220,10 +204,17 @@ func secretUsers(v *model.View) (redis, oldSkein bool) {
 	return redis, oldSkein
 }
 
+// grant is a login that this node has accepted.
+type grant struct {
+	hello    *hello // nil after Redis's internal secret
+	valid    func(*model.View) bool
+	shielded bool // under Logins.mu
+}
+
 // grant notes the login of a session, which has just been logged in.
-func (l *Logins) grant(s *engine.Session, valid func(*model.View) bool) {
+func (l *Logins) grant(s *engine.Session, h *hello, valid func(*model.View) bool) {
 	l.mu.Lock()
-	l.granted[s] = valid
+	l.granted[s] = &grant{hello: h, valid: valid}
 	l.mu.Unlock()
 	if !valid(l.o.View()) { // Recheck may have run since the last check
 		s.Kill()
@@ -247,8 +238,8 @@ func (l *Logins) Recheck() {
 	var ended []*engine.Session
 	l.mu.Lock()
 	v := l.o.View()
-	for s, valid := range l.granted {
-		if !valid(v) {
+	for s, g := range l.granted {
+		if !g.shielded && !g.valid(v) {
 			ended = append(ended, s)
 			delete(l.granted, s)
 		}
@@ -264,4 +255,31 @@ func (l *Logins) Granted(s *engine.Session) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.granted[s] != nil
+}
+
+// Trusted reports whether a session is an internal connection that has proved full trust, and not only the right to
+// PSYNC. That takes the cluster-secret, or the password of a user who may run ACL SYNC, unless anyone may run that here.
+func (l *Logins) Trusted(s *engine.Session) bool {
+	l.mu.Lock()
+	g := l.granted[s]
+	l.mu.Unlock()
+	return s.IsInternal() && g != nil && g.hello != nil && (g.hello.method == bySecret || l.trusts(g.hello.owner))
+}
+
+// Shield runs a change of passwords or secrets for a command of s. If that ends the login of s, it is closed only after the reply.
+func (l *Logins) Shield(s *engine.Session, change func()) {
+	l.mu.Lock()
+	g := l.granted[s]
+	if g != nil {
+		g.shielded = true
+	}
+	l.mu.Unlock()
+	change()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if g != nil {
+		if g.shielded = !g.valid(l.o.View()); g.shielded {
+			s.CloseAfterReply()
+		}
+	}
 }

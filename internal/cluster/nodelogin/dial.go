@@ -1,6 +1,7 @@
 package nodelogin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -49,8 +50,15 @@ func Of(user string) Rights { return Rights{user} }
 // conn with the same check on this side: once the member is forgotten or this node has given up the
 // secret or password, a Write closes it and returns ErrEnded.
 func (l *Logins) LogIn(ctx context.Context, conn net.Conn, id model.NodeID, rights Rights) (net.Conn, error) {
-	return l.logInWith(ctx, conn, id, rights, l.credentials())
+	list := l.Credentials(ctx).list()
+	if rights == Internal && len(list) > 1 && !list[0].full && list[1].full && list[1].password != "" {
+		list[0], list[1] = list[1], list[0] // requirepass proves more than a restricted masteruser
+	}
+	return l.logInWith(ctx, conn, id, rights, list)
 }
+
+// ProvedTrust is Logins.Trusted for the node at the other end of a connection that LogIn has returned.
+func ProvedTrust(conn net.Conn) bool { return conn.(*guarded).credential.full }
 
 func (l *Logins) logInWith(ctx context.Context, conn net.Conn, id model.NodeID, rights Rights, credentials []credential) (net.Conn, error) {
 	switch n := l.awaitAnswer(ctx, id); {
@@ -105,14 +113,14 @@ const (
 // AsReplicationUser logs in with the rights of masteruser. If it returns no connection and no error,
 // the caller goes on as Redis does, and sends AUTH if masterauth is set.
 func (l *Logins) AsReplicationUser(ctx context.Context, conn net.Conn, id model.NodeID, trust Trust) (net.Conn, error) {
-	user := defaultUser
-	if l.o.Config.MasterAuth.Get() != "" {
-		user = l.passwords()[0].owner
-	} else if trust == Needed || !l.o.ACL.Required() && l.o.Config.RequirePass.Get() == "" {
+	user, own := defaultUser, l.Credentials(ctx)
+	if own.masterAuth != "" {
+		user = cmp.Or(own.masterUser, defaultUser)
+	} else if trust == Needed || !own.protected {
 		return nil, nil // there is no password to protect
 	}
-	credentials := l.credentials()
-	if trust == Needed && l.o.Config.MasterUser.Get() == "" {
+	credentials := own.list()
+	if trust == Needed && own.masterUser == "" {
 		// As in Redis, a wrong masterauth fails, even at a node that needs no password.
 		credentials = credentials[:min(1, len(credentials))]
 	}
@@ -133,25 +141,6 @@ func (l *Logins) AsReplicationUser(ctx context.Context, conn net.Conn, id model.
 func (l *Logins) provedOnBus(id model.NodeID) bool {
 	n := member(l.o.View(), id)
 	return n != nil && n.Answers && !l.o.Config.BusIsOpen()
-}
-
-// credentials returns what this node tries, in this order.
-func (l *Logins) credentials() []credential {
-	if secret := l.o.Config.ClusterSecret.Get(); secret != "" {
-		return []credential{{method: bySecret, key: secretKey(secret)}}
-	}
-	list := l.passwords()
-	if !l.UsesPasswords() || !l.o.Config.BusIsOpen() { // the other node then need not prove anything
-		list = append(list, passwordOf(defaultUser, ""))
-	}
-	return list
-}
-
-// UsesPasswords reports whether a password gives rights at this node that a client without one lacks: the
-// default user needs one, or that user is restricted and nodes log in as another.
-func (l *Logins) UsesPasswords() bool {
-	return l.o.ACL.Required() || l.o.ACL.First().Rights() != nil &&
-		slices.ContainsFunc(l.passwords(), func(c credential) bool { return c.owner != defaultUser })
 }
 
 // answerWait is how long a node waits to hear from a member over the bus, after a start or a lost link. It then
@@ -261,5 +250,5 @@ func (g *guarded) valid() bool {
 	if g.credential.method == bySecret {
 		return slices.Contains(l.secretKeys(), g.credential.key)
 	}
-	return slices.Contains(l.credentials(), g.credential)
+	return slices.Contains(l.Credentials(context.Background()).list(), g.credential)
 }

@@ -12,7 +12,7 @@ var InternalRights = internalRights
 
 // LogInWithHash tries to log in with the hash of a password alone.
 func (l *Logins) LogInWithHash(conn net.Conn, to model.NodeID, password string) error {
-	c := passwordOf(defaultUser, password)
+	c := credential{method: byPassword, key: passwordKey(password), owner: defaultUser, password: password}
 	c.password = ""
 	return l.prove(conn, hello{from: l.o.View().Myself().ID, to: to, method: byPassword, owner: c.owner}, c)
 }

@@ -16,7 +16,6 @@
 package nodelogin
 
 import (
-	"cmp"
 	"sync"
 
 	"github.com/skeindb/skein/internal/base/config"
@@ -39,38 +38,12 @@ type Logins struct {
 
 	mu      sync.Mutex // a leaf
 	pending map[*engine.Session]*attempt
-	granted map[*engine.Session]func(*model.View) bool // whether the login is still valid
+	granted map[*engine.Session]*grant
 }
 
 // New returns the Logins of a node.
 func New(o Options) *Logins {
-	return &Logins{o: o, pending: map[*engine.Session]*attempt{}, granted: map[*engine.Session]func(*model.View) bool{}}
-}
-
-const defaultUser = "default"
-
-// credential is something with which a node can prove that it belongs to the cluster.
-type credential struct {
-	method   method
-	key      key
-	owner    string // with byPassword: the user
-	password string
-}
-
-func passwordOf(user, password string) credential {
-	return credential{byPassword, passwordKey(password), user, password}
-}
-
-// passwords returns the passwords that this node knows in clear text, the best first.
-func (l *Logins) passwords() (list []credential) {
-	c := l.o.Config
-	if password := c.MasterAuth.Get(); password != "" {
-		list = append(list, passwordOf(cmp.Or(c.MasterUser.Get(), defaultUser), password))
-	}
-	if own := passwordOf(defaultUser, c.RequirePass.Get()); own.password != "" && (list == nil || list[0] != own) {
-		list = append(list, own)
-	}
-	return list
+	return &Logins{o: o, pending: map[*engine.Session]*attempt{}, granted: map[*engine.Session]*grant{}}
 }
 
 // member returns a node that has completed its handshake and has not been forgotten, or nil.

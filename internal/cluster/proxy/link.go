@@ -260,7 +260,7 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name string) (conn net
 	case n == v.Myself():
 		conn, err = p.o.DialSelf()
 	default:
-		conn, err = p.o.Dial(setup, n.Addr)
+		conn, err = p.o.Dial(setup, n.ID)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -51,7 +51,7 @@ type Options struct {
 	LogOffset  func() int64       // the end of the last write in the change log
 	ShareUsers func()             // gives the other nodes the changes of users so far (cluster-acl-sync)
 
-	Dial     func(context.Context, model.Addr) (net.Conn, error)
+	Dial     func(context.Context, model.NodeID) (net.Conn, error)
 	DialSelf func() (net.Conn, error) // its other end reports Inside
 }
 

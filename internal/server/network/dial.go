@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/server/tlsconf"
 )
 
@@ -30,12 +29,6 @@ func (d *Dialer) MigrationTarget(ctx context.Context, host, port string) (net.Co
 	return d.Dial(ctx, host, port, d.Config.TLSCluster.Get(), false)
 }
 
-// Peer connects to the client port of a cluster node, for the commands of clients.
-func (d *Dialer) Peer(ctx context.Context, a model.Addr) (net.Conn, error) {
-	port, secure := a.PeerPort(d.Config.TLSCluster.Get())
-	return d.Dial(ctx, a.IP, strconv.Itoa(int(port)), secure, false)
-}
-
 // Dial connects to a server, with TLS if secure is set and with MPTCP if multipath is.
 func (d *Dialer) Dial(ctx context.Context, host, port string, secure, multipath bool) (net.Conn, error) {
 	nd := net.Dialer{KeepAlive: -1}
@@ -50,13 +43,4 @@ func (d *Dialer) Dial(ctx context.Context, host, port string, secure, multipath 
 		return conn, err
 	}
 	return d.TLS.Handshake(ctx, conn)
-}
-
-// Node connects to the client port of a cluster node, as replication would.
-func (d *Dialer) Node(ctx context.Context, a model.Addr) (net.Conn, error) {
-	port, secure := a.Port, d.Config.TLSReplication.Get()
-	if secure {
-		port = a.TLSPort
-	}
-	return d.Dial(ctx, a.IP, strconv.Itoa(int(port)), secure, false)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/server/network"
 )
 
-// Passwords go to the TLS port if the nodes use TLS, and forwarded commands if a node has no other.
+// Passwords go to the TLS port if the nodes use TLS.
 func TestDialsTheTLSPort(t *testing.T) {
 	var s server
 	var dialed string
@@ -30,8 +30,5 @@ func TestDialsTheTLSPort(t *testing.T) {
 		if s.dial(t.Context(), "127.0.0.1:1"); dialed != want {
 			t.Errorf("with tls-replication %s the dashboard dials %s, want %s", setting, dialed, want)
 		}
-	}
-	if s.Dialer.Peer(t.Context(), model.Addr{IP: "127.0.0.1", TLSPort: 3}); dialed != "127.0.0.1:3" {
-		t.Errorf("a node that has only a TLS port is dialed at %s", dialed)
 	}
 }

@@ -1,0 +1,100 @@
+package nodelogin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+const defaultUser = "default"
+
+// credential is something with which a node can prove that it belongs to the cluster.
+type credential struct {
+	method   method
+	key      key
+	owner    string // with byPassword: the user
+	password string
+	full     bool // whoever knows it has full trust: see Logins.Trusted
+}
+
+// Credentials are all that a node logs in with at one moment. They can be compared.
+type Credentials struct {
+	secret, masterUser, masterAuth, requirePass string
+
+	protected               bool // clients need a password
+	needsProof              bool // a node that knows no password may be a stranger
+	masterFull, defaultFull bool // see credential.full
+}
+
+type keptCredentials struct{}
+
+// KeepCredentials returns a context under which logins use the present credentials, even after they have changed.
+// A node needs that to tell the others of that very change.
+func (l *Logins) KeepCredentials(ctx context.Context) context.Context {
+	return context.WithValue(ctx, keptCredentials{}, l.Credentials(ctx))
+}
+
+// Credentials returns what logins under ctx use.
+func (l *Logins) Credentials(ctx context.Context) Credentials {
+	if kept, ok := ctx.Value(keptCredentials{}).(Credentials); ok {
+		return kept
+	}
+	c := l.o.Config
+	return Credentials{secret: c.ClusterSecret.Get(), masterUser: c.MasterUser.Get(), masterAuth: c.MasterAuth.Get(), requirePass: c.RequirePass.Get(),
+		protected: l.o.ACL.Required() || c.RequirePass.Get() != "", needsProof: l.UsesPasswords() && c.BusIsOpen(),
+		masterFull: l.trusts(cmp.Or(c.MasterUser.Get(), defaultUser)), defaultFull: l.trusts(defaultUser)}
+}
+
+// AuthArgs returns the AUTH command for a node without this login, or nil.
+func (c Credentials) AuthArgs() []string { return resp.AuthArgs(c.masterUser, c.masterAuth) }
+
+// list returns what the node tries, in this order.
+func (c Credentials) list() (list []credential) {
+	if c.secret != "" {
+		return []credential{{method: bySecret, key: secretKey(c.secret), full: true}}
+	}
+	if c.masterAuth != "" {
+		list = append(list, credential{byPassword, passwordKey(c.masterAuth), cmp.Or(c.masterUser, defaultUser), c.masterAuth, c.masterFull})
+	}
+	if c.requirePass != "" {
+		list = append(list, credential{byPassword, passwordKey(c.requirePass), defaultUser, c.requirePass, c.defaultFull})
+	}
+	if !c.needsProof {
+		list = append(list, credential{byPassword, passwordKey(""), defaultUser, "", c.defaultFull})
+	}
+	return slices.Compact(list)
+}
+
+// UsesPasswords reports whether a password gives rights at this node that a client without one lacks: the
+// default user needs one, or that user is restricted and nodes log in as another.
+func (l *Logins) UsesPasswords() bool {
+	c := l.o.Config
+	return l.o.ACL.Required() || l.o.ACL.First().Rights() != nil && c.MasterAuth.Get() != "" && cmp.Or(c.MasterUser.Get(), defaultUser) != defaultUser
+}
+
+// trusts reports whether someone with a user's password could replace this node's users.
+func (l *Logins) trusts(user string) bool {
+	return l.mayRun(user, "acl sync") || !l.o.ACL.Required() && l.mayRun(defaultUser, "acl sync")
+}
+
+// mayRun reports whether a user is enabled, and may run a command.
+func (l *Logins) mayRun(user, line string) bool {
+	account := l.o.ACL.ByName(user)
+	if account == nil {
+		return false
+	}
+	rights, argv := account.Rights(), bytes.Fields([]byte(line))
+	if rights == nil {
+		return true
+	}
+	spec := l.o.Engine.Table.Written(argv)
+	if spec == nil {
+		return false
+	}
+	lack, _ := rights.Check(engine.Call{Spec: spec, Argv: argv, DBs: l.o.Engine.Store.DBs()})
+	return lack == engine.LackNothing
+}
