@@ -95,6 +95,7 @@ const (
 	FeatureCompact                       // reads the compact header and short gossip (membership/digest.go)
 	FeatureLogin                         // has the login between nodes, and needs no internal secret (membership/secret.go)
 	FeatureSwapDB                        // applies SWAPDB from its primary
+	FeatureCatalog                       // has the catalog of definitions, and all else that came with release 0.5.0
 )
 
 // Secret is an internal secret. The zero value is none.

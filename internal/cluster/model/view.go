@@ -176,6 +176,7 @@ type NodeView struct {
 	Skein         bool   // another node that has sent a cluster id, as only Skein nodes do
 	Witness       bool
 	SwapsDBs      bool   // another node that has FeatureSwapDB
+	Catalog       bool   // another node that has FeatureCatalog
 	Health        Health // as the node last told it
 	FormerAddr    Addr   // with FlagNoAddr, where another node has answered since this process started
 	SecretKind    SecretKind

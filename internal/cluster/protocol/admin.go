@@ -267,7 +267,8 @@ func (m *Machine) reset(c model.Reset) error {
 	m.members.Admission.ClearBlacklist()
 	s.Flags &^= model.FlagMigrateTo
 	if c.Hard {
-		m.nodes.CurrentEpoch, m.nodes.LastVoteEpoch, s.ConfigEpoch = 0, 0, 0
+		m.nodes.ResetEpochs()
+		s.ConfigEpoch = 0
 		m.nodes.Rename(s, m.env.RandomID())
 		m.out.ClaimNow = true
 		s.Shard = m.env.RandomID()

@@ -164,12 +164,11 @@ func TestAddDelSlots(t *testing.T) {
 // BUMPEPOCH and SET-CONFIG-EPOCH.
 func TestEpochCommands(t *testing.T) {
 	l := newLab(t, []labNode{{name: "a", flags: model.FlagPrimary}})
-	l.m.nodes.CurrentEpoch = 0
-	l.m.nodes.LastVoteEpoch = 0
+	l.m.nodes.ResetEpochs()
 	if got, want := l.admin(model.SetConfigEpoch{Epoch: -1}), "ERR Invalid config epoch specified: -1"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := l.admin(model.SetConfigEpoch{Epoch: 7}); got != "" || l.m.self.ConfigEpoch != 7 || l.m.nodes.CurrentEpoch != 7 {
+	if got := l.admin(model.SetConfigEpoch{Epoch: 7}); got != "" || l.m.self.ConfigEpoch != 7 || l.m.nodes.CurrentEpoch() != 7 {
 		t.Errorf("%q: %d", got, l.m.self.ConfigEpoch)
 	}
 	if got, want := l.admin(model.SetConfigEpoch{Epoch: 8}), "ERR Node config epoch is already non-zero"; got != want {
@@ -186,8 +185,8 @@ func TestEpochCommands(t *testing.T) {
 	if r := bump(); r.Bumped || r.Epoch != 7 {
 		t.Errorf("already the greatest: %+v", r)
 	}
-	l.m.nodes.CurrentEpoch = 9
-	if r := bump(); !r.Bumped || r.Epoch != 10 || l.m.nodes.CurrentEpoch != 10 {
+	l.m.nodes.RaiseEpoch(9)
+	if r := bump(); !r.Bumped || r.Epoch != 10 || l.m.nodes.CurrentEpoch() != 10 {
 		t.Errorf("bump: %+v", r)
 	}
 	l = observerLab(t)
@@ -425,13 +424,13 @@ func TestReset(t *testing.T) {
 		w := newCluster(t, []int{1, 0, 0})
 		p := w.peers[3]
 		p.keys[3] = 9
-		id, shard, epoch := w.id(3), p.m.self.Shard, p.m.nodes.CurrentEpoch
+		id, shard, epoch := w.id(3), p.m.self.Shard, p.m.nodes.CurrentEpoch()
 		p.must(model.Reset{Hard: hard})
 		s := p.m.self
 		if len(p.m.nodes.All) != 1 || !s.IsPrimary() || s.Primary != nil || s.SlotCount != 0 || p.Keys() != 0 {
 			t.Errorf("hard %v: %d nodes, %04x, %d slots, %d keys", hard, len(p.m.nodes.All), s.Flags, s.SlotCount, p.Keys())
 		}
-		if (s.ID != id) != hard || s.Shard == shard || (p.m.nodes.CurrentEpoch != epoch) != hard {
+		if (s.ID != id) != hard || s.Shard == shard || (p.m.nodes.CurrentEpoch() != epoch) != hard {
 			t.Errorf("hard %v: id, shard or epoch", hard)
 		}
 		w.peers[0].keys[1] = 1

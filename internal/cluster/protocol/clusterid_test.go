@@ -154,7 +154,7 @@ func TestForeignNodeByGossip(t *testing.T) {
 		if n == nil || n.Out == nil {
 			t.Fatalf("id %d: a node told by gossip is not dialled", id)
 		}
-		epoch := l.m.nodes.CurrentEpoch
+		epoch := l.m.nodes.CurrentEpoch()
 		l.step(model.LinkUp{Link: n.Out.Id})
 		l.step(model.Recv{Link: n.Out.Id, PeerIP: "10.0.0.9", LocalIP: "10.0.0.1", Msg: &model.Message{Type: model.TypePong, Sender: nid("e"),
 			Flags: model.FlagPrimary, Port: 7000, BusPort: 17000, ClusterID: id, ConfigEpoch: 50, CurrentEpoch: 50, Slots: third(0)}})
@@ -164,8 +164,8 @@ func TestForeignNodeByGossip(t *testing.T) {
 			}
 			continue
 		}
-		if l.node("e") != nil || l.m.self.SlotCount == 0 || l.m.nodes.CurrentEpoch != epoch {
-			t.Errorf("a foreign node is a member: %v, own slots %d, epoch %d, was %d", l.node("e") != nil, l.m.self.SlotCount, l.m.nodes.CurrentEpoch, epoch)
+		if l.node("e") != nil || l.m.self.SlotCount == 0 || l.m.nodes.CurrentEpoch() != epoch {
+			t.Errorf("a foreign node is a member: %v, own slots %d, epoch %d, was %d", l.node("e") != nil, l.m.self.SlotCount, l.m.nodes.CurrentEpoch(), epoch)
 		}
 		if tell() != nil {
 			t.Errorf("the foreign node is back at once")

@@ -295,8 +295,8 @@ func (m *Machine) failedPrimaryRank() int {
 // the voters must judge for themselves whether the primary has failed: this replica's FAIL may be
 // outdated, after a pause or a start from an old nodes.conf.
 func (m *Machine) askForVotes(manual bool) {
-	m.nodes.CurrentEpoch++
-	m.authEpoch, m.authAgain = m.nodes.CurrentEpoch, 0
+	m.nodes.NewEpoch()
+	m.authEpoch, m.authAgain = m.nodes.CurrentEpoch(), 0
 	m.authFirst = cmp.Or(m.authFirst, m.authEpoch)
 	m.reserveOwnVote()
 	m.out.ViewChanged = true
@@ -324,7 +324,7 @@ func (m *Machine) askForVotes(manual bool) {
 // askAgain repeats the request of an early election, once, to the voters that have not
 // answered. The first request may have overtaken the FAIL message on its way to them.
 func (m *Machine) askAgain() {
-	if m.authAgain == 0 || m.env.Now.Mono < m.authAgain || m.nodes.CurrentEpoch != m.authEpoch {
+	if m.authAgain == 0 || m.env.Now.Mono < m.authAgain || m.nodes.CurrentEpoch() != m.authEpoch {
 		return
 	}
 	m.authAgain = 0
@@ -375,10 +375,10 @@ func (m *Machine) vote(r *node, msg *model.Message) {
 	}
 	p := r.Primary
 	switch {
-	case msg.CurrentEpoch < m.nodes.CurrentEpoch:
+	case msg.CurrentEpoch < m.nodes.CurrentEpoch():
 		deny("its epoch is older than ours", model.Event{})
 		return
-	case m.nodes.LastVoteEpoch == m.nodes.CurrentEpoch:
+	case m.nodes.LastVoteEpoch == m.nodes.CurrentEpoch():
 		deny("already voted in this epoch", model.Event{})
 		return
 	case r.IsPrimary():
@@ -422,14 +422,14 @@ func (m *Machine) vote(r *node, msg *model.Message) {
 		m.slots.Claims.SendUpdate(r.Out, owner)
 		return
 	}
-	m.nodes.LastVoteEpoch = m.nodes.CurrentEpoch
-	m.safe.Voter.NoteVote(p, m.nodes.CurrentEpoch)
+	m.nodes.LastVoteEpoch = m.nodes.CurrentEpoch()
+	m.safe.Voter.NoteVote(p, m.nodes.CurrentEpoch())
 	m.out.ViewChanged = true
 	p.Voted = m.env.Now.Mono
 	m.out.Save(true)
 	m.safe.Voter.TellRecords(r)
 	m.links.Send(r.Out, m.links.Header(model.TypeAuthAck))
-	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "vote granted", Epoch: m.nodes.CurrentEpoch, Slot: -1, Other: p.ID}, r)
+	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "vote granted", Epoch: m.nodes.CurrentEpoch(), Slot: -1, Other: p.ID}, r)
 }
 
 // countVote counts a vote (an ACK).

@@ -143,7 +143,8 @@ func TestVoteOfAJustPromotedVoterCounts(t *testing.T) {
 			{name: "d", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
 			{name: "e", flags: model.FlagReplica, primary: "d"},
 		})
-		l.m.nodes.CurrentEpoch = 4 // in which e has won
+		l.m.nodes.ResetEpochs()
+		l.m.nodes.RaiseEpoch(4) // in which e has won
 		l.admin(model.Failover{Mode: model.FailoverForce})
 		l.elect()
 		first := "c"

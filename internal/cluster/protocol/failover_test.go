@@ -10,7 +10,7 @@ import (
 // its replica; when it returns it follows the winner.
 func TestFailover(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
-	epoch := w.peers[0].m.nodes.CurrentEpoch
+	epoch := w.peers[0].m.nodes.CurrentEpoch()
 	w.crash(0)
 	took := w.until(10*testTimeout, "replica 3 is a primary everywhere and the state ok", func() bool {
 		return w.peers[3].m.self.IsPrimary() && w.all(func(p *peer) bool {
@@ -110,14 +110,14 @@ func TestRestartOfAll(t *testing.T) {
 	epochs := make([]uint64, len(w.peers))
 	for i := range w.peers {
 		w.peers[i].must(model.SaveConfig{})
-		epochs[i] = w.peers[i].m.nodes.CurrentEpoch
+		epochs[i] = w.peers[i].m.nodes.CurrentEpoch()
 		w.crash(i)
 	}
 	w.run(5 * testTimeout)
 	for i := range w.peers {
 		id := w.id(i)
 		w.restart(i)
-		if w.id(i) != id || w.peers[i].m.nodes.CurrentEpoch != epochs[i] {
+		if w.id(i) != id || w.peers[i].m.nodes.CurrentEpoch() != epochs[i] {
 			t.Errorf("node %d: id or epoch changed", i)
 		}
 	}
@@ -137,7 +137,7 @@ func TestManualFailover(t *testing.T) {
 	old, next := w.peers[0], w.peers[3]
 	old.offset, next.offset = 500, 400 // the replica lags
 	w.run(200)
-	epoch := next.m.nodes.CurrentEpoch
+	epoch := next.m.nodes.CurrentEpoch()
 	next.must(model.Failover{})
 	w.run(1000)
 	if next.m.self.IsPrimary() {
@@ -350,7 +350,7 @@ func TestForcedFailovers(t *testing.T) {
 
 	w.partition([]int{4}, []int{0, 1, 2, 3, 5})
 	w.peers[4].must(model.Failover{Mode: model.FailoverTakeover})
-	if s := w.peers[4].m.self; !s.IsPrimary() || s.SlotCount == 0 || s.ConfigEpoch != w.peers[4].m.nodes.CurrentEpoch {
+	if s := w.peers[4].m.self; !s.IsPrimary() || s.SlotCount == 0 || s.ConfigEpoch != w.peers[4].m.nodes.CurrentEpoch() {
 		t.Errorf("takeover: %04x, %d slots", s.Flags, s.SlotCount)
 	}
 	w.heal()

@@ -11,7 +11,7 @@ func (m *Machine) fillHeader(msg *model.Message, t model.Type) {
 	msg.Type = t
 	msg.Port, msg.PPort = m.env.Cfg.WirePorts(s.Addr)
 	msg.BusPort = s.Addr.BusPort
-	msg.CurrentEpoch, msg.ConfigEpoch = m.nodes.CurrentEpoch, owner.ConfigEpoch
+	msg.CurrentEpoch, msg.ConfigEpoch = m.nodes.CurrentEpoch(), owner.ConfigEpoch
 	if m.quorum.Majority.Unproven() {
 		msg.ConfigEpoch = 0
 	}
@@ -32,7 +32,7 @@ func (m *Machine) fillHeader(msg *model.Message, t model.Type) {
 
 // features returns what self's headers say about it.
 func (m *Machine) features() model.Features {
-	f := model.FeatureVoters | model.FeatureWatch | model.FeatureSwapDB
+	f := model.FeatureVoters | model.FeatureWatch | model.FeatureSwapDB | model.FeatureCatalog
 	if m.env.Cfg.CompactBus {
 		f |= model.FeatureCompact
 	}

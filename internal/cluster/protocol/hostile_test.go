@@ -48,7 +48,7 @@ func hostile(t *testing.T, seed uint64, steps int) {
 		}
 		return nid(names[r.IntN(len(names))])
 	}
-	epoch := func() uint64 { return l.m.nodes.CurrentEpoch + uint64(r.IntN(5)) - min(l.m.nodes.CurrentEpoch, 2) }
+	epoch := func() uint64 { return l.m.nodes.CurrentEpoch() + uint64(r.IntN(5)) - min(l.m.nodes.CurrentEpoch(), 2) }
 	slots := func() *model.SlotSet {
 		switch r.IntN(6) {
 		case 0:
@@ -65,7 +65,7 @@ func hostile(t *testing.T, seed uint64, steps int) {
 	ip := func() string { return []string{"", "10.0.0.3", "10.0.0.9", "::1"}[r.IntN(4)] }
 	for range steps {
 		l.now += model.Millis(r.IntN(300))
-		before := l.m.nodes.CurrentEpoch
+		before := l.m.nodes.CurrentEpoch()
 		reset := false
 		switch k := r.IntN(20); {
 		case k < 13:
@@ -132,8 +132,8 @@ func hostile(t *testing.T, seed uint64, steps int) {
 			reset = ok && rs.Hard
 			l.admin(c)
 		}
-		if l.m.nodes.CurrentEpoch < before && !reset {
-			t.Fatalf("seed %d: currentEpoch fell from %d to %d", seed, before, l.m.nodes.CurrentEpoch)
+		if l.m.nodes.CurrentEpoch() < before && !reset {
+			t.Fatalf("seed %d: currentEpoch fell from %d to %d", seed, before, l.m.nodes.CurrentEpoch())
 		}
 		l.m.View()
 		l.sent, l.tasks, l.dials = nil, nil, nil

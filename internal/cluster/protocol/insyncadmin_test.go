@@ -11,12 +11,12 @@ import (
 func TestTakeoverFromALeader(t *testing.T) {
 	w := safeCluster(t)
 	w.run(3000) // all hear of the last epoch
-	before := w.peers[3].m.nodes.CurrentEpoch
+	before := w.peers[3].m.nodes.CurrentEpoch()
 	w.peers[3].must(model.Failover{Mode: model.FailoverTakeover})
 	w.until(1000, "the replica leads, and the old primary follows it", func() bool {
 		return w.peers[3].m.safe.Leader.Confirmed() && w.peers[0].m.self.Primary == w.sees(0, 3)
 	})
-	if got := w.peers[3].m.nodes.CurrentEpoch; got != before+1 {
+	if got := w.peers[3].m.nodes.CurrentEpoch(); got != before+1 {
 		t.Errorf("epoch %d after %d", got, before)
 	}
 }

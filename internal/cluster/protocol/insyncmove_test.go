@@ -125,7 +125,7 @@ func TestMemberAfterAVainVote(t *testing.T) {
 	w := safeCluster(t)
 	r := w.peers[3].m
 	*r.safe.Shard.OwnSet() = *r.safe.Shard.OwnSet().With([]model.Member{{ID: w.id(0), Life: w.peers[0].m.safe.Shard.Life()}}, true)
-	r.safe.Voter.NoteVote(r.self.Primary, r.nodes.CurrentEpoch+1)
+	r.safe.Voter.NoteVote(r.self.Primary, r.nodes.CurrentEpoch()+1)
 	r.safe.Shard.OwnSet().Number = 1
 	w.until(5000, "the replica knows that it is a member", r.safe.Shard.Complete)
 	w.crash(0)

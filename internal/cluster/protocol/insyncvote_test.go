@@ -14,9 +14,9 @@ func TestLastWordsOfADeadPrimary(t *testing.T) {
 	alone := p.safe.Shard.OwnSet().With([]model.Member{{ID: p.self.ID, Life: p.safe.Shard.Life()}}, true)
 	w.crash(0)
 	for _, voter := range w.peers[1:3] {
-		voter.m.nodes.CurrentEpoch++
+		voter.m.nodes.NewEpoch()
 		*voter.m.safe.Voter.Promises().Records.Of(&alone.Shard).Set = *alone
-		voter.m.safe.Voter.NoteVote(voter.m.node(w.id(0)), voter.m.nodes.CurrentEpoch)
+		voter.m.safe.Voter.NoteVote(voter.m.node(w.id(0)), voter.m.nodes.CurrentEpoch())
 	}
 	w.restart(0)
 	w.until(20000, "the replica leads", func() bool { return w.peers[3].m.self.IsPrimary() && w.peers[3].m.safe.Leader.Confirmed() })

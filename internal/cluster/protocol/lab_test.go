@@ -195,9 +195,9 @@ func (l *lab) msg(from string, t model.Type) *model.Message {
 	n := l.node(from)
 	if n == nil {
 		return &model.Message{Type: t, Sender: nid(from), Port: 7000, BusPort: 17000, Flags: model.FlagPrimary | model.FlagMyself,
-			CurrentEpoch: l.m.nodes.CurrentEpoch, MFlags: model.MFlagExtData}
+			CurrentEpoch: l.m.nodes.CurrentEpoch(), MFlags: model.MFlagExtData}
 	}
-	m := &model.Message{Type: t, Sender: n.ID, Port: n.Addr.Port, BusPort: n.Addr.BusPort, CurrentEpoch: l.m.nodes.CurrentEpoch,
+	m := &model.Message{Type: t, Sender: n.ID, Port: n.Addr.Port, BusPort: n.Addr.BusPort, CurrentEpoch: l.m.nodes.CurrentEpoch(),
 		ConfigEpoch: n.ConfigEpoch, Slots: n.ShareSlots(), Flags: n.Flags&(model.FlagPrimary|model.FlagReplica) | model.FlagMyself | model.FlagLightModule | model.FlagLightPubSub,
 		Offset: n.Offset, MFlags: model.MFlagExtData}
 	if n.Primary != nil {

@@ -388,7 +388,7 @@ func (w *world) until(limit model.Millis, what string, cond func() bool) model.M
 func (w *world) dump() string {
 	s := ""
 	for _, p := range w.peers {
-		s += fmt.Sprintf("node %d %v down=%v state=%d size=%d currentEpoch=%d\n", p.i, p.m.self.ID, p.down, p.m.env.State, p.m.slots.Table.Size(), p.m.nodes.CurrentEpoch)
+		s += fmt.Sprintf("node %d %v down=%v state=%d size=%d currentEpoch=%d\n", p.i, p.m.self.ID, p.down, p.m.env.State, p.m.slots.Table.Size(), p.m.nodes.CurrentEpoch())
 		for _, n := range p.m.nodes.All {
 			pr := ""
 			if n.Primary != nil {

@@ -205,7 +205,7 @@ func TestUpdate(t *testing.T) {
 	}
 	send("r", 30, l.node("c").ShareSlots()) // c's replica has won
 	r := l.node("r")
-	if !r.IsPrimary() || r.ConfigEpoch != 30 || r.SlotCount == 0 || l.node("c").SlotCount != 0 || l.m.nodes.CurrentEpoch < 30 {
+	if !r.IsPrimary() || r.ConfigEpoch != 30 || r.SlotCount == 0 || l.node("c").SlotCount != 0 || l.m.nodes.CurrentEpoch() < 30 {
 		t.Errorf("UPDATE about a promoted replica: %04x epoch %d slots %d", r.Flags, r.ConfigEpoch, r.SlotCount)
 	}
 	if l.syncs == 0 {
@@ -276,13 +276,13 @@ func TestEpochFromHeaders(t *testing.T) {
 	m := l.msg("r", model.TypePing)
 	m.ConfigEpoch, m.CurrentEpoch = 25, 30
 	l.recv("r", m)
-	if l.node("r").ConfigEpoch != 0 || l.m.nodes.CurrentEpoch != 30 {
-		t.Errorf("epochs %d, %d, want 0, 30", l.node("r").ConfigEpoch, l.m.nodes.CurrentEpoch)
+	if l.node("r").ConfigEpoch != 0 || l.m.nodes.CurrentEpoch() != 30 {
+		t.Errorf("epochs %d, %d, want 0, 30", l.node("r").ConfigEpoch, l.m.nodes.CurrentEpoch())
 	}
 	m = l.msg("b", model.TypePing)
 	m.ConfigEpoch, m.CurrentEpoch = 1, 2
 	l.recv("b", m)
-	if l.node("b").ConfigEpoch != 2 || l.m.nodes.CurrentEpoch != 30 {
+	if l.node("b").ConfigEpoch != 2 || l.m.nodes.CurrentEpoch() != 30 {
 		t.Errorf("an epoch fell")
 	}
 }

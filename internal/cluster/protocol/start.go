@@ -41,7 +41,7 @@ func New(cfg model.Settings, rnd model.Rand, boot *model.NodesConf, now model.Ti
 
 // load fills the table from nodes.conf.
 func (m *Machine) load(c *model.NodesConf) {
-	m.nodes.CurrentEpoch = c.CurrentEpoch
+	m.nodes.RaiseEpoch(c.CurrentEpoch)
 	m.nodes.LastVoteEpoch = c.LastVoteEpoch
 	m.members.Identity.Load(c.ClusterID)
 	m.quorum.Voters.Load(c.Voters)
@@ -98,9 +98,9 @@ func (m *Machine) load(c *model.NodesConf) {
 		if n.Primary != nil {
 			n.Shard = n.Primary.Shard
 		}
-		m.nodes.CurrentEpoch = max(m.nodes.CurrentEpoch, n.ConfigEpoch)
+		m.nodes.RaiseEpoch(n.ConfigEpoch)
 	}
-	m.nodes.CurrentEpoch = max(m.nodes.CurrentEpoch, m.nodes.LastVoteEpoch) // or it could vote again in that epoch
+	m.nodes.RaiseEpoch(m.nodes.LastVoteEpoch) // or it could vote again in that epoch
 	if m.self.IsReplica() && m.self.SlotCount > 0 {
 		m.slots.Table.Rebind(m.self.Slots, nil)
 	}
@@ -124,7 +124,7 @@ func (m *Machine) Conf() *model.NodesConf {
 	if cap(c.Nodes) < len(m.nodes.All) {
 		c.Nodes = make([]model.ConfNode, 0, len(m.nodes.All)+len(m.nodes.All)/8)
 	}
-	c.CurrentEpoch, c.LastVoteEpoch, c.ClusterID, c.Nodes = m.nodes.CurrentEpoch, m.nodes.LastVoteEpoch, m.members.Identity.ID(), c.Nodes[:0]
+	c.CurrentEpoch, c.LastVoteEpoch, c.ClusterID, c.Nodes = m.nodes.CurrentEpoch(), m.nodes.LastVoteEpoch, m.members.Identity.ID(), c.Nodes[:0]
 	c.Voters, c.Current = m.quorum.Voters.State(), m.fitness.Freshness.Current()
 	m.safe.Shard.Save(c)
 	for _, n := range m.nodes.All {

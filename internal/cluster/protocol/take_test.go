@@ -41,7 +41,7 @@ func TestTakeSlots(t *testing.T) {
 		t.Fatal("a refused take changed the owner")
 	}
 	l.clear()
-	from.ConfigEpoch = l.m.nodes.CurrentEpoch + 5 // the greatest known, not yet current
+	from.ConfigEpoch = l.m.nodes.CurrentEpoch() + 5 // the greatest known, not yet current
 	if err := take(&want, nid("b")); err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestTakeSlots(t *testing.T) {
 			t.Errorf("slot %d is not taken", s)
 		}
 	}
-	if e := l.m.self.ConfigEpoch; e <= from.ConfigEpoch || e != l.m.nodes.CurrentEpoch {
+	if e := l.m.self.ConfigEpoch; e <= from.ConfigEpoch || e != l.m.nodes.CurrentEpoch() {
 		t.Errorf("epoch %d, want above %d and current", e, from.ConfigEpoch)
 	}
 	if l.syncs == 0 {

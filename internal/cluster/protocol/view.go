@@ -12,7 +12,7 @@ func (m *Machine) View() *model.View {
 	*v = model.View{
 		Nodes: v.Nodes[:0],
 		State: m.env.State, Size: m.slots.Table.Size(),
-		CurrentEpoch: m.nodes.CurrentEpoch, LastVoteEpoch: m.nodes.LastVoteEpoch, ClusterID: m.members.Identity.ID(),
+		CurrentEpoch: m.nodes.CurrentEpoch(), LastVoteEpoch: m.nodes.LastVoteEpoch, ClusterID: m.members.Identity.ID(),
 		ManualFailover: m.mfEnd != 0, Paused: m.mfPaused, NoRedirect: m.env.Cfg.ModuleNoRedirect, Safe: m.safe.Shard.View(),
 		Voters: m.quorum.Voters.View(),
 	}

@@ -20,9 +20,9 @@ func (p *peer) checkView() {
 	if len(v.Nodes) != len(m.nodes.All) {
 		fail("%d nodes, want %d", len(v.Nodes), len(m.nodes.All))
 	}
-	if v.State != m.env.State || v.Size != m.slots.Table.Size() || v.ClusterID != m.members.Identity.ID() || v.CurrentEpoch != m.nodes.CurrentEpoch || v.LastVoteEpoch != m.nodes.LastVoteEpoch ||
+	if v.State != m.env.State || v.Size != m.slots.Table.Size() || v.ClusterID != m.members.Identity.ID() || v.CurrentEpoch != m.nodes.CurrentEpoch() || v.LastVoteEpoch != m.nodes.LastVoteEpoch ||
 		v.ManualFailover != (m.mfEnd != 0) || v.Paused != m.mfPaused {
-		fail("state %d size %d epochs %d %d, machine has %d %d %d %d", v.State, v.Size, v.CurrentEpoch, v.LastVoteEpoch, m.env.State, m.slots.Table.Size(), m.nodes.CurrentEpoch, m.nodes.LastVoteEpoch)
+		fail("state %d size %d epochs %d %d, machine has %d %d %d %d", v.State, v.Size, v.CurrentEpoch, v.LastVoteEpoch, m.env.State, m.slots.Table.Size(), m.nodes.CurrentEpoch(), m.nodes.LastVoteEpoch)
 	}
 	status := m.NodeStatus(w.times(), v)
 	for i, nv := range v.Nodes {

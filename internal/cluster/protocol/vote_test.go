@@ -27,7 +27,7 @@ func (l *lab) fail(name string) {
 // request is r's request for epoch 11, as it should be.
 func (l *lab) request(from string) *model.Message {
 	m := l.msg(from, model.TypeAuthRequest)
-	m.CurrentEpoch = l.m.nodes.CurrentEpoch + 1
+	m.CurrentEpoch = l.m.nodes.CurrentEpoch() + 1
 	return m
 }
 
@@ -46,7 +46,7 @@ func TestVote(t *testing.T) {
 		{"old epoch", func(l *lab) (string, *model.Message) {
 			l.fail("c")
 			m := l.request("r")
-			m.CurrentEpoch = l.m.nodes.CurrentEpoch - 1
+			m.CurrentEpoch = l.m.nodes.CurrentEpoch() - 1
 			return "r", m
 		}, "older than ours"},
 		{"already voted in this epoch", func(l *lab) (string, *model.Message) {
@@ -57,7 +57,7 @@ func TestVote(t *testing.T) {
 			}
 			l.sent = nil
 			m := l.request("r")
-			m.CurrentEpoch = l.m.nodes.CurrentEpoch
+			m.CurrentEpoch = l.m.nodes.CurrentEpoch()
 			return "r", m
 		}, "already voted"},
 		{"requester is a primary", func(l *lab) (string, *model.Message) {

@@ -15,8 +15,8 @@ func (tb *Table) Check(last *model.View) error {
 	if tb.Get(&tb.self.ID) != tb.self || !tb.self.Is(model.FlagMyself) {
 		return fmt.Errorf("cluster: self is not in the table")
 	}
-	if tb.LastVoteEpoch > tb.CurrentEpoch {
-		return fmt.Errorf("cluster: lastVoteEpoch %d above currentEpoch %d", tb.LastVoteEpoch, tb.CurrentEpoch)
+	if tb.LastVoteEpoch > tb.currentEpoch {
+		return fmt.Errorf("cluster: lastVoteEpoch %d above currentEpoch %d", tb.LastVoteEpoch, tb.currentEpoch)
 	}
 	if d := tb.members.digest; d != 0 && d != digestOf(tb.All) {
 		return fmt.Errorf("cluster: the digest of the members is out of date")
@@ -69,8 +69,8 @@ func (tb *Table) checkNode(n *Node, last *model.View) error {
 	switch {
 	case n.Is(model.FlagMyself) != (n == tb.self):
 		return fmt.Errorf("cluster: node %v: flag myself is wrong", n.ID)
-	case n.ConfigEpoch > tb.CurrentEpoch:
-		return fmt.Errorf("cluster: node %v has configEpoch %d above currentEpoch %d", n.ID, n.ConfigEpoch, tb.CurrentEpoch)
+	case n.ConfigEpoch > tb.currentEpoch:
+		return fmt.Errorf("cluster: node %v has configEpoch %d above currentEpoch %d", n.ID, n.ConfigEpoch, tb.currentEpoch)
 	case n.Flags.Has(model.FlagPFail | model.FlagFail):
 		return fmt.Errorf("cluster: node %v is both suspected and failed", n.ID)
 	case n.Flags.Has(model.FlagPrimary | model.FlagReplica):

@@ -18,7 +18,7 @@ type Table struct {
 	deletions     uint // counts nodes deleted
 	members       members
 	votesLost     uint32 // counts how often another node lost its vote
-	CurrentEpoch  uint64
+	currentEpoch  uint64
 	LastVoteEpoch uint64
 	outdated      []*Node  // nodes whose part of view is out of date
 	tableChanged  bool     // nodes were added or removed since the view was built
@@ -205,10 +205,19 @@ func (tb *Table) AnyReplica() bool {
 	return false
 }
 
+// CurrentEpoch returns the highest epoch that self has used or heard of.
+func (tb *Table) CurrentEpoch() uint64 { return tb.currentEpoch }
+
+// NewEpoch begins the next epoch. The caller saves it before any other node hears of it.
+func (tb *Table) NewEpoch() { tb.RaiseEpoch(tb.currentEpoch + 1) }
+
+// ResetEpochs is for CLUSTER RESET HARD. Nothing else lowers an epoch.
+func (tb *Table) ResetEpochs() { tb.currentEpoch, tb.LastVoteEpoch = 0, 0 }
+
 // RaiseEpoch adopts a higher currentEpoch. It is saved the next time that anything is.
 func (tb *Table) RaiseEpoch(e uint64) {
-	if e > tb.CurrentEpoch {
-		tb.CurrentEpoch = e
+	if e > tb.currentEpoch {
+		tb.currentEpoch = e
 		tb.out.ViewChanged = true
 	}
 }
@@ -223,7 +232,7 @@ func (tb *Table) LearnEpoch(n *Node, e uint64) {
 
 // TopEpoch returns the greatest known epoch.
 func (tb *Table) TopEpoch() uint64 {
-	top := tb.CurrentEpoch
+	top := tb.currentEpoch
 	for _, n := range tb.All {
 		top = max(top, n.ConfigEpoch)
 	}

@@ -353,11 +353,11 @@ func (ld *Leader) askToLead() {
 	if set := ld.shard.OwnSet(); ld.voters.Listed() && set != nil && set.Leader != ld.self.ID && ld.voter.leases[set.Shard] > ld.env.Now.Mono {
 		return // as a voter, self has promised that lease to another leader
 	}
-	ld.nodes.CurrentEpoch++
-	l.askedAt, l.asked = ld.env.Now.Mono, ld.nodes.CurrentEpoch
+	ld.nodes.NewEpoch()
+	l.askedAt, l.asked = ld.env.Now.Mono, ld.nodes.CurrentEpoch()
 	l.asks++
 	l.grants, l.denied = map[*node]struct{}{}, map[*node]struct{}{}
-	ld.nodes.LastVoteEpoch = ld.nodes.CurrentEpoch
+	ld.nodes.LastVoteEpoch = ld.nodes.CurrentEpoch()
 	ld.voter.noteVoteNow(ld.self)
 	ld.out.ViewChanged = true
 	ld.out.Save(true)

@@ -46,7 +46,7 @@ func (vt *Voter) leadsInPlaceOf(p *node) bool {
 }
 
 // noteVoteNow notes a vote about p's shard in the current epoch.
-func (vt *Voter) noteVoteNow(p *node) { vt.NoteVote(p, vt.nodes.CurrentEpoch) }
+func (vt *Voter) noteVoteNow(p *node) { vt.NoteVote(p, vt.nodes.CurrentEpoch()) }
 
 // NoteVote records that self has voted on the leader of p's shard in an epoch.
 func (vt *Voter) NoteVote(p *node, epoch uint64) {
@@ -218,7 +218,7 @@ func (vt *Voter) grantLead(p *node, msg *model.Message, epoch uint64) {
 		vt.abstain(p)
 		return
 	}
-	if !vt.voters.IsVoter(vt.self) || !p.IsPrimary() || epoch != msg.CurrentEpoch || epoch < vt.nodes.CurrentEpoch || vt.nodes.LastVoteEpoch >= epoch {
+	if !vt.voters.IsVoter(vt.self) || !p.IsPrimary() || epoch != msg.CurrentEpoch || epoch < vt.nodes.CurrentEpoch() || vt.nodes.LastVoteEpoch >= epoch {
 		return
 	}
 	if why := vt.RefuseVote(p, p); why != "" {

@@ -25,8 +25,8 @@ func (cl *Claims) BumpEpoch() bool {
 	if cl.self.ConfigEpoch != 0 && cl.self.ConfigEpoch == cl.nodes.TopEpoch() {
 		return false
 	}
-	cl.nodes.CurrentEpoch++
-	cl.SetOwnEpoch(cl.nodes.CurrentEpoch)
+	cl.nodes.NewEpoch()
+	cl.SetOwnEpoch(cl.nodes.CurrentEpoch())
 	cl.bumpedAt = cl.env.Now.Mono
 	cl.out.Todo |= step.TodoPong
 	cl.out.LogEvent(model.Event{Level: model.LevelInfo, What: "new configEpoch taken without agreement", Epoch: cl.self.ConfigEpoch, Slot: -1}, nil)
@@ -65,8 +65,8 @@ func (cl *Claims) ResolveCollision(sender *node) {
 	if cl.majority.Unproven() || loses || !cl.leader.HoldsLead() || cl.majority.Rejoining() && !cl.shard.InForce() || cl.majority.MayOutbidSuccessor() {
 		return
 	}
-	cl.nodes.CurrentEpoch++
-	cl.SetOwnEpoch(cl.nodes.CurrentEpoch)
+	cl.nodes.NewEpoch()
+	cl.SetOwnEpoch(cl.nodes.CurrentEpoch())
 	cl.out.Todo |= step.TodoPong
 	cl.out.LogEvent(model.Event{Level: model.LevelInfo, What: "configEpoch collision resolved", Epoch: cl.self.ConfigEpoch, Slot: -1}, sender)
 }
