@@ -134,11 +134,11 @@ const layers = `
 	configmerge: command config clock
 	nodelogin: acl model command config engine resp client
 	bus: protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
-	peers: client config engine model nodelogin resp
+	peers: acl command client config engine model nodelogin resp
 	fanout: bus model command config engine peers resp route
 	unshard: clock command disk engine hashslot model stats store
-	proxy: acl clock command config engine hashslot model nodelogin pubsub resp store
-	commands: bus model command config engine insync journal nodelogin nodesconf resp route stats store
+	proxy: acl clock command config engine hashslot model nodelogin peers pubsub resp store
+	commands: bus model command config engine insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	configsync: peers ack acl bus model config disk engine function clock configmerge
 	ondisk: ack aof bus changelog model config disk engine clock
@@ -168,7 +168,7 @@ const layers = `
 	# the parts of a server process
 	tlsconf: config stats
 	network: config netio tlsconf
-	web: acl model config connlimit dashboard health network nodelogin observe
+	web: acl model config connlimit dashboard health network nodelogin observe peers
 	process: config connlimit logfmt netio
 	memlimit: config engine evict mem clock netio stats store yield
 	confcheck: search/* acl clientcmd command config engine types

@@ -25,6 +25,8 @@ type Primary struct {
 	HasSlots, Failed bool
 	// Ask sends a command that has the flag Peers, perhaps twice. An error reply is returned as an error, which names the node.
 	Ask func(args ...string) (resp.Reply, error)
+	// AskFor is Ask for the client of a command, whose rights the node checks.
+	AskFor func(c *Ctx, args ...string) (resp.Reply, error)
 }
 
 // Shards runs searches in a cluster; package fanout implements it.

@@ -75,3 +75,10 @@ func (s *Server) logInForMigration(ctx context.Context, conn net.Conn, node stri
 	}
 	return err == nil, err
 }
+
+// configured runs after a change of settings, without locks and before the reply.
+func (s *Server) configured() {
+	if s.enforceLimits(); s.peers != nil {
+		s.peers.Renew()
+	}
+}

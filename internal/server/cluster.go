@@ -37,7 +37,7 @@ func (s *Server) newBus() error {
 		Config:      c,
 		Log:         log,
 		Repl:        replication,
-		Logins:      s.logins,
+		Peers:       s.peers,
 		Moving:      func() string { return s.mover.Busy() },
 		Tasks:       moverTasks{s},
 		Shown: func(v *model.View) {

@@ -60,7 +60,7 @@ var describedCommands = []struct {
 	names   []string
 }{
 	{"Skein's own commands", []string{"acl|sync", "cluster|acceptdata", "cluster|acceptid", "cluster|events", "cluster|voters", "latency|hotkeys"}},
-	{"Skein's internal commands", []string{"cluster|forward", "cluster|refusecopies", "cluster|searchshard", "cluster|unshard",
+	{"Skein's internal commands", []string{"cluster|caller", "cluster|forward", "cluster|refusecopies", "cluster|searchshard", "cluster|unshard",
 		"ft._deletedocs", "ft._dump", "ft._merge", "pindb"}},
 }
 

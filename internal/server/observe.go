@@ -59,7 +59,7 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			s.functions.ResetStat()
 		},
 		Shutdown:   func(how admin.Shutdown, failed func()) { s.shutdown.Begin(how, failed) },
-		Configured: s.enforceLimits,
+		Configured: s.configured,
 		Abort:      s.shutdown.Abort,
 		Debug:      s.debugSubcommands(),
 	}

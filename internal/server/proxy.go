@@ -12,7 +12,7 @@ import (
 
 // newProxy makes the part that forwards commands to other nodes, and runs those that they forward.
 func (s *Server) newProxy() *proxy.Proxy {
-	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, ACL: s.acl, Logins: s.logins, RunID: s.RunID,
+	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, ACL: s.acl, Peers: s.peers, RunID: s.RunID,
 		View:       s.bus.View,
 		Moving:     func() bool { return s.mover.Busy() != "" },
 		LogOffset:  s.changes.LastWrite,

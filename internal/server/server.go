@@ -272,7 +272,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.functions.Seconds = func() float64 { return s.env.Clock.Now().Sub(s.engine.Started()).Seconds() }
 	moves := bykey.Options{Dial: s.dialer.MigrationTarget, Cluster: cfg.ClusterEnabled.Get(), Replicas: moveReplicas{s}}
 	if s.bus != nil {
-		moves.Safe = s.bus
+		moves.Safe, moves.Dial = s.bus, s.peers.DialAddr
 	}
 	s.migrator = bykey.New(moves)
 	s.defrag = defrag.New(s.engine, cfg)
@@ -387,7 +387,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		}
 	}
 	if err := web.Serve(ctx, &s.wg, web.Options{Config: s.Config, Log: s.Log, ACL: s.acl, Observer: s.observer, Dialer: s.dialer, Protected: s.protected,
-		Budget: s.budget, Logins: s.logins, View: s.newestView}); err != nil {
+		Budget: s.budget, Peers: s.peers, View: s.newestView}); err != nil {
 		return err
 	}
 	if s.bus != nil {

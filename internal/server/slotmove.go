@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
@@ -16,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/cluster/proxy"
 	"github.com/skeindb/skein/internal/cluster/unshard"
 	"github.com/skeindb/skein/internal/command"
@@ -31,7 +31,7 @@ func (s *Server) newMover() {
 		return v.Node(v.Myself().Primary)
 	}
 	s.mover = byslot.New(byslot.Options{
-		Engine: s.engine, Log: s.Log.With(journal.Kind("slots")), Cluster: slotCluster{s.unsharded, s.bus, c.TLSCluster.Get},
+		Engine: s.engine, Log: s.Log.With(journal.Kind("slots")), Cluster: slotCluster{s.unsharded, s.bus, s.peers},
 		BeforeDelete:  func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
 		BeforeDiscard: func(slots *byslot.Slots) { s.aside.BeforeDiscardImport(s.ctx, slots.Each) },
 		BeforeExport:  func() { s.proxy.CloseReplicas() },
@@ -56,7 +56,7 @@ func (s *Server) newMover() {
 				DrainTimeout:  millis(c.ClusterSlotMigrationSyncBufferDrainTimeout.Get()),
 				InboxLimit:    s.inboxLimit(), WaitsReplicas: c.ClusterMigrateWaitsReplicas.Get()}
 		},
-		Dial: s.dialer.MigrationTarget, LogIn: s.logInForMigration,
+		Dial: s.peers.DialAddr, LogIn: s.logInForMigration,
 		Repl: moverRepl{s.repl, s}, SyncFile: s.syncAOF, KeyDelay: c.SaveDelay, Functions: s.functions.Sources,
 	})
 	s.data.SlotImports = slotImportSection{s.mover}
@@ -125,7 +125,7 @@ func (s *Server) clusterSpecs() []*command.Spec {
 	specs := commands.Specs(s.cluster, s.events)
 	i := slices.IndexFunc(specs, func(c *command.Spec) bool { return c.Name == "cluster" })
 	specs[i].Subs = append(specs[i].Subs, byslot.Specs(s.mover)...)
-	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), proxy.Spec(s.proxy), unshard.Spec(s.unsharded))
+	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), peers.Spec(s.acl), proxy.Spec(s.proxy), unshard.Spec(s.unsharded))
 	if s.bus != nil {
 		specs = append(specs, sentinel.Spec(s.cluster, s.Config))
 	}
@@ -136,7 +136,7 @@ func (s *Server) clusterSpecs() []*command.Spec {
 type slotCluster struct {
 	unsharded *unshard.Keeper
 	b         *bus.Bus
-	tls       func() bool
+	peers     *peers.Peers
 }
 
 func (c slotCluster) MyID() string { return c.b.View().Myself().ID.String() }
@@ -150,11 +150,8 @@ func (c slotCluster) Node(id string) (n byslot.Node, ok bool) {
 	if v == nil || v.Flags.Has(model.FlagHandshake) {
 		return n, false
 	}
-	port := v.Addr.Port
-	if c.tls() {
-		port = v.Addr.TLSPort
-	}
-	return byslot.Node{Host: v.Addr.IP, Port: strconv.Itoa(int(port)), Shard: v.ShardID.String(), Redis: v.SecretKind == model.SecretRedis,
+	port, _ := c.peers.Port(v.Addr, peers.Internal)
+	return byslot.Node{Host: v.Addr.IP, Port: port, Shard: v.ShardID.String(), Redis: v.SecretKind == model.SecretRedis,
 		Refusal: c.unsharded.MayMove(v), Primary: v.Flags.Has(model.FlagPrimary) && !v.Flags.Has(model.FlagFail)}, true
 }
 

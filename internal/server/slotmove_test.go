@@ -64,7 +64,7 @@ func TestNewPortOfAClusterNode(t *testing.T) {
 // a command that holds the slot keeps the new view from coming into force.
 func TestMoverGoesByTheViewInForce(t *testing.T) {
 	s := startNode(t, "cluster-port", freePort(t))
-	mover := slotCluster{s.unsharded, s.bus, s.Config.TLSCluster.Get}
+	mover := slotCluster{s.unsharded, s.bus, s.peers}
 	me := mover.MyID()
 	const slot = 7
 	var slots byslot.Slots

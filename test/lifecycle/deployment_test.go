@@ -37,9 +37,9 @@ type deployment struct {
 	published atomic.Pointer[proc.Node] // the home primary, as a DNS name would lead to it
 }
 
-func deploy(t *testing.T, p proc.Program, l layout) *deployment {
+func deploy(t *testing.T, p proc.Program, l layout, args ...string) *deployment {
 	d := &deployment{t: t, program: p, layout: l, elects: l.shards >= 3}
-	d.args = slices.Concat(commonArgs, l.args)
+	d.args = slices.Concat(commonArgs, l.args, args)
 	d.traffic = &traffic{t: t, lossless: l.safeWrites, seen: map[string]int{}, entry: func() string { return d.published.Load().Addr() }}
 	d.traffic.greeting.Store(&[]command{{"AUTH", "app", "secret"}})
 	if clustered(l) {

@@ -10,6 +10,7 @@ type event struct {
 	needs   func(layout) bool // nil: any layout
 	onRedis func(layout) bool // where it also runs on Redis; nil: any layout
 	errors  []string          // the beginnings of the errors that clients may get, besides routineErrors
+	args    []string          // directives that all nodes start with
 	evicts  bool              // keys with a TTL may vanish early
 }
 
@@ -42,6 +43,10 @@ var events = []event{
 	{name: "pause", run: repeat(15, pauseWrites)},
 	{name: "users", run: repeat(10, changeUsers), errors: []string{"NOPERM", "ERR ACL failure in script", disconnected}},
 	{name: "scripts", run: repeat(15, changeScripts), errors: []string{"ERR Function not found"}},
+
+	// Credentials: rotations_test.go.
+	{name: "rotate-password", run: rotatePassword, args: passwordArgs},
+	{name: "rotate-secret", run: rotateSecret, args: secretArgs, needs: clustered, onRedis: nowhere},
 }
 
 // repeat gives a short event several chances to fall into the middle of a request.

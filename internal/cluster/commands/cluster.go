@@ -13,7 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -23,7 +23,7 @@ type Options struct {
 	Config *config.Config
 	Log    *slog.Logger
 	Repl   Replication
-	Logins *nodelogin.Logins // may be nil
+	Peers  *peers.Peers // may be nil
 
 	// Moving returns an error reply while whole slots move from or to this node. May be nil.
 	Moving func() (errText string)

@@ -3,6 +3,7 @@ package commands
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -79,8 +80,13 @@ func (cl *Cluster) collectClusterInfo(s *stats.Set) {
 	if v.ClusterID != 0 {
 		s.Text("cluster_id", fmt.Sprintf("%016x", v.ClusterID))
 	}
-	if logins := cl.opt.Logins; logins != nil && logins.UsesPasswords() && cl.opt.Config.BusIsOpen() {
-		s.Text("cluster_bus_warning", "clients need a password, but anyone who reaches the bus port can join")
+	if p := cl.opt.Peers; p != nil {
+		if p.UsesPasswords() && cl.opt.Config.BusIsOpen() {
+			s.Text("cluster_bus_warning", "clients need a password, but anyone who reaches the bus port can join")
+		}
+		if ids := p.Refusing(); ids != nil {
+			s.Text("cluster_logins_refused_by", strings.Join(ids, " "))
+		}
 	}
 	cl.bus.CollectCounters(s)
 	if !cl.opt.Engine.Env.Valkey {

@@ -54,7 +54,7 @@ const (
 
 // Search implements command.Shards.
 func (s *Shards) Search(c *command.Ctx, argv [][]byte) ([]command.Found, string) {
-	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: argv}
+	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: argv, caller: peers.CallerOf(c)}
 	left := new(model.SlotSet)
 	for i := range left {
 		left[i] = 0xff
@@ -199,7 +199,7 @@ func (s *Shards) ask(ctx context.Context, n *model.NodeView, q *question) (a ans
 	err := errors.New("it has failed")
 	if !n.Flags.Has(model.FlagFail) {
 		var reply resp.Reply
-		if reply, err = s.o.Peers.Ask(ctx, n.ID, peers.Internal, q.args()...); err == nil {
+		if reply, err = s.o.Peers.AskFor(ctx, n.ID, q.caller, q.args()...); err == nil {
 			a, err = parseAnswer(&reply, q.slots, s.o.Engine.Store.DB(q.db).SlotOf)
 		}
 	}
@@ -207,7 +207,7 @@ func (s *Shards) ask(ctx context.Context, n *model.NodeView, q *question) (a ans
 	switch {
 	case err == nil:
 		return a, ""
-	case errors.As(err, &refusal) && refusal.Code() == "TRYAGAIN":
+	case errors.As(err, &refusal) && slices.Contains([]string{"TRYAGAIN", "NOPERM", "NOAUTH"}, refusal.Code()):
 		return a, string(refusal)
 	case errors.As(err, &refusal) && refusal.Code() == "ERR":
 		return a, fmt.Sprintf("ERR The command needs all shards, but %s has refused it: %v", s.o.Peers.Name(n), err)

@@ -24,10 +24,14 @@ func (s *Shards) Primaries() (all []command.Primary) {
 		} else if !serves {
 			timeout = slotlessTimeout
 		}
-		ask := func(args ...string) (resp.Reply, error) {
+		askFor := func(c *command.Ctx, args ...string) (reply resp.Reply, err error) {
 			ctx, cancel := context.WithTimeout(s.o.Context, timeout)
 			defer cancel()
-			reply, err := s.o.Peers.Ask(ctx, n.ID, peers.Internal, args...)
+			if c != nil {
+				reply, err = s.o.Peers.AskFor(ctx, n.ID, peers.CallerOf(c), args...)
+			} else {
+				reply, err = s.o.Peers.Ask(ctx, n.ID, peers.Internal, args...)
+			}
 			if reply.Err() != nil {
 				err = fmt.Errorf("%s has refused it: %w", s.o.Peers.Name(n), err)
 			} else if err != nil {
@@ -35,7 +39,8 @@ func (s *Shards) Primaries() (all []command.Primary) {
 			}
 			return reply, err
 		}
-		all = append(all, command.Primary{ID: n.ID.String(), HasSlots: serves, Failed: n.Flags.Has(model.FlagFail), Ask: ask})
+		all = append(all, command.Primary{ID: n.ID.String(), HasSlots: serves, Failed: n.Flags.Has(model.FlagFail), AskFor: askFor,
+			Ask: func(args ...string) (resp.Reply, error) { return askFor(nil, args...) }})
 	}
 	return all
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/route"
@@ -26,6 +27,7 @@ type question struct {
 	readOnly bool // a replica may answer; only for the node's own clients
 	spec     *command.Spec
 	argv     [][]byte
+	caller   peers.Caller
 }
 
 // answer is the reply, an array of three elements:
@@ -89,7 +91,11 @@ func (s *Shards) serve(c *command.Ctx) {
 		c.Error(command.ErrDBIndex)
 		return
 	}
-	a, errText := s.answer(c, &q)
+	var a answer
+	errText := engine.SessionOf(c).AsCaller(func() (errText string) {
+		a, errText = s.answer(c, &q)
+		return errText
+	})
 	if errText != "" {
 		c.Error(errText)
 		return

@@ -17,7 +17,7 @@ const (
 	errNotMember   = "NODELOGIN The node that logs in is not a member of this cluster"
 	errNeedsSecret = "NODELOGIN This node accepts only nodes that have its cluster-secret"
 	errWrongProof  = "NODELOGIN The cluster-secret or password is wrong"
-	errNoRights    = "NODELOGIN The user is missing or disabled, or masteruser has too few rights for this login"
+	errNoRights    = "NODELOGIN The user is missing, or masteruser has too few rights for this login"
 
 	errInternalPassword = "WRONGPASS invalid internal password" // Redis's text
 )
@@ -75,7 +75,7 @@ func (l *Logins) challenge(c *command.Ctx, h hello) (errText string) {
 // finish checks a response and logs the session in, or returns why it is refused.
 func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText string) {
 	for i, agreed := range a.agreed {
-		password, ok := agreed.open(response)
+		password, token, ok := agreed.open(response)
 		if !ok || a.method == byPassword && passwordKey(password) != a.keys[i] {
 			continue
 		}
@@ -92,7 +92,7 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 			}
 			return ""
 		}
-		s, account := engine.SessionOf(c), l.o.ACL.ByName(h.user)
+		s, account := engine.SessionOf(c), l.o.ACL.Find(h.user)
 		if errText := check(l.o.View(), true); errText != "" {
 			return errText
 		}
@@ -104,10 +104,14 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 		default:
 			s.LogIn(account)
 		}
-		// A login that gives no more than AUTH outlasts its password, as AUTH does. So replicas stay
-		// connected when requirepass is changed before their masterauth.
-		likeAuth := h.method == byPassword && h.user == h.owner
-		l.grant(s, &h, func(v *model.View) bool { return check(v, !likeAuth) == "" })
+		if h.method == bySecret {
+			l.accepted.note(h.from, token, proved)
+		}
+		// A login as a user gives no more than AUTH with that password, and outlasts the password as AUTH does.
+		likeAuth := h.method == byPassword && h.user != ""
+		l.grant(s, &h, func(v *model.View) bool {
+			return check(v, !likeAuth) == "" || member(v, h.from) != nil && l.accepted.has(h.from, token, l.secretKeys())
+		})
 		c.OK()
 		return ""
 	}
@@ -154,7 +158,7 @@ func (l *Logins) secretKeys() (keys []key) {
 
 // entitled reports whether what a hello proves is enough for the rights that it asks for.
 func (l *Logins) entitled(h *hello) bool {
-	if h.user != "" && l.o.ACL.ByName(h.user) == nil {
+	if h.user != "" && l.o.ACL.Find(h.user) == nil {
 		return false
 	}
 	if h.method == bySecret {

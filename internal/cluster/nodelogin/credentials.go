@@ -98,3 +98,14 @@ func (l *Logins) mayRun(user, line string) bool {
 	lack, _ := rights.Check(engine.Call{Spec: spec, Argv: argv, DBs: l.o.Engine.Store.DBs()})
 	return lack == engine.LackNothing
 }
+
+// ActsForAll reports whether this node could log in as each of its enabled users, at a node with the same users.
+func (l *Logins) ActsForAll() bool {
+	list := l.Credentials(context.Background()).list()
+	return !slices.ContainsFunc(l.o.ACL.Names(), func(user string) bool {
+		return l.o.ACL.ByName(user) != nil &&
+			!slices.ContainsFunc(list, func(c credential) bool {
+				return (c.method == bySecret || c.password != "" || l.o.ACL.NoPassword(c.owner)) && l.entitled(&hello{method: c.method, owner: c.owner, user: user})
+			})
+	})
+}

@@ -48,7 +48,7 @@ func Of(user string) Rights { return Rights{user} }
 //
 // The other node closes the connection when it no longer accepts the login. The returned connection is
 // conn with the same check on this side: once the member is forgotten or this node has given up the
-// secret or password, a Write closes it and returns ErrEnded.
+// secret without a renewal, a Write returns ErrEnded.
 func (l *Logins) LogIn(ctx context.Context, conn net.Conn, id model.NodeID, rights Rights) (net.Conn, error) {
 	list := l.Credentials(ctx).list()
 	if rights == Internal && len(list) > 1 && !list[0].full && list[1].full && list[1].password != "" {
@@ -73,7 +73,8 @@ func (l *Logins) logInWith(ctx context.Context, conn net.Conn, id model.NodeID, 
 		failure := l.prove(conn, hello{from: l.o.View().Myself().ID, to: id, method: c.method, owner: c.owner, user: rights.user}, c)
 		switch {
 		case failure == nil:
-			return &guarded{Conn: conn, logins: l, id: id, credential: c}, nil
+			l.dialed.note(id, hostOf(conn), c.key)
+			return &guarded{Conn: conn, host: hostOf(conn), logins: l, id: id, credential: c}, nil
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case failure == ErrUnsupported:
@@ -171,7 +172,7 @@ func (l *Logins) prove(conn net.Conn, h hello, c credential) error {
 	if err := refusal(&reply); err != nil {
 		return err
 	}
-	response := mine.respond(h.encode(), reply.Str, c.password)
+	response := mine.respond(h.encode(), reply.Str, c.password, l.tokenFor(h.to))
 	if response == nil {
 		return ErrUnproved
 	}
@@ -227,13 +228,13 @@ type guarded struct {
 	net.Conn
 	logins     *Logins
 	id         model.NodeID
+	host       string
 	credential credential
 	checked    *model.View // the last view in which id was a member
 }
 
 func (g *guarded) Write(b []byte) (int, error) {
 	if !g.valid() {
-		g.Close()
 		return 0, ErrEnded
 	}
 	return g.Conn.Write(b)
@@ -247,8 +248,9 @@ func (g *guarded) valid() bool {
 		}
 		g.checked = v
 	}
-	if g.credential.method == bySecret {
-		return slices.Contains(l.secretKeys(), g.credential.key)
+	if g.credential.method == byPassword && slices.Contains(l.o.Config.ClusterSecrets(), "") {
+		return true
 	}
-	return slices.Contains(l.Credentials(context.Background()).list(), g.credential)
+	accepted := l.secretKeys()
+	return slices.Contains(accepted, g.credential.key) || l.dialed.has(g.id, g.host, accepted)
 }

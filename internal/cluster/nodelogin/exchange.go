@@ -23,12 +23,13 @@ import (
 //
 //	hello      | '1' | from 40 | to 40 | method | X 32 | owner | 0 | user |
 //	challenge  for each key that the acceptor has:  | Y 32 | confirmation 32 |
-//	response   | '2' | AES-256-GCM of: length u32 | password | zeros up to a multiple of 64 |
+//	response   | '2' | AES-256-GCM of: length u32 | password | token | zeros up to a multiple of 64 |
 //
 // X and Y are x coordinates. The confirmation and the AES key come from HKDF-SHA256 of the
 // Diffie-Hellman result, with the hello and Y as the salt, so no field of the hello can be changed.
 // The acceptor knows only the hash of a password. The response has the password itself, so that
 // the hash, which ACL LIST shows, is not enough to log in. With cluster-secret it has an empty one.
+// Release 0.4.0 sends no token (renewal.go), and ignores it.
 
 const (
 	tagHello    = '1'
@@ -140,13 +141,13 @@ func challenge(h *hello, keys []key) (message []byte, agreed []agreement, err er
 }
 
 // respond returns the dialer's response, or nil if the challenge does not prove that the acceptor has the key.
-func (h half) respond(hello, challenge []byte, password string) []byte {
+func (h half) respond(hello, challenge []byte, password, token string) []byte {
 	if len(challenge)%(2*size) != 0 || len(challenge) > maxKeys*2*size {
 		return nil
 	}
 	for part := range slices.Chunk(challenge, 2*size) {
 		if a, err := h.agree(part[:size], hello, part[:size]); err == nil && hmac.Equal(a.confirmation, part[size:]) {
-			text := append(binary.BigEndian.AppendUint32(nil, uint32(len(password))), password...)
+			text := append(binary.BigEndian.AppendUint32(nil, uint32(len(password))), password+token...)
 			text = append(text, make([]byte, padTo-len(text)%padTo)...)
 			return a.seal.Seal([]byte{tagResponse}, make([]byte, a.seal.NonceSize()), text, nil)
 		}
@@ -154,16 +155,17 @@ func (h half) respond(hello, challenge []byte, password string) []byte {
 	return nil
 }
 
-// open returns the password in a response, if the response belongs to this agreement.
-func (a agreement) open(response []byte) (password string, ok bool) {
+// open returns the password and the token in a response, if the response belongs to this agreement.
+func (a agreement) open(response []byte) (password, token string, ok bool) {
 	if len(response) == 0 || response[0] != tagResponse {
-		return "", false
+		return "", "", false
 	}
 	text, err := a.seal.Open(nil, make([]byte, a.seal.NonceSize()), response[1:], nil)
 	if err != nil || len(text) < 4 || int64(binary.BigEndian.Uint32(text)) > int64(len(text)-4) {
-		return "", false
+		return "", "", false
 	}
-	return string(text[4:][:binary.BigEndian.Uint32(text)]), true
+	end := 4 + binary.BigEndian.Uint32(text)
+	return string(text[4:end]), string(bytes.TrimRight(text[end:], "\x00")), true
 }
 
 // must is for functions that fail only if they get a key of the wrong size or curve.

@@ -28,7 +28,7 @@ func exchange(t *testing.T, password string, keys []key, change func([]byte)) (r
 		return nil, nil
 	}
 	message, agreed, _ := challenge(&h, keys)
-	response = mine.respond(sent, message, password)
+	response = mine.respond(sent, message, password, "token")
 	if bytes.Contains(bytes.Join([][]byte{sent, message, response}, nil), []byte(password)) {
 		t.Error("the password is on the wire")
 	}
@@ -39,13 +39,13 @@ func TestExchange(t *testing.T) {
 	const password = "the password"
 	keys := []key{passwordKey("another"), passwordKey(password)}
 	response, agreed := exchange(t, password, keys, func([]byte) {})
-	if got, ok := agreed[1].open(response); !ok || got != password {
+	if got, _, ok := agreed[1].open(response); !ok || got != password {
 		t.Errorf("the acceptor reads %q, %v", got, ok)
 	}
-	if _, ok := agreed[0].open(response); ok {
+	if _, _, ok := agreed[0].open(response); ok {
 		t.Error("the response fits another key")
 	}
-	if _, later := exchange(t, password, keys, func([]byte) {}); func() bool { _, ok := later[1].open(response); return ok }() {
+	if _, later := exchange(t, password, keys, func([]byte) {}); func() bool { _, _, ok := later[1].open(response); return ok }() {
 		t.Error("the response can be replayed")
 	}
 	if response, _ := exchange(t, password, []key{keys[0], secretKey(password)}, func([]byte) {}); response != nil {
@@ -74,7 +74,7 @@ func FuzzMessages(f *testing.F) {
 			}
 			challenge(&h, []key{k})
 		}
-		if _, ok := agreed[0].open(message); ok || mine.respond(own.encode(), message, "") != nil {
+		if _, _, ok := agreed[0].open(message); ok || mine.respond(own.encode(), message, "", "") != nil {
 			t.Errorf("%q is accepted", message)
 		}
 	})

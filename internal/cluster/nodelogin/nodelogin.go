@@ -5,17 +5,18 @@
 // IDs, and is accepted only from a current member. It gives the connection the rights of an ACL user,
 // or makes it an internal connection, which may run the commands with the flag command.Peers. The
 // connection is closed when the member is forgotten, or when the secret or password is no longer accepted.
-// But as after AUTH, a connection of the password's own user stays open when only the password changes.
+// But as after AUTH, a connection with a user stays open when only the password changes.
 // Whoever has that secret or password can pose as any member. The login does not encrypt what follows it.
 //
 // Redis, Valkey and older Skein nodes do not have this login. Logins.AsReplicationUser decides which of
 // them may be sent a password instead. They log in with a password too, or with Redis's internal secret.
 //
 // Read dial.go (logging in to another node), accept.go (checking a login, and ending it), exchange.go
-// (the messages). The package opens no sockets. Any goroutine may call Logins.
+// (the messages), credentials.go, renewal.go. The package opens no sockets. Any goroutine may call Logins.
 package nodelogin
 
 import (
+	"crypto/rand"
 	"sync"
 
 	"github.com/skeindb/skein/internal/base/config"
@@ -36,6 +37,9 @@ type Options struct {
 type Logins struct {
 	o Options
 
+	seed             string // of tokens
+	dialed, accepted proofs
+
 	mu      sync.Mutex // a leaf
 	pending map[*engine.Session]*attempt
 	granted map[*engine.Session]*grant
@@ -43,7 +47,8 @@ type Logins struct {
 
 // New returns the Logins of a node.
 func New(o Options) *Logins {
-	return &Logins{o: o, pending: map[*engine.Session]*attempt{}, granted: map[*engine.Session]*grant{}}
+	return &Logins{o: o, pending: map[*engine.Session]*attempt{}, granted: map[*engine.Session]*grant{},
+		seed: rand.Text(), dialed: proofs{byNode: map[model.NodeID]proof{}}, accepted: proofs{byNode: map[model.NodeID]proof{}}}
 }
 
 // member returns a node that has completed its handshake and has not been forgotten, or nil.

@@ -111,7 +111,7 @@ func TestRightsOfALogin(t *testing.T) {
 	}{
 		{"the secret gives an internal connection", "cluster-secret secret", nodelogin.Internal, internal},
 		{"the secret gives any user", "cluster-secret secret", nodelogin.Of("shop"), "shop"},
-		{"but no disabled one", "cluster-secret secret", nodelogin.Of("gone"), "missing or disabled"},
+		{"but no missing one", "cluster-secret secret", nodelogin.Of("nobody"), "is missing"},
 		{"a wrong secret", "cluster-secret wrong masterauth password", nodelogin.Internal, "has not proved"},
 		{"an unrestricted password gives any user", "masterauth password", nodelogin.Of("shop"), "shop"},
 		{"requirepass serves without masterauth", "requirepass password", nodelogin.Internal, internal},
@@ -270,5 +270,23 @@ func TestInternalSecretNeedsAMemberThatUsesIt(t *testing.T) {
 		if nodelogin.InternalRights(v, []byte("wrong")) != nil {
 			t.Errorf("beside %s, a wrong secret is accepted", tt.name)
 		}
+	}
+}
+
+// Two processes claim the same node ID. Only the one that proves the new secret keeps its connection.
+func TestRenewalCoversOneProcess(t *testing.T) {
+	l := newLab(t, skeintest.Settings{"cluster-secret": "old", "cluster-secret-also": "new"})
+	impostor, _ := l.logIn("cluster-secret old", nodelogin.Of("default"))
+	logins, cfg := l.dialer(l.from, l.to, "cluster-secret old")
+	conn, err := logins.LogIn(t.Context(), l.dial(), l.to, nodelogin.Of("default"))
+	if err := errors.Join(err, cfg.Set([]string{"cluster-secret", "new"}, true)); err != nil || len(logins.Unrenewed()) != 1 {
+		t.Fatal(err, logins.Unrenewed())
+	}
+	if _, err := logins.LogIn(t.Context(), l.dial(), l.to, nodelogin.Internal); err != nil {
+		t.Fatal(err)
+	}
+	l.must("CONFIG SET cluster-secret new")
+	if renewed, other := talk(conn)("PING"), impostor("PING"); renewed != "PONG" || other != "closed" {
+		t.Errorf("the renewed connection: %s; the other: %s", renewed, other)
 	}
 }

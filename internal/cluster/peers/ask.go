@@ -118,16 +118,3 @@ func (p *Peers) closeIdle(limit time.Duration) {
 		}
 	}
 }
-
-// Run looks after the connections until the node stops.
-func (p *Peers) Run() {
-	defer p.closeIdle(0)
-	for {
-		select {
-		case <-p.ctx.Done():
-			return
-		case <-time.After(2 * time.Second):
-			p.closeIdle(keepIdle)
-		}
-	}
-}

@@ -1,7 +1,8 @@
 // Package peers is how a node reaches the client port of the other members. It chooses the port and TLS, logs
 // in (package nodelogin has the exchange), and keeps connections for reuse.
 //
-// Read peers.go (connecting), ask.go (the pool, and asking many nodes). Any goroutine may call Peers.
+// Read peers.go (connecting), ask.go (the pool, and asking many nodes), caller.go (the client of a request),
+// health.go (renewed and refused logins). Any goroutine may call Peers.
 package peers
 
 import (
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -35,6 +37,8 @@ type Peers struct {
 	*nodelogin.Logins
 	o   Options
 	ctx context.Context
+
+	refused sync.Map // login → whether it was refused a second time
 
 	mu    sync.Mutex // a leaf
 	pools map[poolKey]*pool
@@ -67,8 +71,8 @@ func Reachable(n *model.NodeView) bool {
 	return n != nil && !n.Flags.Any(model.FlagPFail|model.FlagFail|model.FlagHandshake|model.FlagNoAddr)
 }
 
-// port returns the client port for a connection with the given rights, and whether it is the TLS port.
-func (p *Peers) port(a model.Addr, rights Rights) (port string, tls bool) {
+// Port returns the client port for a connection with the given rights, and whether it is the TLS port.
+func (p *Peers) Port(a model.Addr, rights Rights) (port string, tls bool) {
 	if tls = p.o.Config.TLSCluster.Get(); rights >= Replication { // it may carry a password
 		tls = tls && a.TLSPort != 0 || p.o.Config.TLSReplication.Get()
 	}
@@ -80,7 +84,7 @@ func (p *Peers) port(a model.Addr, rights Rights) (port string, tls bool) {
 
 // Name describes a node in an error message.
 func (p *Peers) Name(n *model.NodeView) string {
-	port, _ := p.port(n.Addr, Internal)
+	port, _ := p.Port(n.Addr, Internal)
 	return fmt.Sprintf("node %s (%s)", n.ID, net.JoinHostPort(n.Addr.IP, port))
 }
 
@@ -90,8 +94,16 @@ func (p *Peers) Dial(ctx context.Context, id model.NodeID, rights Rights) (net.C
 	if n == nil {
 		return nil, nodelogin.ErrNotMember
 	}
-	port, tls := p.port(n.Addr, rights)
+	port, tls := p.Port(n.Addr, rights)
 	return p.o.Dial(ctx, n.Addr.IP, port, tls, false)
+}
+
+// DialAddr connects to the target of a migration, which need not be a member. A member's TLS port gets TLS.
+func (p *Peers) DialAddr(ctx context.Context, host, port string) (net.Conn, error) {
+	tls := p.o.Config.TLSCluster.Get() || slices.ContainsFunc(p.o.View().Nodes, func(n *model.NodeView) bool {
+		return (n.Addr.IP == host || n.Hostname == host) && strconv.Itoa(int(n.Addr.TLSPort)) == port && n.Addr.Port != n.Addr.TLSPort
+	})
+	return p.o.Dial(ctx, host, port, tls, false)
 }
 
 // Open returns a new connection that is logged in. The caller closes it.
@@ -123,7 +135,7 @@ func (p *Peers) logIn(ctx context.Context, c *client.Conn, id model.NodeID, righ
 		return err
 	}
 	c.MaxBytes = math.MaxInt64 // an answer may be as large as a client's reply
-	in, err := p.LogIn(ctx, c.Conn, id, nodelogin.Internal)
+	in, err := p.LogInAs(ctx, c.Conn, id, "")
 	switch {
 	case rights == Trusted && err == nil && !nodelogin.ProvedTrust(in):
 		return ErrUntrusted

@@ -3,12 +3,13 @@ package proxy
 import (
 	"time"
 
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/acl"
 )
 
-// A link has the rights of a user because the forwarding node vouches for its client. That node cannot vouch
-// for a guest: a client that it has let in without checking a password, and would let in again. An owner
-// at which the user has a password declines the commands of guests.
+// A link has the rights of a user because the forwarding node vouches for its client. The owner still declines
+// the commands of a client whose acl.Standing is not enough there.
 
 const (
 	errNoAuth  = "NOAUTH Authentication required."
@@ -19,9 +20,7 @@ const (
 	guestPatience = time.Second
 )
 
-func (c *Client) isGuest() bool { return !c.Proved() && c.p.o.ACL.NoPassword(c.User()) }
-
-// lockedOut reports whether an owner has declined a guest's call for good.
+// lockedOut reports whether an owner has declined a call for good because of the client's standing.
 func (c *Client) lockedOut(one *call) bool {
 	code, _ := one.refusal()
 	return code == codeNoAuth && !c.troubled.IsZero() && time.Since(c.troubled) > min(guestPatience, c.p.timeout()/2)
@@ -29,7 +28,7 @@ func (c *Client) lockedOut(one *call) bool {
 
 // admits reports whether the link's client may use this node. It may always withdraw a blocked command.
 func (o *owner) admits(spec *command.Spec, argv [][]byte) bool {
-	return !o.guest || o.p.o.ACL.NoPassword(o.user) || spec == o.forward && len(argv) > 2 && command.Word(argv[2], "unblock")
+	return acl.Admits(o.s.Account(), o.standing) || spec == o.forward && len(argv) > 2 && command.Word(argv[2], "unblock")
 }
 
 // trial returns a request that changes nothing, and fails where the user may not run r.
@@ -48,11 +47,18 @@ func (o *owner) lacksRight(argv [][]byte) string {
 	return "NOPERM User " + o.user + " has no permissions to run the '" + spec.Full + "' command"
 }
 
-// warnOfLogin logs, at most once a minute, that a node has refused the login of a link.
-func (p *Proxy) warnOfLogin(key linkKey, err error) {
-	last, now := p.warnedAt.Load(), p.o.Engine.Elapsed()
-	if (last == 0 || now-last > time.Minute.Milliseconds()) && p.warnedAt.CompareAndSwap(last, now) {
-		p.o.Engine.Log.Warn("The proxy port cannot log in to a node, so commands for it fail. The user must exist there, "+
-			"and the nodes need a cluster-secret or a masteruser that may do everything", "node", key.node, "user", key.user, "err", err)
+// refusedListener returns the error reply if an owner would not let the client listen there, or nil.
+func (c *Client) refusedListener(r request) (failure reply) {
+	if r.spec.Proxy == command.Monitors {
+		_, _, failure = c.readAll(c.p.trial(r))
+	} else if r.spec.Channels == command.AllAreChannels {
+		r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) {
+			if failure == nil {
+				if got := c.do(newCall(c.p.trial(request{r.spec, [][]byte{r.argv[0], r.argv[arg]}}), int(hashslot.Slot(r.argv[arg])))); got != nil && got.failed() {
+					failure = got
+				}
+			}
+		})
 	}
+	return failure
 }

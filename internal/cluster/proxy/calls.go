@@ -10,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -253,9 +254,7 @@ func (c *Client) pause() bool {
 		return false
 	}
 	time.Sleep(min(time.Millisecond+waited/2, 25*time.Millisecond))
-	if c.guest && !c.p.o.ACL.NoPassword(c.user) {
-		c.guest = false
-	}
+	c.standing = acl.StandingOf(c.Session)
 	if b := c.blocked.Load(); b != nil {
 		return b.ctx.Err() == nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/pubsub"
 	"github.com/skeindb/skein/internal/data/store"
@@ -88,7 +89,7 @@ func (c *Client) OnDatabase(spec *command.Spec) bool { return c.p.policies[spec.
 // Dispatch implements engine.Dispatcher.
 func (c *Client) Dispatch(b engine.Batch) (i int) {
 	for i < b.Len() && !b.Stopped() {
-		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch(), c.isGuest()}, time.Time{}
+		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch(), acl.StandingOf(c.Session)}, time.Time{}
 		c.pin = c.p.pinOf(c.db)
 		if r := c.relay.Load(); r != nil {
 			i = c.passCommands(r, b, i)
@@ -239,6 +240,12 @@ func (c *Client) single(b engine.Batch, i int) {
 	}
 	spec, argv := b.Command(i)
 	r, p := request{spec, argv}, &c.p.policies[spec.ID]
+	if p.local && !c.tx.open {
+		if failure := c.refusedListener(r); failure != nil {
+			c.answer(spec, failure)
+			return
+		}
+	}
 	switch {
 	case c.needsSession(r) && c.mayRelay(b, r):
 		c.noteLocalWrites(b)

@@ -14,15 +14,16 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/command/acl"
 )
 
 // identity is the state of a client that its commands depend on.
 type identity struct {
-	user    string
-	db      int
-	resp3   bool
-	noTouch bool
-	guest   bool // see access.go
+	user     string
+	db       int
+	resp3    bool
+	noTouch  bool
+	standing acl.Standing
 }
 
 type linkKey struct {
@@ -269,10 +270,9 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name string) (conn net
 	context.AfterFunc(ctx, func() { raw.Close() })
 	defer context.AfterFunc(setup, func() { raw.Close() })()
 	if n != v.Myself() {
-		conn, err = p.o.Logins.LogIn(setup, raw, n.ID, nodelogin.Of(key.user))
+		conn, err = p.o.Peers.LogInAs(setup, raw, n.ID, key.user)
 		// A node that does not answer on the bus may have been replaced, or may not know this one yet.
 		if n.Answers && (nodelogin.Unauthorized(err) || errors.Is(err, nodelogin.ErrUnsupported)) {
-			p.warnOfLogin(key, err)
 			err = refusedError{fmt.Errorf("cannot log in as user %s: %w", key.user, err)}
 		}
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/pubsub"
 )
@@ -25,7 +26,8 @@ import (
 //	LISTENERS channel     the number of subscribers that a message would reach
 //	PATTERNS              a hash of each pattern that has subscribers
 //
-// Flags are letters, and unknown ones are ignored. A command that is declined gets a line that begins with
+// Flags are letters, and unknown ones are ignored. Those of HELLO include the acl.Standing.
+// A command that is declined gets a line that begins with
 // engine.Declined and an error code. MOVED and ASK are followed by a node ID, if one is known.
 const (
 	flagShared  = "s" // HELLO: commands do not block
@@ -33,7 +35,6 @@ const (
 	flagRelay   = "r" // HELLO: see relay.go
 	flagRESP3   = "3" // HELLO
 	flagNoTouch = "t" // HELLO
-	flagGuest   = "g" // HELLO: see access.go
 	flagAsking  = "a" // GROUP: as after ASKING
 	flagWait    = "w" // GROUP: WAIT covers all writes of the node so far
 
@@ -44,10 +45,10 @@ const (
 )
 
 func hello(key linkKey, name string) []string {
-	flags := ""
-	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch, key.guest} {
+	flags := string(key.standing)
+	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch} {
 		if set {
-			flags += []string{flagShared, flagFeed, flagRelay, flagRESP3, flagNoTouch, flagGuest}[i]
+			flags += []string{flagShared, flagFeed, flagRelay, flagRESP3, flagNoTouch}[i]
 		}
 	}
 	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags, name}
@@ -83,11 +84,11 @@ func (p *Proxy) appendRequest(dst []byte, argv [][]byte) []byte {
 
 // owner is the engine.Dispatcher at the far end of a link.
 type owner struct {
-	p       *Proxy
-	s       *engine.Session
-	user    string
-	guest   bool
-	forward *command.Spec
+	p        *Proxy
+	s        *engine.Session
+	user     string
+	standing acl.Standing
+	forward  *command.Spec
 
 	// The present group.
 	left    int
@@ -237,14 +238,14 @@ func (p *Proxy) accept(c *command.Ctx) {
 	s := engine.SessionOf(c)
 	conn, ok := s.Conn().(interface{ Inside() bool })
 	self := ok && conn.Inside()
-	if !self && !p.o.Logins.Granted(s) || s.IsInternal() || len(c.Argv) < 7 || !command.Word(c.Arg(2), "hello") {
+	if !self && !p.o.Peers.Granted(s) || s.IsInternal() || len(c.Argv) < 7 || !command.Word(c.Arg(2), "hello") {
 		c.Error("ERR CLUSTER FORWARD is only allowed for other nodes")
 		return
 	}
 	if self {
-		account := p.o.ACL.ByName(string(c.Arg(3)))
+		account := p.o.ACL.Find(string(c.Arg(3)))
 		if account == nil {
-			c.Error("NOPERM The user is missing or disabled")
+			c.Error("NOPERM The user is missing")
 			return
 		}
 		s.LogIn(account)
@@ -262,18 +263,24 @@ func (p *Proxy) accept(c *command.Ctx) {
 	p.o.Engine.Store.Reach(int(db))
 	s.SelectDB(int(db))
 	has := func(flag string) bool { return strings.Contains(string(c.Arg(5)), flag) }
-	// A feed or a relay serves one client, which is checked once, like a connection of its own.
-	single := has(flagFeed) || has(flagRelay)
-	if has(flagGuest) && single {
-		if s.ForgetProof(); !p.o.ACL.NoPassword(s.User()) {
+	standing := acl.Member
+	if has(string(acl.Former)) {
+		standing = acl.Former
+	} else if has(string(acl.Guest)) {
+		standing = acl.Guest
+		s.ForgetProof()
+	}
+	if has(flagFeed) || has(flagRelay) { // it serves one client, which is checked once, like a connection of its own
+		if !acl.Admits(s.Account(), standing) {
 			c.Error(errNoAuth)
 			return
 		}
+		standing = acl.Former
 	}
 	if has(flagFeed) {
 		s.Subscriber().SetRole(pubsub.Feed)
 	}
-	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), guest: has(flagGuest) && !single, forward: c.Spec}
+	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), standing: standing, forward: c.Spec}
 	if has(flagRelay) {
 		s.LogOffset = p.o.LogOffset() // WAIT covers the client's earlier writes
 		d = &Client{Session: s, p: p, conn: s.Conn().(Conn), relayed: true, forward: c.Spec}

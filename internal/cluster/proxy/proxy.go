@@ -26,13 +26,12 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -43,7 +42,7 @@ type Options struct {
 	Clock  *clock.Clock // for the timeouts of blocking commands
 	Engine *engine.Engine
 	ACL    *acl.ACL
-	Logins *nodelogin.Logins
+	Peers  *peers.Peers
 	RunID  string
 
 	View       func() *model.View // the view that commands go by
@@ -72,8 +71,6 @@ type Proxy struct {
 	idle    map[linkKey][]*link // private links that nobody has borrowed
 	watches map[watchKey]*keyWatch
 	viewers map[viewer]struct{}
-
-	warnedAt atomic.Int64 // engine.Elapsed at the last warning of a refused login
 
 	replicas sync.Map // the client IDs of relays that may replicate from this node
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"sync"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -69,13 +69,7 @@ func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) []*sh
 			nodes = append(nodes, n.ID)
 		}
 	}
-	shares := make([]*share, len(nodes))
-	var wg sync.WaitGroup
-	for i, node := range nodes {
-		wg.Go(func() { shares[i] = c.askShard(node, r) })
-	}
-	wg.Wait()
-	return shares
+	return peers.Each(nodes, func(node model.NodeID) *share { return c.askShard(node, r) })
 }
 
 func hasSlots(n *model.NodeView) bool { return !n.Slots.Empty() }

@@ -2,9 +2,9 @@ package proxy
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -54,16 +54,13 @@ func (c *Client) wait(r request) reply {
 		}
 		return one.result()
 	}
-	calls := make([]*call, len(w.at))
-	var wg sync.WaitGroup
-	for i, p := range w.at {
+	calls := peers.Each(w.at, func(p process) *call {
 		one := newCall(r, noSlot)
-		if calls[i], one.private = one, b != nil; reachable(v.Node(p.node)) {
-			l := c.linkFor(p.node, one)
-			wg.Go(func() { l.do(flagWait, one) })
+		if one.private = b != nil; reachable(v.Node(p.node)) {
+			c.linkFor(p.node, one).do(flagWait, one)
 		}
-	}
-	wg.Wait()
+		return one
+	})
 	var failure reply
 	counts := make([][]int64, len(r.argv)-2) // one for each number that the command asks for
 	for i, one := range calls {

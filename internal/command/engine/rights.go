@@ -25,6 +25,7 @@ type login struct {
 	proved  bool                     // see Session.Proved
 	peer    bool                     // Hooks.Peers may have state for the session
 	allows  func(*command.Spec) bool // the commands of an internal connection
+	caller  *Caller                  // of an internal connection; may be nil
 }
 
 // rulesChanging is set in Engine.rules while a transaction changes users or settings. That

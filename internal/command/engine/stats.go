@@ -171,7 +171,8 @@ func histBucket(nanos int64) int { return min(bits.Len64(uint64(nanos)/1000), 31
 // noteSlow reports a finished command to the slow log if it took long.
 func (s *Session) noteSlow(spec *command.Spec, argv [][]byte, d time.Duration) {
 	if thr := s.e.slowMicros(); thr >= 0 && int64(d) >= thr*1000 && spec.Flags&command.SkipSlowlog == 0 {
-		s.e.slowlog.Add(s.ctx.Now, int64(d)/1000, monitor.Redact(spec, argv), s.conn.RemoteAddr(), s.Name())
+		addr, name := s.Origin()
+		s.e.slowlog.Add(s.ctx.Now, int64(d)/1000, monitor.Redact(spec, argv), addr, name)
 	}
 }
 

@@ -30,10 +30,12 @@ func (s *Session) noteVolume(v *volume, spec *command.Spec, argv [][]byte, out i
 		return
 	}
 	if in := int64(wireSize(argv)); in >= v.request {
-		s.e.slowlog.AddLarge(false, s.ctx.Now, in, monitor.Redact(spec, argv), s.conn.RemoteAddr(), s.Name())
+		addr, name := s.Origin()
+		s.e.slowlog.AddLarge(false, s.ctx.Now, in, monitor.Redact(spec, argv), addr, name)
 	}
 	if out >= v.reply {
-		s.e.slowlog.AddLarge(true, s.ctx.Now, out, monitor.Redact(spec, argv), s.conn.RemoteAddr(), s.Name())
+		addr, name := s.Origin()
+		s.e.slowlog.AddLarge(true, s.ctx.Now, out, monitor.Redact(spec, argv), addr, name)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/search/defsync"
@@ -199,6 +200,7 @@ func (s *Search) dump(c *command.Ctx) error {
 }
 
 // deleteCommand runs indexing.DeleteDocuments on another primary. It replies with the next cursor and the number of deleted keys.
+// With the cursor -1 it only checks the rights of the client.
 const deleteCommand = "ft._deletedocs"
 
 // deleteStep is indexing.DeleteDocuments on some node.
@@ -214,7 +216,10 @@ func (s *Search) deleteDocuments(c *command.Ctx, id uint64) error {
 			} else if p.Failed {
 				return needsAllShards(errors.New("node " + p.ID + " has failed"))
 			} else if !c.Global {
-				nodes = append(nodes, deleteOn(p, id))
+				if reply, _ := p.AskFor(c, deleteCommand, strconv.FormatUint(id, 10), "-1"); slices.Contains([]string{"NOPERM", "NOAUTH"}, resp.ReplyError(reply.Str).Code()) {
+					return schema.Error(reply.Str)
+				}
+				nodes = append(nodes, deleteOn(c, p, id))
 			}
 		}
 	}
@@ -254,9 +259,9 @@ func (s *Search) deleteHere(c *command.Ctx, id uint64) deleteStep {
 	}
 }
 
-func deleteOn(p command.Primary, id uint64) deleteStep {
+func deleteOn(c *command.Ctx, p command.Primary, id uint64) deleteStep {
 	return func(cursor uint64) (uint64, int, error) {
-		reply, err := p.Ask(deleteCommand, strconv.FormatUint(id, 10), strconv.FormatUint(cursor, 10))
+		reply, err := p.AskFor(c, deleteCommand, strconv.FormatUint(id, 10), strconv.FormatUint(cursor, 10))
 		if err == nil && len(reply.Elems) != 2 {
 			err = errors.New("a reply is malformed")
 		}
@@ -269,11 +274,23 @@ func deleteOn(p command.Primary, id uint64) deleteStep {
 
 func (s *Search) deleteForPeer(c *command.Ctx) error {
 	args := schema.Reader{Args: c.Argv[1:]}
-	id, cursor := args.Int(0, math.MaxInt), args.Int(0, math.MaxInt)
+	id, cursor := args.Int(0, math.MaxInt), args.Int(-1, math.MaxInt)
 	if !fromNode(c) {
 		return errOnlyNodes
 	} else if args.Err != nil {
 		return args.Err
+	}
+	session := engine.SessionOf(c)
+	if errText := session.AsCaller(func() string {
+		if r := s.Catalog.Definitions().ByID(uint64(id)); r != nil && r.Def != nil && !coversPrefixes(session.KeyPatterns(true), r.Def) {
+			return string(errPrefixes)
+		}
+		return ""
+	}); errText != "" {
+		return schema.Error(errText)
+	} else if cursor < 0 {
+		c.OK()
+		return nil
 	}
 	next, deleted, err := s.deleteHere(c, uint64(id))(uint64(cursor))
 	if err == nil {

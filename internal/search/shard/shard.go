@@ -56,7 +56,7 @@ var errRestart = errors.New("shard: start again")
 func (s *Shard) Answer(c *command.Ctx, job *Job, q *merge.Question, scope func() command.Scope) []merge.Answer {
 	r := &run{Shard: s, c: c, job: job, q: q, request: job.Searches[q.Part]}
 	r.request.Stats = q.Stats
-	r.request.Scope = index.Scope{NowMs: c.Now, Key: keyFilter(job.Keys, q.Patterns), Deadline: Deadline(q.TimeoutMs),
+	r.request.Scope = index.Scope{NowMs: c.Now, Key: keyFilter(job.Keys, q.Patterns, engine.SessionOf(c).KeyPatterns(false)), Deadline: Deadline(q.TimeoutMs),
 		MinPrefix: q.MinPrefix, MaxExpansions: q.MaxExpansions}
 	for {
 		answers, err := r.attempt(scope)
@@ -79,13 +79,15 @@ func Deadline(timeoutMs int) time.Time {
 	return time.Now().Add(time.Duration(timeoutMs) * time.Millisecond)
 }
 
-func keyFilter(keys map[string]bool, patterns []string) func([]byte) bool {
-	if keys == nil && slices.Contains(patterns, "*") {
+// keyFilter selects the keys that the query names, if it names any, and that both nodes let the user read. nil means all.
+func keyFilter(keys map[string]bool, asker, owner []string) func([]byte) bool {
+	if keys == nil && slices.Contains(asker, "*") && slices.Contains(owner, "*") {
 		return nil
 	}
-	globs := schema.Bytes(patterns...)
+	there, here := schema.Bytes(asker...), schema.Bytes(owner...)
 	return func(key []byte) bool {
-		return (keys == nil || keys[string(key)]) && slices.ContainsFunc(globs, func(p []byte) bool { return glob.Match(p, key, false) })
+		matches := func(p []byte) bool { return glob.Match(p, key, false) }
+		return (keys == nil || keys[string(key)]) && slices.ContainsFunc(there, matches) && slices.ContainsFunc(here, matches)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/acl"
 )
 
@@ -32,7 +32,7 @@ func TestConsoleGivesNoLocalPrivilegesToOtherMachines(t *testing.T) {
 // If logIn returns no connection, its caller sends the password.
 func TestPasswordIsNotSentToANodeThatIsNoMember(t *testing.T) {
 	s := serverWith(t, "requirepass", "password", "masterauth", "password")
-	s.Logins, s.View = new(nodelogin.Logins), func() *model.View { return new(model.View) }
+	s.Peers, s.View = new(peers.Peers), func() *model.View { return new(model.View) }
 	conn, _ := net.Pipe()
 	if ready, err := s.logIn(t.Context(), conn, "stranger:1"); ready != conn || err != nil {
 		t.Errorf("logIn = %v, %v; want the connection as it is", ready, err)

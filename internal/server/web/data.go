@@ -28,7 +28,7 @@ func (s *server) dataRefusal(r *http.Request) string {
 // dialTrusted is dashboard.Data.Dial. A user's password goes only to nodes that the dashboard's own
 // login trusts. The user's AUTH then replaces that login.
 func (s *server) dialTrusted(ctx context.Context, addr string) (net.Conn, error) {
-	if s.Logins == nil || addr == s.ownAddr() {
+	if s.Peers == nil || addr == s.ownAddr() {
 		return s.dial(ctx, addr)
 	}
 	n := nodeAt(s.View(), addr)
@@ -39,7 +39,7 @@ func (s *server) dialTrusted(ctx context.Context, addr string) (net.Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.Logins.AsReplicationUser(ctx, conn, n.ID, nodelogin.Optional); err != nil {
+	if _, err := s.Peers.AsReplicationUser(ctx, conn, n.ID, nodelogin.Optional); err != nil {
 		conn.Close()
 		return nil, err
 	}

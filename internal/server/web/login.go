@@ -9,21 +9,21 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/peers"
 )
 
 // How the dashboard logs in to the nodes that it shows.
 
-// dial connects to the client port of a node. Passwords go there, so if the nodes use TLS between
-// each other, it takes the TLS port instead.
+// dial connects to the client port of a node.
 func (s *server) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if s.Peers != nil && addr != s.ownAddr() {
+		if n := nodeAt(s.View(), addr); n != nil {
+			return s.Peers.Dial(ctx, n.ID, peers.Replication)
+		}
+	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
-	}
-	if s.Logins != nil && addr != s.ownAddr() && (s.Config.TLSCluster.Get() || s.Config.TLSReplication.Get()) {
-		if n := nodeAt(s.View(), addr); n != nil && n.Addr.TLSPort != 0 {
-			return s.Dialer.Dial(ctx, n.Addr.IP, strconv.Itoa(int(n.Addr.TLSPort)), true, false)
-		}
 	}
 	return s.Dialer.Dial(ctx, host, port, s.Config.Port.Get() == 0, false)
 }
@@ -58,14 +58,14 @@ func (s *server) ownLogin() (user, password string) {
 // logIn is health.Options.LogIn. Outside a cluster, the other servers are the primary that an operator
 // has named and replicas that have logged in, so they get the password.
 func (s *server) logIn(ctx context.Context, conn net.Conn, addr string) (ready net.Conn, err error) {
-	if _, password := s.ownLogin(); s.Logins == nil || addr == s.ownAddr() || password == "" && !s.ACL.Required() {
+	if _, password := s.ownLogin(); s.Peers == nil || addr == s.ownAddr() || password == "" && !s.ACL.Required() {
 		return nil, nil
 	}
 	n := nodeAt(s.View(), addr)
 	if n == nil { // only another node has named this address
 		return conn, nil
 	}
-	ready, err = s.Logins.AsReplicationUser(ctx, conn, n.ID, nodelogin.Optional)
+	ready, err = s.Peers.AsReplicationUser(ctx, conn, n.ID, nodelogin.Optional)
 	if nodelogin.Unauthorized(err) { // the node's NOAUTH then shows that it runs
 		return conn, nil
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/server/network"
@@ -28,9 +28,9 @@ type Options struct {
 	Observer *observe.Observer
 	Dialer   *network.Dialer
 	Budget   *connlimit.Budget
-	// Logins is nil in standalone mode, and View is then not called.
-	Logins *nodelogin.Logins
-	View   func() *model.View
+	// Peers is nil in standalone mode, and View is then not called.
+	Peers *peers.Peers
+	View  func() *model.View
 	// Protected reports whether only clients on this machine may connect.
 	Protected func() bool
 }

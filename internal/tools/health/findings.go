@@ -63,6 +63,7 @@ func (e *examination) run() []Finding {
 			e.resources(n)
 		}
 	}
+	e.logins()
 	return e.found
 }
 

@@ -97,6 +97,7 @@ type Node struct {
 
 	health       []string // the words of cluster_my_health; nil: the node has no such field
 	busSecret    string   // cluster_bus_secret
+	refusedBy    []string // the IDs of the nodes that it cannot log in to
 	busAuthFails bool
 	noMasterAuth bool
 	openBus      bool // clients need a password, but strangers can join the bus

@@ -161,6 +161,13 @@ func (parse searchParser) search(here *command.Search) (errText string) {
 	var source store.Obj
 	for i := range matches {
 		o := &matches[i]
+		if who := here.Ctx().Client; who != nil && !s.keysOnly && !who.Sees(o.Key()) {
+			if s.labelsOnly {
+				continue
+			}
+			who.MayRead(o.Key()) // records the refusal
+			return errUnreadable
+		}
 		found := command.Found{Key: bytes.Clone(o.Key())}
 		if one := open(o); !s.keysOnly {
 			var openBucket *sample
@@ -178,6 +185,8 @@ func (parse searchParser) search(here *command.Search) (errText string) {
 	}
 	return ""
 }
+
+const errUnreadable = "NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter"
 
 // encode returns the Data of a series, or nil if it has too many empty buckets.
 func (s *search) encode(one *series, openBucket *sample) []byte {
@@ -274,7 +283,7 @@ func (s *search) reply(c *command.Ctx, found []command.Found) {
 		l, data, ok := cutField(f.Data)
 		switch all[i] = (result{f.Key, l, data}); {
 		case c.Client != nil && !c.Client.MayRead(f.Key):
-			c.Error("NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter")
+			c.Error(errUnreadable)
 			return
 		case !ok || len(data)%(8+8*s.width()) != 0:
 			c.Error("ERR TSDB: another node has sent a damaged time series")

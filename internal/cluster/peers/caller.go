@@ -1,0 +1,65 @@
+package peers
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// Caller describes the client that a request is for. It goes ahead of the request, and older nodes refuse it:
+//
+//	CLUSTER CALLER user standing address name db command [first-argument]
+type Caller []string
+
+// CallerOf returns the client of a running command.
+func CallerOf(c *command.Ctx) Caller {
+	s := engine.SessionOf(c)
+	addr, name := s.Origin()
+	who := Caller{"CLUSTER", "CALLER", s.User(), string(acl.StandingOf(s)), addr, name, strconv.Itoa(s.DBIndex()), c.Spec.Name}
+	if len(c.Argv) > 1 {
+		who = append(who, string(c.Arg(1)))
+	}
+	return who
+}
+
+// AskFor is Ask with the rights Internal, for a command whose handler uses Session.AsCaller.
+func (p *Peers) AskFor(ctx context.Context, id model.NodeID, who Caller, args ...string) (resp.Reply, error) {
+	return p.exchange(ctx, id, Internal, func(c *client.Conn) (resp.Reply, error) {
+		reply, err := c.SendEncoded(resp.AppendCommandStrings(resp.AppendCommandStrings(nil, who...), args...))
+		if err == nil && !client.Is(reply.Err(), client.UnknownSubcommand, client.UnknownCommand) {
+			err = reply.Err()
+		}
+		if err != nil {
+			return reply, err
+		}
+		return c.Next()
+	})
+}
+
+// Spec returns CLUSTER CALLER.
+func Spec(users *acl.ACL) *command.Spec {
+	return &command.Spec{Name: "caller", Group: command.Cluster, Since: "8.0.0", Arity: -8,
+		Flags: command.Session | command.Admin | command.NoScript | command.NoMulti | command.Loading | command.Stale | command.AllowBusy |
+			command.SkipSlowlog | command.Peers | command.Internal,
+		Complexity: "O(1)", Summary: "Used between nodes to name the client of the next command.",
+		Run: func(c *command.Ctx) {
+			s := engine.SessionOf(c)
+			db, ok := command.ParseInt(c.Arg(6))
+			if !s.IsInternal() || !ok || db < 0 || len(c.Arg(3)) != 1 {
+				c.Error("ERR CLUSTER CALLER is only allowed for other nodes")
+				return
+			}
+			who := engine.Caller{Addr: string(c.Arg(4)), Name: string(c.Arg(5)), DB: int(db), Argv: c.Argv[7:]}
+			if user := users.Find(string(c.Arg(2))); acl.Admits(user, acl.Standing(c.Arg(3)[0])) && who.DB < s.Engine().Store.DBs() {
+				who.Account = user
+			}
+			s.SetCaller(who)
+			c.OK()
+		}}
+}
