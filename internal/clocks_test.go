@@ -32,7 +32,7 @@ const wallReadings = `
 	the date functions of FT.AGGREGATE: search.*.timeOf search.*.secondsOf
 	when files changed: tlsconf.fileStates aside.Keeper.stampOf
 	which of two histories is later: changelog.generationTime
-	which of two nodes changed something later: configmerge.Table.next
+	which of two nodes changed something later: definitions.Catalog.Changed
 `
 
 func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
@@ -56,7 +56,7 @@ const systemReadings = `
 `
 
 func TestNodesGoByTheirClock(t *testing.T) {
-	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/ondisk", "cluster/bus", "cluster/commands", "cluster/configmerge", "cluster/configsync", "server/dataload", "server/shutdown", "server/netio", "server/memlimit", "server/network", "server/tlsconf", "server/web", "server"} {
+	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/ondisk", "cluster/bus", "cluster/commands", "cluster/definitions", "server/dataload", "server/shutdown", "server/netio", "server/memlimit", "server/network", "server/tlsconf", "server/web", "server"} {
 		var own strings.Builder
 		names, rules := parseRules(t, systemReadings)
 		for _, name := range names {

@@ -21,7 +21,7 @@ const layerFolders = `
 	types: types/*
 	search: search/*
 	durable: insync changelog snapshot persist aof aside repl ack
-	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel peers fanout proxy unshard
+	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds ondisk linkauth commands commands/sentinel peers fanout proxy unshard
 	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testseed fakepeer labtest
@@ -131,16 +131,17 @@ const layers = `
 	# the cluster around its state machine
 	migration/bykey: command engine rdb resp stats client
 	migration/byslot: hashslot command config engine rdb resp stats store yield client
-	configmerge: command config clock
 	nodelogin: acl model command config engine resp client
 	bus: protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
 	peers: acl command client config engine model nodelogin resp
 	fanout: bus model command config engine peers resp route
-	unshard: clock command disk engine hashslot model stats store
+	definitions: clock command config engine model peers
+	definitions/legacy: command config definitions model peers search/*
+	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
 	proxy: acl clock command config engine hashslot model nodelogin peers pubsub resp store
 	commands: bus model command config engine insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
-	configsync: peers ack acl bus model config disk engine function clock configmerge
+	definitions/kinds: acl command config definitions definitions/legacy engine function model search/* unshard
 	ondisk: ack aof bus changelog model config disk engine clock
 
 	# users of servers, from outside
@@ -176,7 +177,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict peers fanout proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag disk ondisk engine evict peers fanout proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:

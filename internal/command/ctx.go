@@ -44,6 +44,8 @@ type Env struct {
 	Copies Copies
 	// Shards is for commands that ask all shards. It is nil outside a cluster.
 	Shards Shards
+	// Definitions is nil outside a cluster, too.
+	Definitions Definitions
 }
 
 // Limits are the settings that handlers of data types obey.

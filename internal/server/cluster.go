@@ -41,7 +41,9 @@ func (s *Server) newBus() error {
 		Moving:      func() string { return s.mover.Busy() },
 		Tasks:       moverTasks{s},
 		Shown: func(v *model.View) {
-			s.sentinel.Shown(v)
+			if s.sentinel.Shown(v); s.catalog != nil {
+				s.catalog.Observe(v)
+			}
 			if s.proxy != nil && (v.SoleOwner() == nil || !v.Open.Empty()) {
 				s.proxy.CloseReplicas()
 			}

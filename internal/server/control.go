@@ -104,7 +104,7 @@ type State struct {
 func (s *Server) State() State {
 	durable, logging := s.aof.Durable()
 	v := s.bus.View()
-	return State{View: v, Loading: s.engine.Gate(engine.GateLoading|engine.GateRecovery) || v.Recovery.Active, Repl: s.repl.Status(),
+	return State{View: v, Loading: s.engine.Gate(engine.GateLoading|engine.GateRecovery|engine.GateCatchUp) || v.Recovery.Active, Repl: s.repl.Status(),
 		Unapplied: s.engine.Stats.Unexpected.Load(), AOFCurrent: logging && durable >= 0 && !s.engine.Gate(engine.GateMisconf)}
 }
 

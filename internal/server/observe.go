@@ -58,15 +58,16 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			}
 			s.functions.ResetStat()
 		},
-		Shutdown:   func(how admin.Shutdown, failed func()) { s.shutdown.Begin(how, failed) },
-		Configured: s.configured,
-		Abort:      s.shutdown.Abort,
-		Debug:      s.debugSubcommands(),
+		Shutdown:    func(how admin.Shutdown, failed func()) { s.shutdown.Begin(how, failed) },
+		Configured:  s.configured,
+		PasswordSet: s.acl.ReportDefault,
+		Abort:       s.shutdown.Abort,
+		Debug:       s.debugSubcommands(),
 	}
 	specs := admin.Specs(o)
 	specs = append(specs, s.observer.Specs()...)
 	users := s.acl.Specs()
-	users[0].Subs = append(users[0].Subs, s.keeper.Spec())
+	users[0].Subs = append(users[0].Subs, s.legacy.Spec())
 	specs = append(specs, users...)
 	return append(specs, command.IntrospectSpecs()...)
 }

@@ -13,11 +13,10 @@ import (
 // newProxy makes the part that forwards commands to other nodes, and runs those that they forward.
 func (s *Server) newProxy() *proxy.Proxy {
 	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, ACL: s.acl, Peers: s.peers, RunID: s.RunID,
-		View:       s.bus.View,
-		Moving:     func() bool { return s.mover.Busy() != "" },
-		LogOffset:  s.changes.LastWrite,
-		ShareUsers: func() { s.keeper.Share(s.ctx, func(string) bool { return true }) },
-		DialSelf:   func() (net.Conn, error) { return s.net.Dial(true) },
+		View:      s.bus.View,
+		Moving:    func() bool { return s.mover.Busy() != "" },
+		LogOffset: s.changes.LastWrite,
+		DialSelf:  func() (net.Conn, error) { return s.net.Dial(true) },
 		Dial: func(ctx context.Context, id model.NodeID) (net.Conn, error) {
 			conn, err := s.peers.Dial(ctx, id, peers.Internal)
 			if tcp, ok := conn.(*net.TCPConn); ok {

@@ -31,8 +31,8 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/commands"
 	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
-	"github.com/skeindb/skein/internal/cluster/configmerge"
-	"github.com/skeindb/skein/internal/cluster/configsync"
+	"github.com/skeindb/skein/internal/cluster/definitions"
+	"github.com/skeindb/skein/internal/cluster/definitions/legacy"
 	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/migration/bykey"
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
@@ -106,13 +106,14 @@ type Server struct {
 	functions  function.Libraries
 	search     *ft.Search
 	migrator   *bykey.Migrator
-	mover      *byslot.Mover       // nil in standalone mode
-	shards     *fanout.Shards      // nil outside a cluster
-	keeper     *configmerge.Keeper // likewise
-	proxy      *proxy.Proxy        // likewise
-	unsharded  *unshard.Keeper     // likewise
-	logins     *nodelogin.Logins   // likewise
-	peers      *peers.Peers        // likewise
+	mover      *byslot.Mover        // nil in standalone mode
+	shards     *fanout.Shards       // nil outside a cluster
+	catalog    *definitions.Catalog // likewise
+	proxy      *proxy.Proxy         // likewise
+	unsharded  *unshard.Keeper      // likewise
+	logins     *nodelogin.Logins    // likewise
+	peers      *peers.Peers         // likewise
+	legacy     legacy.Node
 	budget     *connlimit.Budget
 	observer   *observe.Observer
 	tls        *tlsconf.Provider
@@ -254,17 +255,15 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 		if err := s.newBus(); err != nil {
 			return nil, err
 		}
-		if s.unsharded, err = s.newUnshardKeeper(); err != nil {
+		if err := s.newCatalog(); err != nil {
 			return nil, err
 		}
 		s.newMover()
 		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Peers: s.peers, Context: s.ctx})
 		s.cmdEnv.Shards = s.shards
 		s.proxy = s.newProxy()
-		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, Peers: s.peers, ACL: s.acl,
-			Functions: &s.functions, Ack: &s.ack, SimulatedFS: env.simulatedFS(), Configured: s.enforceLimits})
 	}
-	s.search = ft.New(s.engine, cfg, s.shards.OwnSlots)
+	s.search = ft.New(s.engine, cfg)
 	s.data.Indexes = s.search.Catalog
 	s.functions.Table, s.functions.Log = func() *command.Table { return s.engine.Table }, log
 	s.functions.Changed = s.engine.RulesChanged
@@ -341,9 +340,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	if s.bus != nil {
 		s.engine.SetGate(engine.GateRecovery, true)
 		s.changes.BeginRecovery()
-	}
-	if s.keeper != nil {
-		s.keeper.Start()
+		s.startCatalog()
 	}
 	if err := s.listeners.Open(); err != nil {
 		var op *net.OpError
@@ -399,8 +396,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.mover.Start()
 		s.wg.Go(s.peers.Run)
 		s.wg.Go(func() { s.unsharded.Run(ctx) })
-		s.wg.Go(func() { s.keeper.Run(ctx) })
-		s.wg.Go(func() { s.search.Syncer.Run(ctx) })
+		s.wg.Go(func() { s.runCatalog(ctx) })
 	} else {
 		s.aside.Settled()
 	}

@@ -124,6 +124,7 @@ func (s *Server) syncAOF(ctx context.Context) error {
 func (s *Server) clusterSpecs() []*command.Spec {
 	specs := commands.Specs(s.cluster, s.events)
 	i := slices.IndexFunc(specs, func(c *command.Spec) bool { return c.Name == "cluster" })
+	specs[i].Subs = append(specs[i].Subs, s.catalogCommands().Specs()...)
 	specs[i].Subs = append(specs[i].Subs, byslot.Specs(s.mover)...)
 	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), peers.Spec(s.acl), proxy.Spec(s.proxy), unshard.Spec(s.unsharded))
 	if s.bus != nil {

@@ -51,3 +51,24 @@ func (c *Config) mayShare(names string) error {
 	}
 	return nil
 }
+
+// SyncedName returns the name under which cluster-sync-settings lists a directive, or "".
+func (c *Config) SyncedName(d *Directive) string {
+	for name := range strings.FieldsSeq(strings.ToLower(c.ClusterSyncSettings.Get())) {
+		if c.byName[name] == d {
+			return name
+		}
+	}
+	return ""
+}
+
+// Values returns the values of all directives by their names.
+func (c *Config) Values() map[string]string {
+	values := map[string]string{}
+	c.Settled(func() {
+		for _, d := range c.table {
+			values[d.Name] = d.Value()
+		}
+	})
+	return values
+}

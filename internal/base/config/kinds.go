@@ -18,6 +18,8 @@ const (
 	Sensitive                   // a secret: kept out of logs, MONITOR and SLOWLOG
 	NoEffect                    // accepted and kept so that files load, but changes nothing in Skein
 	NotLoading                  // CONFIG SET refuses while a data set is being loaded
+	PerNode                     // it belongs to one node, so CONFIG SET at the proxy port changes only one
+	Uniform                     // applications notice if nodes differ in it: skein status compares it, and backups carry it
 )
 
 // Directive is one entry of the table.
@@ -33,6 +35,9 @@ type Directive struct {
 
 // Values describes the values that the directive accepts, for the manual.
 func (d *Directive) Values() string { return *d.kind.values() }
+
+// Value returns the present value as CONFIG GET prints it.
+func (d *Directive) Value() string { return d.kind.format(d.kind.load()) }
 
 // Has reports whether the directive has all of flags.
 func (d *Directive) Has(flags Flag) bool { return d.Flags&flags == flags }

@@ -19,7 +19,7 @@ func (s *Shards) Primaries() (all []command.Primary) {
 	v := s.o.Bus.View()
 	for _, n := range v.Nodes {
 		serves, timeout := !n.Slots.Empty(), s.o.Config.NodeTimeout()
-		if n == v.Myself() || !serves && (!n.Flags.Has(model.FlagPrimary) || !peers.Reachable(n) || n.Witness || !n.Skein) {
+		if n == v.Myself() || !serves && (!n.Flags.Has(model.FlagPrimary) || !peers.Reachable(n) || n.Witness || !n.Skein && !n.Catalog) {
 			continue
 		} else if !serves {
 			timeout = slotlessTimeout
@@ -44,9 +44,6 @@ func (s *Shards) Primaries() (all []command.Primary) {
 	}
 	return all
 }
-
-// OwnSlots returns the number of slots that are assigned to this node, whether it can serve them now or not.
-func (s *Shards) OwnSlots() int { return s.o.Bus.View().Myself().Slots.Len() }
 
 // Unverified implements command.Shards.
 func (s *Shards) Unverified() bool {

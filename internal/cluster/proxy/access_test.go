@@ -13,7 +13,7 @@ func TestOwnerAsksForItsPassword(t *testing.T) {
 	member := dial(t, nodes[0].ProxyAddr())
 	member.want("AUTH pw; MSET a 1 b 1", "OK; OK")
 	dial(t, nodes[0].Addr()).want(`AUTH pw; CONFIG SET requirepass ""`, "OK; OK")
-	for _, command := range []string{"GET a", "FLUSHALL", "SSUBSCRIBE a", "MONITOR", "TS.MGET FILTER x=y", "AUTH default guess; BLPOP a 1", "AUTH default pw; RESET; CONFIG SET requirepass mine"} {
+	for _, command := range []string{"GET a", "FLUSHALL", "SSUBSCRIBE a", "MONITOR", "ACL SETUSER default nopass", "MULTI; CONFIG SET timeout 1", "TS.MGET FILTER x=y", "AUTH default guess; BLPOP a 1", "AUTH default pw; RESET; CONFIG SET requirepass mine"} {
 		dial(t, nodes[0].ProxyAddr()).want(command, "...NOAUTH Authentication required.")
 	}
 	member.want("MGET a b", "[1 1]")

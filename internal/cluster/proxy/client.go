@@ -239,6 +239,14 @@ func (c *Client) single(b engine.Batch, i int) {
 		return
 	}
 	spec, argv := b.Command(i)
+	if spec.Flags&command.ChangesUsers != 0 || spec.Proxy == command.ChangesSettings || spec.Proxy == command.ChangesFunctions {
+		b.BeforeWait()
+		if failure := c.refusedElsewhere(request{spec, argv}); failure != nil {
+			c.tx.spoiled = c.tx.open
+			c.answer(spec, failure)
+			return
+		}
+	}
 	r, p := request{spec, argv}, &c.p.policies[spec.ID]
 	if p.local && !c.tx.open {
 		if failure := c.refusedListener(r); failure != nil {
@@ -265,9 +273,6 @@ func (c *Client) single(b engine.Batch, i int) {
 		if b.Run(i); p.resets {
 			c.endTransaction()
 			c.closeFeeds()
-		}
-		if spec.Flags&command.ChangesUsers != 0 {
-			c.p.awaitSharedUsers()
 		}
 		if p.listens && !b.Stopped() {
 			c.updateFeeds(r)

@@ -52,12 +52,23 @@ func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeV
 		case one := <-results:
 			if one.state == answered {
 				replies = append(replies, one.reply)
+			} else if code, _ := one.refusal(); code == codeNoAuth && r.spec.Flags&command.Peers != 0 {
+				replies = append(replies, errorReply(errNoAuth))
 			}
 		case <-late:
 			return replies
 		}
 	}
 	return replies
+}
+
+// refusedElsewhere returns the error reply if a primary would not let the client run a command that affects all nodes, or
+// nil. A primary that does not answer soon has no say, or it could prevent its own repair.
+func (c *Client) refusedElsewhere(r request) reply {
+	if got := pick(c.askSome(c.p.trial(r), patience, hasSlots), true, okReply()); got.failed() {
+		return got
+	}
+	return nil
 }
 
 // onAllNodes runs a command on all shards, and on the replicas that answer.
@@ -77,9 +88,9 @@ func (c *Client) onAnyNode(r request) reply {
 	return pick(replies, false, errorReply("CLUSTERDOWN No node has answered"))
 }
 
-// besideScripts is atHome on a link that is not waiting for a script.
-func (c *Client) besideScripts(r request) reply {
-	one := &call{request: r, slot: c.home(), repeatable: true, private: true}
+// atHomeAlone is atHome on a link of its own, where it neither waits for a script nor holds up other clients.
+func (c *Client) atHomeAlone(r request) reply {
+	one := &call{request: r, slot: c.home(), repeatable: r.repeatable() || r.spec.Proxy == command.BesideScripts, private: true}
 	if c.do(one); one.state == answered {
 		c.p.release(one.link)
 	}

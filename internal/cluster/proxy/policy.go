@@ -72,7 +72,7 @@ func newPolicies(t *command.Table) []policy {
 		command.ClearsAllNodes:   {wide: true, anyNode: true, run: (*Client).onAllNodes},
 		command.OnAnyNode:        {anyNode: true, run: (*Client).onAnyNode},
 		command.FindsScripts:     {anyNode: true, run: (*Client).scriptExists},
-		command.BesideScripts:    {run: (*Client).besideScripts},
+		command.BesideScripts:    {run: (*Client).atHomeAlone},
 		command.ChangesFunctions: {wide: true, run: (*Client).changeFunctions},
 		command.ChangesSettings:  {anyNode: true, run: (*Client).configSet},
 		command.DescribesServer:  {standalone: true, run: (*Client).info},

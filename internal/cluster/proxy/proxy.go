@@ -45,10 +45,9 @@ type Options struct {
 	Peers  *peers.Peers
 	RunID  string
 
-	View       func() *model.View // the view that commands go by
-	Moving     func() bool        // whether this node takes part in an atomic slot migration
-	LogOffset  func() int64       // the end of the last write in the change log
-	ShareUsers func()             // gives the other nodes the changes of users so far (cluster-acl-sync)
+	View      func() *model.View // the view that commands go by
+	Moving    func() bool        // whether this node takes part in an atomic slot migration
+	LogOffset func() int64       // the end of the last write in the change log
 
 	Dial     func(context.Context, model.NodeID) (net.Conn, error)
 	DialSelf func() (net.Conn, error) // its other end reports Inside

@@ -156,12 +156,6 @@ func (c *Client) onAllShards(r request) reply {
 	return pick(replies, true, failure)
 }
 
-// changeFunctions is onAllShards, except that with cluster-acl-sync a shard may have the change already.
-func (c *Client) changeFunctions(r request) reply {
-	replies, failure := c.changeAll(r)
-	return pick(replies, !c.p.o.Config.ClusterACLSync.Get(), failure)
-}
-
 func (c *Client) dbSize(r request) reply {
 	if !c.OneShard() { // on one shard, DBSIZE sees a transaction whole or not at all
 		r = c.p.request("cluster", "forward", "count")

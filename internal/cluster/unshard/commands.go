@@ -120,9 +120,9 @@ func (k *Keeper) set(db int, r rule) (errText string) {
 	case k.held[db].IsZero() || !r.replaces(k.rules.byDB[db]):
 		return fmt.Sprintf("ERR Database %d is not held, or has a newer rule", db)
 	}
-	k.take(db, r)
-	if k.apply(); k.saveErr != nil {
-		return "ERR The rule is in force, but cannot be saved: " + k.saveErr.Error()
+	err := k.take(db, r)
+	if k.apply(); err != nil {
+		return "ERR The rule is in force, but cannot be saved: " + err.Error()
 	}
 	return ""
 }

@@ -4,10 +4,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/cluster/definitions"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/route"
@@ -15,16 +17,20 @@ import (
 	"github.com/skeindb/skein/internal/types"
 )
 
+type fullDisk struct{}
+
+func (fullDisk) Read(string) (string, error) { return "", nil }
+func (fullDisk) Write(_, _ string) error     { return syscall.ENOSPC }
+
 // newKeeper returns the Keeper of a primary, and a client of its database 1.
 func newKeeper(t *testing.T, more ...*command.Spec) (*Keeper, *labtest.Client) {
 	n, v := labtest.New(t, labtest.NewDisk(), 16<<20), &model.View{State: model.StateOK, Mine: new(model.SlotSet), Open: new(model.SlotSet)}
 	t.Cleanup(n.Close)
 	v.Mine.Add(7)
-	k, err := New(Options{Engine: n.E, Clock: new(clock.Clock), Log: n.Log, FS: labtest.NewDisk(), Path: "data/rules",
-		View: func() *model.View { return v }, Moving: func() bool { return false }, Announce: func() {}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	view := func() *model.View { return v }
+	catalog := definitions.New(definitions.Options{Log: n.Log, Clock: new(clock.Clock), Files: fullDisk{}, View: view,
+		Syncs: func() bool { return false }, Saved: func(definitions.Table) error { return nil }}, nil)
+	k := New(Options{Engine: n.E, Clock: new(clock.Clock), Log: n.Log, Catalog: catalog, View: view, Moving: func() bool { return false }, Announce: func() {}})
 	n.Serve(more)
 	c := n.Client()
 	c.Do("SELECT 1")
@@ -79,7 +85,6 @@ func TestNoHoldWhileKeysMayArrive(t *testing.T) {
 
 func TestRuleThatIsNotSavedIsNoSuccess(t *testing.T) {
 	k, _ := newKeeper(t)
-	k.o.Path = "missing/rules"
 	wantReply(t, k.hold(1), "")
 	wantReply(t, k.set(1, rule{2, 7}), "cannot be saved")
 }

@@ -1,11 +1,9 @@
 package unshard
 
 import (
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
-
+	"github.com/skeindb/skein/internal/cluster/definitions"
+	"github.com/skeindb/skein/internal/cluster/definitions/legacy"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -15,51 +13,46 @@ type rule struct {
 	pin     int
 }
 
-// replaces orders any two rules, so that all nodes end with the same one.
+// replaces orders any two rules as the catalog does.
 func (r rule) replaces(old rule) bool {
 	return r.version > old.version || r.version == old.version && r.pin > old.pin
 }
 
 func (r rule) valid() bool { return r.version > 0 && r.pin >= store.NoPin && r.pin < store.Slots }
 
-// rules are those of one cluster. In the file and on the bus they are lines of text, of which unknown ones are ignored:
-//
-//	cluster ID
-//	db NUMBER version VERSION slot SLOT
-//	applied                               only on the bus: the sender's data follows these rules
+// rules are those of the catalog, as the Keeper has last read them.
 type rules struct {
 	cluster uint64
+	table   definitions.Table
 	byDB    map[int]rule
 }
 
-const (
-	ruleLine    = "db %d version %d slot %d\n"
-	appliedLine = "applied\n"
-)
+// appliedLine ends an announcement on the bus if the sender's data follows the rules in it.
+const appliedLine = "applied\n"
 
-func (r rules) String() string {
-	text := fmt.Sprintf("cluster %d\n", r.cluster)
-	for _, db := range slices.Sorted(maps.Keys(r.byDB)) {
-		text += fmt.Sprintf(ruleLine, db, r.byDB[db].version, r.byDB[db].pin)
-	}
-	return text
+// Kind returns the kind of definitions that rules are. The Keeper reads them itself, since a rule may have to wait.
+func Kind() *definitions.Kind { return &definitions.Kind{Name: command.DatabaseKind} }
+
+// take enters a rule into the catalog. The error says that it could not be saved.
+func (k *Keeper) take(db int, r rule) error {
+	defer k.read()
+	return k.o.Catalog.Merge(legacy.Rule(db, r.version, r.pin))
 }
 
-func parseRules(text string) (r rules, err error) {
-	if _, err := fmt.Sscanf(text, "cluster %d\n", &r.cluster); err != nil {
-		return r, fmt.Errorf("the first line does not name a cluster: %w", err)
-	}
-	r.byDB = map[int]rule{}
-	for line := range strings.Lines(text) {
-		if !strings.HasPrefix(line, "db ") {
-			continue
+// read takes the rules from the catalog.
+func (k *Keeper) read() {
+	old := k.rules.byDB
+	k.rules.table, k.rules.byDB = k.o.Catalog.Table(), map[int]rule{}
+	legacy.EachRule(k.rules.table, func(db int, version int64, pin int) {
+		if k.rules.byDB[db] = (rule{version, pin}); old != nil && k.rules.byDB[db] != old[db] {
+			delete(k.held, db)
+			k.o.Log.Info("The rule of a database has changed", "db", db, "unsharded", pin != store.NoPin, "slot", pin)
 		}
-		var db int
-		var one rule
-		if _, err := fmt.Sscanf(line, ruleLine, &db, &one.version, &one.pin); err != nil || db < 1 || !one.valid() || !strings.HasSuffix(line, "\n") {
-			return r, fmt.Errorf("bad line %.80q", line)
+		delete(old, db)
+	})
+	for db := range old {
+		if db < k.o.Engine.Store.DBs() {
+			k.o.Engine.Store.DB(db).SetDemand(nil)
 		}
-		r.byDB[db] = one
 	}
-	return r, nil
 }

@@ -1,8 +1,8 @@
 // Package unshard keeps a cluster's rules for unsharded databases, each of which has all its keys in one slot.
 //
 // Two things must agree. The pin (store/pin.go) says where a node's keys are, and travels with them in
-// snapshots and in the change log. The rule says where they belong. Every node stores the rules in a file
-// beside nodes.conf and announces them on the bus, and the highest version wins. A primary changes the pin
+// snapshots and in the change log. The rule says where they belong. Rules are in the catalog of definitions,
+// and each node confirms on the bus that it follows them. A primary changes the pin
 // of an empty database to follow its rule, and replicas follow their primary. While pin and rule differ,
 // clients cannot use the database. Nothing here moves or deletes a key.
 //
@@ -14,9 +14,7 @@ package unshard
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
 	"sync"
@@ -24,21 +22,22 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
-	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/cluster/definitions"
+	"github.com/skeindb/skein/internal/cluster/definitions/legacy"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
 // Options are what a Keeper needs from its node.
 type Options struct {
-	Engine *engine.Engine
-	Clock  *clock.Clock
-	Log    *slog.Logger
-	FS     disk.FS
-	Path   string
+	Engine  *engine.Engine
+	Clock   *clock.Clock
+	Log     *slog.Logger
+	Catalog *definitions.Catalog
 
 	View     func() *model.View
 	Moving   func() bool // whether this node takes part in an atomic slot migration
@@ -51,26 +50,17 @@ type Keeper struct {
 	announcement atomic.Pointer[string]
 	busy         atomic.Bool // a database is held, or does not follow its rule
 
-	mu      sync.Mutex // taken before the global lock
-	rules   rules
-	held    map[int]time.Time // until when
-	saved   string
-	saveErr error
+	mu    sync.Mutex // taken before the global lock
+	rules rules
+	held  map[int]time.Time // until when
 }
 
 // New reads the stored rules, which apply from then on.
-func New(o Options) (*Keeper, error) {
-	k := &Keeper{o: o, rules: rules{byDB: map[int]rule{}}, held: map[int]time.Time{}}
-	text, err := disk.ReadFile(o.FS, o.Path)
-	if err == nil {
-		k.saved = string(text)
-		k.rules, err = parseRules(k.saved)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("unshard: %s: %w. Copy that file from another node of the cluster", o.Path, err)
-	}
+func New(o Options) *Keeper {
+	k := &Keeper{o: o, held: map[int]time.Time{}}
+	k.read()
 	k.demand()
-	return k, nil
+	return k
 }
 
 // Announcement returns model.Settings.DatabaseRules. k may be nil. It takes no lock.
@@ -105,25 +95,19 @@ func (k *Keeper) Run(ctx context.Context) {
 
 // learn updates the rules.
 func (k *Keeper) learn(v *model.View) {
-	if len(v.Nodes) == 1 && v.Mine.Empty() || k.rules.cluster != 0 && k.rules.cluster != v.ClusterID { // it has left their cluster
-		for db := range k.rules.byDB {
-			if db < k.o.Engine.Store.DBs() {
-				k.o.Engine.Store.DB(db).SetDemand(nil)
-			}
-		}
-		clear(k.rules.byDB)
+	if left := len(v.Nodes) == 1 && v.Mine.Empty() || k.rules.cluster != 0 && k.rules.cluster != v.ClusterID; left && len(k.rules.byDB) > 0 {
+		k.o.Catalog.Forget(command.DatabaseKind)
 	}
 	k.rules.cluster = v.ClusterID
 	for _, n := range v.Nodes {
 		if n.DatabaseRules == "" || n.DatabaseRules == k.Announcement() {
 			continue
 		}
-		if theirs, err := parseRules(n.DatabaseRules); err == nil && theirs.cluster == v.ClusterID {
-			for db, r := range theirs.byDB {
-				k.take(db, r)
-			}
+		if cluster, theirs, err := legacy.ParseRules(n.DatabaseRules); err == nil && cluster == v.ClusterID && len(k.rules.table.Lacks(theirs)) > 0 {
+			k.o.Catalog.Merge(theirs)
 		}
 	}
+	k.read()
 	for db, slot := range k.o.Engine.Store.Pins() {
 		switch _, known := k.rules.byDB[db]; {
 		case known || k.o.Engine.View().Replica:
@@ -138,30 +122,13 @@ func (k *Keeper) learn(v *model.View) {
 // adoptedVersion is that of a rule that was taken from the data. An operator's rules have higher ones.
 const adoptedVersion = 1
 
-func (k *Keeper) take(db int, r rule) {
-	if r.replaces(k.rules.byDB[db]) {
-		k.rules.byDB[db] = r
-		delete(k.held, db)
-		k.o.Log.Info("The rule of a database has changed", "db", db, "unsharded", r.pin != store.NoPin, "slot", r.pin)
-	}
-}
-
-// apply stores the rules, makes the data follow them where it can, and announces the result.
+// apply makes the data follow the rules where it can, and announces the result.
 func (k *Keeper) apply() {
 	e, v := k.o.Engine, k.o.View()
-	if k.demand(); len(k.rules.byDB) == 0 && k.saved == "" {
+	if k.demand(); len(k.rules.byDB) == 0 && k.Announcement() == "" {
 		return
 	}
-	text := k.rules.String()
-	if text != k.saved {
-		err := disk.AtomicWrite(k.o.FS, k.o.Path, []byte(text), true)
-		if err == nil {
-			k.saved = text
-		} else if k.saveErr == nil {
-			k.o.Log.Warn("Cannot save the rules for unsharded databases", "err", err)
-		}
-		k.saveErr = err
-	}
+	text := legacy.RulesText(k.rules.cluster, k.rules.table)
 	// A primary that may have been replaced must not add to its log.
 	mayWrite := !e.View().Replica && (v.Mine.Empty() || v.State == model.StateOK && (!v.Safe.On || v.Safe.Leads))
 	for db, r := range k.rules.byDB {
@@ -169,7 +136,7 @@ func (k *Keeper) apply() {
 			e.Pin(db, r.pin)
 		}
 	}
-	if k.demand() && text == k.saved {
+	if k.demand() && k.o.Catalog.Saved() {
 		text += appliedLine
 	}
 	if text != k.Announcement() {

@@ -40,9 +40,6 @@ type ACL struct {
 	first    *Account   // of the default user
 	// limited is called with whether any user may not do everything; see OnLimited.
 	limited func(bool)
-	// Changed, if set, is called when a command has changed a user, with the rules in the form of
-	// Lines, or has deleted one. Locks are held. Set it before the server runs.
-	Changed func(name, rules string, gone bool)
 }
 
 // Account is a user's name. It stays the same while the user exists.
@@ -62,10 +59,10 @@ var _ engine.Account = (*Account)(nil)
 func New(cfg *config.Config) *ACL {
 	a := &ACL{cfg: cfg, Clock: new(clock.Clock), first: &Account{name: defaultUser}, limited: func(bool) {}}
 	a.table = command.NewTable()
-	a.replace(map[string]*User{defaultUser: a.byRequirePass()})
+	a.replace(nil, map[string]*User{defaultUser: a.byRequirePass()})
 	cfg.UserLines = a.lines
 	cfg.OnChange("requirepass", func(_, now string) error {
-		return a.change(defaultUser, func(u *User) error { u.setPassword(now); return nil })
+		return a.change(nil, defaultUser, func(u *User) error { u.setPassword(now); return nil })
 	})
 	return a
 }
@@ -95,7 +92,7 @@ func (a *ACL) Load(t *command.Table) error {
 			return err
 		}
 	}
-	a.replace(users)
+	a.replace(nil, users)
 	return nil
 }
 
@@ -120,17 +117,17 @@ func (a *ACL) account(name string) *Account {
 
 // replace replaces all users by the given ones, and returns the accounts that have no user
 // any more. These accounts keep their last user. The caller holds mu.
-func (a *ACL) replace(users map[string]*User) (gone []*Account) {
+func (a *ACL) replace(c *command.Ctx, users map[string]*User) (gone []*Account) {
 	for _, u := range users {
 		if old := a.account(u.Name); old == nil || old.user.Load().rules() != u.rules() {
-			a.report(u.Name, u)
+			c.Defined(command.UserKind, u.Name, u.rules(), false)
 		}
 		a.put(u)
 	}
 	for name := range a.accounts.Range {
 		if users[name.(string)] == nil {
 			gone = append(gone, a.drop(name.(string)))
-			a.report(name.(string), nil)
+			c.Defined(command.UserKind, name.(string), "", true)
 		}
 	}
 	a.recount()
@@ -170,20 +167,9 @@ func (a *ACL) drop(name string) *Account {
 // recount tells the engine whether some user is limited now.
 func (a *ACL) recount() { a.limited(a.bound > 0) }
 
-// report calls Changed. u is nil if the user was deleted.
-func (a *ACL) report(name string, u *User) {
-	switch {
-	case a.Changed == nil:
-	case u == nil:
-		a.Changed(name, "", true)
-	default:
-		a.Changed(name, u.rules(), false)
-	}
-}
-
 // change replaces a user with a changed copy, unless f returns an error. If there is no
 // such user it makes one.
-func (a *ACL) change(name string, f func(*User) error) error {
+func (a *ACL) change(c *command.Ctx, name string, f func(*User) error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	u := newUser(a.table, name, a.allChannels())
@@ -195,7 +181,7 @@ func (a *ACL) change(name string, f func(*User) error) error {
 	}
 	a.put(u)
 	a.recount()
-	a.report(name, u)
+	c.Defined(command.UserKind, name, u.rules(), false)
 	return nil
 }
 

@@ -225,7 +225,7 @@ func TestFile(t *testing.T) {
 		t.Fatalf("a file without the user default must leave it its requirepass: %v", err)
 	}
 	write("user default on >secret ~* +@all\nuser bob on >pw ~b +get\n")
-	if _, err := a.load(); err != nil || !in(a, "default", "secret") || in(a, "default", "general") || !in(a, "bob", "pw") {
+	if _, err := a.load(nil); err != nil || !in(a, "default", "secret") || in(a, "default", "general") || !in(a, "bob", "pw") {
 		t.Fatalf("after ACL LOAD the file's password counts: %v", err)
 	}
 	for text, want := range map[string]string{
@@ -236,7 +236,7 @@ func TestFile(t *testing.T) {
 		"user bob on +nosuch\nuser default on nonsense\n": path + ":1: Error in applying operation '+nosuch': " + errCommand.Error() + ". " + path + ":2: Syntax error.",
 	} {
 		write(text)
-		if _, err := a.load(); err == nil || err.Error() != want+" "+unchanged {
+		if _, err := a.load(nil); err == nil || err.Error() != want+" "+unchanged {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 		if !in(a, "default", "secret") || !in(a, "bob", "pw") {
@@ -278,7 +278,7 @@ func TestRewrittenLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg, a := start()
-	if err := a.change("default", func(u *User) error { return u.apply(">secret", false) }); err != nil {
+	if err := a.change(nil, "default", func(u *User) error { return u.apply(">secret", false) }); err != nil {
 		t.Fatal(err)
 	}
 	do(a, `ACL SETUSER bob ~"a" ~b' ~\x41 (~c"d +get)`)
@@ -299,7 +299,7 @@ func TestRewrittenLine(t *testing.T) {
 	if err := cfg.Set([]string{"requirepass", "new"}, true); err != nil {
 		t.Fatal(err)
 	}
-	if a.change("default", func(u *User) error { *u = *a.byRequirePass(); return nil }); cfg.Rewrite() != nil {
+	if a.change(nil, "default", func(u *User) error { *u = *a.byRequirePass(); return nil }); cfg.Rewrite() != nil {
 		t.Fatal("CONFIG REWRITE failed")
 	}
 	if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), "user ") || !strings.Contains(string(text), `requirepass "new"`) {

@@ -41,9 +41,9 @@ func (a *ACL) Specs() []*command.Spec {
 			secret(sub("getuser", "6.0.0", 3, operator, "username", "O(N), N being the number of rules.", "Returns the rules of a user.", consistent(a.getUser))),
 			sub("genpass", "6.0.0", -2, anyone, "[bits]", "O(1)", "Generates a random password.", genPass),
 			sub("log", "6.0.0", -2, operator, "[operation: count | RESET]", "O(N), N being the number of entries.", "Lists recent commands and logins that the ACL denied.", a.showLog),
-			everywhere(secret(sub("setuser", "6.0.0", -3, operator|command.ChangesUsers, "username [rule...]", "O(N), N being the number of rules.", "Creates a user, or changes its passwords and permissions.", a.setUser))),
-			everywhere(secret(sub("deluser", "6.0.0", -3, operator|command.ChangesUsers, "username...", "O(N), N being the number of users given.", "Deletes users.", a.delUser))),
-			sub("load", "6.0.0", 2, operator|command.ChangesUsers, "", "O(N), N being the number of users.", "Reloads the users from the ACL file.", a.loadCommand),
+			everywhere(secret(sub("setuser", "6.0.0", -3, operator|command.ChangesUsers, "username [rule...]", "O(N), N being the number of rules.", "Creates a user, or changes its passwords and permissions.", command.Defining(a.setUser)))),
+			everywhere(secret(sub("deluser", "6.0.0", -3, operator|command.ChangesUsers, "username...", "O(N), N being the number of users given.", "Deletes users.", command.Defining(a.delUser)))),
+			sub("load", "6.0.0", 2, operator|command.ChangesUsers, "", "O(N), N being the number of users.", "Reloads the users from the ACL file.", command.Defining(a.loadCommand)),
 			everywhere(sub("save", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Saves the users to the ACL file.", a.saveCommand)),
 			sub("dryrun", "7.0.0", -4, operator, "username command [arg...]", "O(1)", "Tells whether a user may run a command.", consistent(a.dryRun)),
 			sub("help", "6.0.0", 2, command.Session|command.Loading|command.Stale, "", "O(1)", "Describes the subcommands.", help),
@@ -159,7 +159,7 @@ func (a *ACL) setUser(c *command.Ctx) {
 	}
 	rules, err := joinSelectors(words)
 	if err == nil {
-		err = a.change(name, func(u *User) error {
+		err = a.change(c, name, func(u *User) error {
 			for _, rule := range rules {
 				if err := u.apply(rule, a.allChannels()); err != nil {
 					return fmt.Errorf("Error in ACL SETUSER modifier '%s': %w", rule[:min(len(rule), 128)], err)
@@ -211,7 +211,7 @@ func (a *ACL) delUser(c *command.Ctx) {
 	for _, name := range c.Argv[2:] {
 		if acc := a.drop(string(name)); acc != nil {
 			gone = append(gone, acc)
-			a.report(string(name), nil)
+			c.Defined(command.UserKind, string(name), "", true)
 		}
 	}
 	a.recount()
@@ -225,12 +225,13 @@ func (a *ACL) loadCommand(c *command.Ctx) {
 		c.Error(errNoFile)
 		return
 	}
-	gone, err := a.load()
+	gone, err := a.load(c)
 	if err != nil {
 		c.Error("ERR " + err.Error())
 		return
 	}
 	settleFor(c, gone)
+	c.Rewritten(command.UserKind)
 	c.OK()
 }
 
@@ -244,6 +245,7 @@ func (a *ACL) saveCommand(c *command.Ctx) {
 		c.Error(errNoSave)
 		return
 	}
+	c.Rewritten(command.UserKind)
 	c.OK()
 }
 

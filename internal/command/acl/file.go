@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/command"
 )
 
 // The ACL file (aclfile) has a line for each user, in the form of a configuration file, but
@@ -68,14 +69,14 @@ func (a *ACL) readFile() (map[string]*User, error) {
 
 // load reads the file again and returns the accounts that no longer exist. After an error
 // nothing has changed.
-func (a *ACL) load() (gone []*Account, err error) {
+func (a *ACL) load(c *command.Ctx) (gone []*Account, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	users, err := a.readFile()
 	if err != nil {
 		return nil, err
 	}
-	return a.replace(users), nil
+	return a.replace(c, users), nil
 }
 
 // save writes the present users to the file.

@@ -5,10 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// What the nodes of a cluster tell each other about users (package configmerge).
+// What the nodes of a cluster tell each other about users (package definitions).
 
 // Lines returns the rules of all users by name, in the form that String puts after the
 // name.
@@ -26,6 +27,11 @@ func (a *ACL) Lines() map[string]string {
 	return lines
 }
 
+// ReportDefault reports the default user as changed by a command that has set requirepass.
+func (a *ACL) ReportDefault(c *command.Ctx) {
+	a.change(c, defaultUser, func(*User) error { return nil })
+}
+
 // Passwords returns the password hashes in rules that have the form of Lines, sorted.
 func Passwords(rules string) []string {
 	words := slices.DeleteFunc(splitLine(rules), func(w string) bool { return w[0] != '#' })
@@ -38,7 +44,7 @@ var ErrLater = errors.New("acl: the user cannot be changed now")
 
 // SetLine gives a user the rules in the form of Lines, or deletes the user if gone is set,
 // and returns the rules that the user then has. It disconnects clients that may no longer
-// be served. Changed is not called. If pending returns true, which is asked while no command can
+// be served. If pending returns true, which is asked while no command can
 // change a user, the error is ErrLater.
 func (a *ACL) SetLine(e *engine.Engine, name, rules string, gone bool, pending func() bool) (now string, err error) {
 	var u *User

@@ -28,6 +28,8 @@ type Options struct {
 
 	// Configured, if set, is called after a CONFIG SET has succeeded, or after its transaction.
 	Configured func()
+	// PasswordSet is called in a cluster when a command has set requirepass.
+	PasswordSet func(*command.Ctx)
 
 	// Shutdown begins to stop the node and returns at once. If that fails, failed is called
 	// once, on any goroutine. Abort cancels a shutdown in progress, and reports whether

@@ -42,6 +42,12 @@ func (a *admin) configSet(c *command.Ctx) {
 		c.Error(err.Error())
 		return
 	}
+	for i := 0; i < len(args) && c.Env.Definitions != nil; i += 2 {
+		d := a.Config.Directive(args[i])
+		if c.Defined(command.SettingKind, d.Name, d.Value(), false); d == a.Config.Directive("requirepass") {
+			a.PasswordSet(c)
+		}
+	}
 	if a.Configured != nil {
 		engine.SessionOf(c).Later(a.Configured)
 	}
@@ -58,6 +64,9 @@ func (a *admin) configRewrite(c *command.Ctx) {
 		return
 	}
 	a.Log.Info("CONFIG REWRITE executed with success.")
+	if c.Rewritten(command.SettingKind); a.Config.ACLFile.Get() == "" {
+		c.Rewritten(command.UserKind)
+	}
 	c.OK()
 }
 

@@ -40,6 +40,9 @@ const (
 	GateUnconfirmed
 	// GateStuck: a lock has been held for far too long (stuck.go). It refuses only PING.
 	GateStuck
+	// GateCatchUp: this node has restarted, and is fetching the definitions that it has missed. Commands on
+	// data wait for CaughtUp.
+	GateCatchUp
 )
 
 // SetGate opens or closes a gate. If running commands must not miss the change, the caller
@@ -194,6 +197,9 @@ func (s *Session) gate(spec *command.Spec, queue bool) (refuse string, wait bool
 	}
 	if g&GateRecovery != 0 && f&command.Loading == 0 && spec.Flags&command.AllowRecovery == 0 {
 		return errRecovery, false
+	}
+	if g&GateCatchUp != 0 && f&command.Loading == 0 && (write || f&(command.ReadOnly|command.MayReplicate) != 0 || s.ctx.Program != nil) && !s.multi.running {
+		return "", true
 	}
 	if g&(GatePauseAll|GatePauseWrite) != 0 && !s.multi.running {
 		may := write || f&command.MayReplicate != 0 || spec.Flags&command.WritesCache != 0

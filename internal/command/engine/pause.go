@@ -88,6 +88,12 @@ func (e *Engine) Unpause(purpose string) {
 	e.waiters.signalDB(nil, -1, false)
 }
 
+// CaughtUp opens GateCatchUp.
+func (e *Engine) CaughtUp() {
+	e.SetGate(GateCatchUp, false)
+	e.Unpause("")
+}
+
 // PauseTick ends pauses whose time is over; the cron calls it.
 func (e *Engine) PauseTick() {
 	e.expireMet()
@@ -183,7 +189,7 @@ func (e *Engine) waitPause(s *Session, hangup <-chan struct{}) {
 	e.pause.mu.Lock()
 	wake := e.pause.wake
 	e.pause.mu.Unlock()
-	if e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 || s.kill.Load() {
+	if e.gates.Load()&(GatePauseAll|GatePauseWrite|GateCatchUp) == 0 || s.kill.Load() {
 		return
 	}
 	e.Stats.blocked.Add(1)

@@ -26,14 +26,14 @@ func (l *Libraries) Specs() []*command.Spec {
 		{Name: "function", Group: command.Scripting, Since: "7.0.0", Arity: -2, Complexity: "Depends on the subcommand.",
 			Summary: "A container for function commands.", Categories: []string{"-scripting"}, Subs: []*command.Spec{
 				{Name: "load", Group: command.Scripting, Since: "7.0.0", Arity: -3, Proxy: command.ChangesFunctions, Complexity: "O(N) with the length of the code",
-					Summary: "Loads a function library.", Syntax: "[REPLACE] function-code", Flags: change | command.DenyOOM, Categories: scripting, Tips: all, Run: l.load},
+					Summary: "Loads a function library.", Syntax: "[REPLACE] function-code", Flags: change | command.DenyOOM, Categories: scripting, Tips: all, Run: command.Defining(l.load)},
 				{Name: "delete", Group: command.Scripting, Since: "7.0.0", Arity: 3, Proxy: command.ChangesFunctions, Complexity: "O(1)",
-					Summary: "Deletes a library.", Syntax: "library-name", Flags: change, Categories: scripting, Tips: all, Run: l.delete},
+					Summary: "Deletes a library.", Syntax: "library-name", Flags: change, Categories: scripting, Tips: all, Run: command.Defining(l.delete)},
 				{Name: "flush", Group: command.Scripting, Since: "7.0.0", Arity: -2, Proxy: command.OnAllShards, Complexity: "O(1)",
-					Summary: "Deletes all libraries.", Syntax: "[flush-type: ASYNC | SYNC]", Flags: change, Categories: scripting, Tips: all, Run: l.flush},
+					Summary: "Deletes all libraries.", Syntax: "[flush-type: ASYNC | SYNC]", Flags: change, Categories: scripting, Tips: all, Run: command.Defining(l.flush)},
 				{Name: "restore", Group: command.Scripting, Since: "7.0.0", Arity: -3, Proxy: command.ChangesFunctions, Complexity: "O(N) with the length of the payload",
 					Summary: "Restores libraries from a FUNCTION DUMP payload.", Syntax: "serialized-value [policy: FLUSH | APPEND | REPLACE]",
-					Flags: change | command.DenyOOM | command.RestoresFunctions, Categories: scripting, Tips: all, Run: l.restore},
+					Flags: change | command.DenyOOM | command.RestoresFunctions, Categories: scripting, Tips: all, Run: command.Defining(l.restore)},
 				{Name: "dump", Group: command.Scripting, Since: "7.0.0", Arity: 2, Complexity: "O(N) with the length of the code",
 					Summary: "Returns all libraries in one payload.", Flags: look | command.ShowsData, Categories: scripting, Run: l.dump},
 				{Name: "list", Group: command.Scripting, Since: "7.0.0", Arity: -2, Complexity: "O(N) with the libraries",
@@ -75,7 +75,7 @@ func (l *Libraries) load(c *command.Ctx) {
 		err = l.prepare(lib)
 	}
 	if err == nil {
-		early = !replace && l.loadedEarly(lib)
+		early = !replace && l.loadedEarly(c, lib)
 		err = l.add([]*Library{lib}, replace || early)
 	}
 	if err != nil {
@@ -97,7 +97,7 @@ func (l *Libraries) delete(c *command.Ctx) {
 	if err := l.remove(name); err == nil {
 		c.Dirty++
 		l.changed(c, name, nil)
-	} else if l.deletedEarly(name) {
+	} else if l.deletedEarly(c, name) {
 		l.repeated(name)
 	} else {
 		replyError(c, err)
@@ -163,7 +163,7 @@ func (l *Libraries) restore(c *command.Ctx) {
 			err = l.add(libs, false)
 		}
 	case err == nil:
-		early = !replace && l.loadedEarly(libs...)
+		early = !replace && l.loadedEarly(c, libs...)
 		err = l.add(libs, replace || early)
 	}
 	var exists existsError

@@ -8,16 +8,16 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// Sharing connects the libraries to those of the cluster's other primaries (cluster-acl-sync).
+// Sharing connects the libraries to those of the cluster's other primaries (package definitions).
 // Its functions are called while locks are held.
 type Sharing struct {
-	// Changed is called when a client has loaded a library, or deleted it: source is nil then.
-	Changed func(name string, source []byte)
+	// SentToAll reports whether the client may be sending its command to every primary.
+	SentToAll func(*command.Ctx) bool
 	// Repeated is called when a client has repeated a change that came from another primary.
 	Repeated func()
 	// Replicated is called when the primary of this replica has loaded a library.
 	Replicated func(name string, source []byte)
-	// Pending reports whether a change that Changed has reported may be newer than what Take
+	// Pending reports whether a change that a command has made may be newer than what Take
 	// is about to apply.
 	Pending func() bool
 }
@@ -42,11 +42,16 @@ func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
 		if lib, err = parse(source); err != nil {
 			return err
 		}
+		if lib.Name != name {
+			return errors.New("the source is that of library " + lib.Name)
+		}
 		if err = l.prepare(lib); err != nil {
 			return err
 		}
 	}
-	e.Store.LockGlobal()
+	if !e.Store.LockGlobalUnless(e.ScriptBusy) {
+		return ErrLater
+	}
 	defer e.Store.UnlockGlobal()
 	if paused, _ := e.Paused(); paused || e.View().Replica || l.Sharing.Pending() {
 		return ErrLater
@@ -76,7 +81,7 @@ func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
 
 // loadedEarly reports whether some of libs exist, and each of those only because Take has
 // applied the same source.
-func (l *Libraries) loadedEarly(libs ...*Library) (early bool) {
+func (l *Libraries) loadedEarly(c *command.Ctx, libs ...*Library) (early bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, lib := range libs {
@@ -87,13 +92,13 @@ func (l *Libraries) loadedEarly(libs ...*Library) (early bool) {
 			early = true
 		}
 	}
-	return early
+	return early && l.Sharing.SentToAll(c)
 }
 
 // deletedEarly reports whether the last change of a library was a deletion by Take.
-func (l *Libraries) deletedEarly(name string) bool {
+func (l *Libraries) deletedEarly(c *command.Ctx, name string) bool {
 	lib, ok := l.taken[name]
-	return ok && lib == nil
+	return ok && lib == nil && l.Sharing.SentToAll(c)
 }
 
 // loaded is called after a command has loaded libs. early is the result of loadedEarly.
@@ -119,7 +124,7 @@ func (l *Libraries) changed(c *command.Ctx, name string, source []byte) {
 	switch {
 	case l.Sharing == nil:
 	case c.Expire != command.ExpireIgnore: // not from the primary or the append-only file
-		l.Sharing.Changed(name, source)
+		c.Defined(command.FunctionKind, name, string(source), source == nil)
 	case source != nil && !engine.SessionOf(c).Engine().Gate(engine.GateLoading):
 		l.Sharing.Replicated(name, source)
 	}

@@ -48,10 +48,10 @@ func (s *Search) querySpec(name string, arity int, parse parser, missing func([]
 
 // definitions returns those of the cluster, or this node's where it cannot ask the others.
 func (s *Search) definitions(c *command.Ctx) (indexdefs.Set, error) {
-	if s.Syncer == nil || c.Global {
+	if s.cluster == nil || c.Global {
 		return s.Catalog.Definitions(), nil
 	}
-	all, err := s.Syncer.Sync()
+	all, err := s.cluster.Agree()
 	if err != nil {
 		err = needsAllShards(err)
 	}
@@ -80,7 +80,7 @@ func (s *Search) run(c *command.Ctx, parse parser, missing func([]byte) error) (
 		}
 		q := s.question(c, record)
 		t, err := parse(record.Def, c.Argv[2:], q.Dialect)
-		if err != nil && (latest || s.Syncer == nil || c.Global) {
+		if err != nil && (latest || s.cluster == nil || c.Global) {
 			return err
 		} else if err != nil { // it may name a field that was just added
 			record = nil
@@ -119,7 +119,7 @@ func (s *Search) question(c *command.Ctx, r *indexdefs.Record) merge.Question {
 func (s *Search) gather(c *command.Ctx, t *task, q merge.Question) (answers []merge.Answer, failed *merge.Answer) {
 	for q.Part = range t.Searches {
 		r := &t.Searches[q.Part]
-		q.Stats, q.OnlyStats = nil, s.Syncer != nil && r.Scorer != index.NoScore && r.Query.HasTerms()
+		q.Stats, q.OnlyStats = nil, s.cluster != nil && r.Scorer != index.NoScore && r.Query.HasTerms()
 		a := s.ask(c, t, &q)
 		if q.OnlyStats && a.Complete() {
 			q.Stats, q.OnlyStats = a.Sum().Stats, false
@@ -136,7 +136,7 @@ func (s *Search) gather(c *command.Ctx, t *task, q merge.Question) (answers []me
 // ask puts one question to all shards. In a cluster it travels in the place of the index's name.
 func (s *Search) ask(c *command.Ctx, t *task, q *merge.Question) merge.Answer {
 	r := &t.Searches[q.Part]
-	if s.Syncer == nil {
+	if s.cluster == nil {
 		return merge.Answers(r, s.shard.Answer(c, &t.Job, q, func() command.Scope { return command.Scope{} }))
 	}
 	argv := slices.Clone(c.Argv)

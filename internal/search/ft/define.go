@@ -12,7 +12,6 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/search/defsync"
 	"github.com/skeindb/skein/internal/search/index"
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/search/indexing"
@@ -30,11 +29,11 @@ const (
 // define runs a command that changes definitions.
 func (s *Search) define(c *command.Ctx, cmd *indexdefs.Command) (err error) {
 	switch session := engine.SessionOf(c); {
-	case s.Syncer == nil || session.IsPrimary():
+	case s.cluster == nil || session.IsPrimary():
 		_, err = s.defineHere(c, cmd)
 	case c.Global: // a transaction cannot wait for other nodes
 		_, err = s.defineHere(c, cmd)
-		session.AfterLocks(func() { s.Syncer.Sync() })
+		session.AfterLocks(func() { s.cluster.Agree() })
 	default:
 		err = s.defineEverywhere(c, cmd)
 	}
@@ -47,7 +46,7 @@ func (s *Search) define(c *command.Ctx, cmd *indexdefs.Command) (err error) {
 // defineEverywhere makes a change on all primaries. If another node has changed the same index at the same time and its
 // version has won, the change is made again on top of that one.
 func (s *Search) defineEverywhere(c *command.Ctx, cmd *indexdefs.Command) error {
-	if _, err := s.Syncer.Sync(); err != nil {
+	if _, err := s.cluster.Agree(); err != nil {
 		return needsAllShards(err)
 	}
 	const attempts = 20
@@ -58,15 +57,15 @@ func (s *Search) defineEverywhere(c *command.Ctx, cmd *indexdefs.Command) error 
 		} else if err != nil {
 			return err
 		}
-		s.Syncer.Sync()
-		all, err := s.Syncer.Sync() // finds what other nodes did before the records reached them
+		s.cluster.Agree()
+		all, err := s.cluster.Agree() // finds what other nodes did before the records reached them
 		if err != nil {
 			return schema.Errorf("TRYAGAIN The change was made, but has yet to reach all shards, because %v", err)
 		}
 		lost := false
 		for _, r := range records.In(-1) {
 			if winner := all.Find(r.DB, r.Def.Name); winner != nil && winner.ID != r.ID {
-				s.Syncer.Withdraw(r, c.Now)
+				s.withdraw(indexdefs.Set{r}, c.Now)
 				return indexdefs.ErrExists
 			} else if winner != nil && winner.Version != r.Version {
 				lost = true
@@ -127,17 +126,15 @@ func (s *Search) defineHere(c *command.Ctx, cmd *indexdefs.Command) (indexdefs.S
 	if err = s.Catalog.BeginWrite(c); err == nil {
 		change, err = s.plan(c, cmd)
 	}
+	before := s.Catalog.Definitions()
 	if err == nil {
-		if s.Syncer != nil && !session.IsPrimary() {
-			s.Syncer.Publish(change.Records)
-		}
 		err = s.apply(c, change.Records)
 	}
 	switch {
 	case err != nil || len(change.Records) == 0:
 		return nil, err
-	case s.Syncer != nil:
-		c.Propagate([]byte(indexdefs.MergeCommand), change.Records.Encode())
+	case s.cluster != nil:
+		c.Propagate(s.logged(before, change.Records, nil)...)
 	case change.DeleteDocuments != nil:
 		c.Propagate([]byte("FT.DROPINDEX"), c.Arg(1))
 	default:
@@ -154,16 +151,16 @@ func (s *Search) apply(c *command.Ctx, records indexdefs.Set) error {
 	if err := s.Catalog.Merge(records); err != nil {
 		return schema.Errorf("ERR %v", err)
 	}
-	s.beginBuilds(c, records)
+	s.beginBuilds(records)
+	c.Dirty += int64(len(records))
 	return nil
 }
 
-func (s *Search) beginBuilds(c *command.Ctx, records indexdefs.Set) {
+func (s *Search) beginBuilds(records indexdefs.Set) {
 	for _, r := range records {
 		if x := s.Catalog.Index(r.ID); x != nil {
 			s.Catalog.Build(x, inlineBuild)
 		}
-		c.Dirty++
 	}
 }
 
@@ -177,11 +174,8 @@ func (s *Search) merge(c *command.Ctx) error {
 	} else if err := s.Catalog.BeginWrite(c); err != nil {
 		return err
 	}
-	var discard indexdefs.Set
-	records, err := indexdefs.Decode(c.Arg(1))
-	if err == nil && len(c.Argv) > 2 {
-		discard, err = indexdefs.Decode(c.Arg(2))
-	}
+	change, err := s.Catalog.Definitions().ParseMerge(c.Argv[1:])
+	records, discard := change.Records, change.Discard
 	if err == nil {
 		records = s.Catalog.Definitions().Without(discard).Lacks(records)
 		err = s.Catalog.Adopt(records, discard)
@@ -189,13 +183,9 @@ func (s *Search) merge(c *command.Ctx) error {
 	if err != nil {
 		return schema.Errorf("ERR %v", err)
 	}
-	s.beginBuilds(c, slices.Concat(records, discard))
+	s.beginBuilds(records)
+	c.Dirty += int64(len(records) + len(discard))
 	c.OK()
-	return nil
-}
-
-func (s *Search) dump(c *command.Ctx) error {
-	defsync.Dump(c, s.Catalog, s.Syncer)
 	return nil
 }
 
@@ -209,7 +199,7 @@ type deleteStep func(cursor uint64) (next uint64, deleted int, err error)
 // deleteDocuments deletes the documents of an index on all shards. After an error the index stays, so the command can be repeated.
 func (s *Search) deleteDocuments(c *command.Ctx, id uint64) error {
 	nodes := []deleteStep{s.deleteHere(c, id)}
-	if s.Syncer != nil {
+	if s.cluster != nil {
 		for _, p := range c.Env.Shards.Primaries() {
 			if c.Global && p.HasSlots {
 				return schema.Error("ERR A transaction or a script cannot delete the documents of several shards")

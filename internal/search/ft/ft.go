@@ -15,7 +15,6 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/search/defsync"
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/search/indexing"
 	"github.com/skeindb/skein/internal/search/schema"
@@ -26,20 +25,18 @@ import (
 // Search is the search feature of one node. It is safe for concurrent use.
 type Search struct {
 	Catalog *indexing.Catalog
-	Syncer  *defsync.Syncer // nil outside a cluster
 
+	cluster Cluster // nil outside a cluster
 	e       *engine.Engine
 	config  *config.Config
 	shard   *shard.Shard
 	cursors cursors
 }
 
-// New returns the Search of an engine. In a cluster, Env.Shards must be set, and ownSlots counts the node's slots.
-func New(e *engine.Engine, cfg *config.Config, ownSlots func() int) *Search {
+// New returns the Search of an engine.
+func New(e *engine.Engine, cfg *config.Config) *Search {
 	s := &Search{Catalog: indexing.New(e), e: e, config: cfg, cursors: cursors{heap: e.Store.Heap}}
-	if s.shard = shard.New(s.Catalog); e.Env.Shards != nil {
-		s.Syncer = defsync.New(e, s.Catalog, ownSlots)
-	}
+	s.shard = shard.New(s.Catalog)
 	return s
 }
 
@@ -79,6 +76,8 @@ func container(name, summary string, subs ...*command.Spec) *command.Spec {
 // Specs returns the commands.
 func (s *Search) Specs() []*command.Spec {
 	const onCursor = command.ReadOnly | command.OnDatabase
+	setConfig := newSpec("set", 4, command.Admin|command.Session|command.NoScript, s.setConfig, "option value", "Sets a search directive.")
+	setConfig.Run = command.Defining(setConfig.Run)
 	specs := []*command.Spec{
 		s.querySpec("ft.search", -3, s.parseSearch, noSuchIndex, "index query [option...]", "Returns the documents that match a query."),
 		s.querySpec("ft.aggregate", -3, s.parseAggregate, noSuchIndex, "index query [step...]", "Groups, transforms and sorts the documents that match a query."),
@@ -95,9 +94,9 @@ func (s *Search) Specs() []*command.Spec {
 			newSpec("del", 4, onCursor, s.deleteCursor, "index cursor:integer", "Deletes a cursor.")),
 		container("ft.config", "The search directives under their older names.",
 			newSpec("get", 3, command.Admin|command.Session|command.NoScript, s.getConfig, "option", "Returns search directives."),
-			newSpec("set", 4, command.Admin|command.Session|command.NoScript, s.setConfig, "option value", "Sets a search directive of this node.")),
-		newSpec(defsync.DumpCommand, -1, forPeers|command.Admin|command.AllDBs|command.Session|command.Stale, s.dump, "[digest]", "Returns the definitions of all indexes, for nodes and tools."),
-		newSpec(indexdefs.MergeCommand, -2, forPeers|command.Write|command.Global, s.merge, "definitions [discarded]", "Carries definitions of indexes between nodes."),
+			setConfig),
+		newSpec(indexdefs.DumpCommand, -1, forPeers|command.Admin|command.AllDBs|command.Session|command.Stale, s.dump, "[digest]", "Returns the definitions of all indexes, for nodes and tools."),
+		newSpec(indexdefs.MergeCommand, -2, forPeers|command.Write|command.Global, s.merge, "definitions [discarded [partial]]", "Carries definitions of indexes between nodes."),
 		newSpec(deleteCommand, 3, forPeers|command.Write|command.OwnLocks|command.OnlyDeletes, s.deleteForPeer, "id cursor:integer", "Used between nodes for FT.DROPINDEX DD."),
 	}
 	for _, cmd := range indexdefs.Commands() {
@@ -145,6 +144,7 @@ func (s *Search) setConfig(c *command.Ctx) error {
 	} else if err := s.config.Set([]string{d.Name, string(c.Arg(3))}, false); err != nil {
 		return err
 	}
+	c.Defined(command.SettingKind, d.Name, d.Value(), false)
 	c.OK()
 	return nil
 }

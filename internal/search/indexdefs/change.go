@@ -45,10 +45,6 @@ type Change struct {
 	DeleteDocuments *Record
 }
 
-// MergeCommand carries encoded records between primaries, and in the change log of a cluster node. There, a second
-// argument has the records that the node has discarded on joining a cluster.
-const MergeCommand = "ft._merge"
-
 // Commands returns all commands that change definitions, except MergeCommand.
 func Commands() []Command {
 	all := []Command{
@@ -252,23 +248,17 @@ func (p *planner) addSynonyms() error {
 	if r == nil {
 		return ErrNoIndex
 	}
-	def, group := *r.Def, p.Text()
-	terms := slices.Clone(def.Synonyms[group])
+	group := p.Text()
+	var terms []string
 	p.Is("SKIPINITIALSCAN") // synonyms apply to queries, so there is no scan
 	for more := true; more; more = p.More() {
 		terms = append(terms, strings.ToLower(p.Text()))
 	}
-	slices.Sort(terms)
-	def.Synonyms = map[string][]string{}
-	maps.Copy(def.Synonyms, r.Def.Synonyms)
-	def.Synonyms[group] = slices.Compact(terms)
-	p.edit(r).Def = &def
+	p.edit(r).Def = r.withSynonyms(addSynonyms(r.Def.Synonyms, map[string][]string{group: terms})).Def
 	return nil
 }
 
 func (p *planner) merge() (err error) {
-	if p.Records, err = Decode([]byte(p.Text())); err == nil && p.More() {
-		p.Discard, err = Decode([]byte(p.Text()))
-	}
+	p.Change, err = p.set.ParseMerge(p.Args)
 	return err
 }

@@ -6,7 +6,7 @@
 // higher version of each index. In a cluster, a dropped index leaves a tombstone, which beats every version of that
 // ID and affects no other index of the same name. So nodes agree in whatever order they hear of changes.
 //
-// Read set.go, change.go, conflict.go, encode.go, and then redis.go and valkey.go for the files of other servers.
+// Read set.go, change.go, conflict.go, merge.go, encode.go, and then redis.go and valkey.go for the files of other servers.
 package indexdefs
 
 import (
@@ -60,12 +60,15 @@ func (r *Record) Tombstone(nowMs int64) *Record {
 	return &Record{ID: r.ID, Version: stamp(nowMs, r.Version)}
 }
 
-func (r *Record) beats(other *Record) bool {
-	if (r.Def == nil) != (other.Def == nil) {
-		return r.Def == nil
+// Order is higher for the record that wins a merge.
+func (r *Record) Order() uint64 {
+	if r.Def == nil {
+		return 1<<62 | r.Version
 	}
-	return r.Version > other.Version
+	return r.Version
 }
+
+func (r *Record) beats(other *Record) bool { return r.Order() > other.Order() }
 
 func (s Set) position(id uint64) (int, bool) {
 	return slices.BinarySearchFunc(s, id, func(r *Record, id uint64) int { return cmp.Compare(r.ID, id) })

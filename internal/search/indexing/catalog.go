@@ -30,8 +30,6 @@ type Catalog struct {
 	// Flushed, if set, is called when a client has emptied a database, or all if db is negative, and its indexes are
 	// gone. before are the definitions until then.
 	Flushed func(c *command.Ctx, db int, before indexdefs.Set)
-	// Changed, if set, is called under the global lock when the definitions have changed.
-	Changed func()
 
 	e          *engine.Engine
 	state      atomic.Pointer[state]
@@ -141,9 +139,6 @@ func (cat *Catalog) install(definitions indexdefs.Set) {
 	select {
 	case cat.work <- struct{}{}:
 	default:
-	}
-	if cat.Changed != nil {
-		cat.Changed()
 	}
 }
 

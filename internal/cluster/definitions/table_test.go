@@ -1,0 +1,69 @@
+package definitions
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestMergeRule(t *testing.T) {
+	gone := Entry{3, "a", true, ""}
+	for name, tt := range map[string]struct{ loser, winner Entry }{
+		"the higher count":              {Entry{2, "z", false, "old"}, Entry{3, "a", false, "new"}},
+		"the higher node":               {Entry{3, "a", false, "z"}, Entry{3, "b", false, "a"}},
+		"a deletion of that version":    {Entry{3, "a", false, "old"}, gone},
+		"a change after a deletion":     {gone, Entry{4, "a", false, "new"}},
+		"a version that was used twice": {Entry{3, "a", false, "one"}, Entry{3, "a", false, "other"}},
+	} {
+		loser, winner := Table{"user": {"u": tt.loser}}, Table{"user": {"u": tt.winner}}
+		if a, b := loser.Merge(winner), winner.Merge(loser); a["user"]["u"] != tt.winner || b["user"]["u"] != tt.winner || loser["user"]["u"] != tt.loser {
+			t.Errorf("%s: merging %v and %v gives %v or %v", name, loser, winner, a, b)
+		}
+	}
+}
+
+func TestMergeIsCommutativeAssociativeAndIdempotent(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	word := func() string { return fmt.Sprint(rnd.IntN(2)) }
+	random := func() Table {
+		table := Table{}
+		for range rnd.IntN(6) {
+			table.Put(word(), word(), Entry{rnd.Uint64N(3), word(), rnd.IntN(3) == 0, word()})
+		}
+		return table
+	}
+	for range 1000 {
+		a, b, c := random(), random(), random()
+		if one, other := a.Merge(b).Merge(c), c.Merge(a).Merge(b.Merge(a)); one.String() != other.String() || len(one.Lacks(b)) > 0 {
+			t.Fatalf("two orders give\n%sand\n%s", one, other)
+		}
+	}
+}
+
+func TestOnlyTheLatestDeletionsAreRemembered(t *testing.T) {
+	table := Table{"user": {"stays": {Count: 1, Text: "on"}}}
+	for i := range maxGone + 10 {
+		table.Put("user", fmt.Sprint(i), Entry{Count: uint64(i + 2), Gone: true})
+	}
+	if users := (Table{}).Merge(table)["user"]; len(users) != maxGone+1 || users["9"].Gone || !users["10"].Gone || users["stays"].Text != "on" {
+		t.Errorf("%d entries, the 10th deletion %v, the 11th %v", len(users), users["9"], users["10"])
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(Table{"user": {"a": {1, "n", false, "on >\"x\"\n\x00"}}, "function": {"f": {2, "n", true, ""}, "g": {}}}.String())
+	f.Fuzz(func(t *testing.T, text string) {
+		table, _ := Parse(text)
+		if again, err := Parse(table.String()); err != nil || again.String() != table.String() {
+			t.Errorf("%q is read as\n%s, and that as\n%s, %v", text, table, again, err)
+		}
+	})
+}
+
+func TestParseRefuses(t *testing.T) {
+	for _, text := range []string{"\n", "x n 'k a' b\n", "9900000000000000000 n 'k a' b\n", "1 n\n", "1 n a b\n", "1 n 'k a' b c\n", "1 n 'k a' b\n1 n 'k a' c\n", "1 n \"a b\n", "1 n 'k a'"} {
+		if table, err := Parse(text); err == nil {
+			t.Errorf("%q is read as %q", text, table)
+		}
+	}
+}

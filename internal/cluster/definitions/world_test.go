@@ -1,0 +1,177 @@
+package definitions
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// world has nodes that reach each other by calls, in virtual time.
+type world struct {
+	t     *testing.T
+	mu    sync.Mutex // for all fields of the nodes
+	nodes []*node
+}
+
+type node struct {
+	*Catalog
+	w    *world
+	stop context.CancelFunc
+
+	syncs, alone, away, frozen, noDisk, replica bool
+
+	failing                    int // so many more changes cannot be applied
+	files, config, users, libs map[string]string
+}
+
+// inWorld runs f with the nodes of one cluster.
+func inWorld(t *testing.T, nodes int, syncs bool, f func(w *world, a, b *node)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t}
+		for range nodes {
+			w.nodes = append(w.nodes, &node{w: w, syncs: syncs, stop: func() {}, files: map[string]string{}, config: map[string]string{}, libs: map[string]string{}})
+		}
+		for _, n := range w.nodes {
+			n.restart()
+			defer func() { n.stop() }()
+		}
+		f(w, w.nodes[0], w.nodes[1])
+	})
+}
+
+func (w *world) do(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+func (n *node) Read(suffix string) (text string, _ error) {
+	n.w.do(func() { text = n.files[suffix] })
+	return text, nil
+}
+
+func (n *node) Write(suffix, text string) (err error) {
+	n.w.do(func() {
+		if err = errors.New("disk full"); !n.noDisk {
+			n.files[suffix], err = text, nil
+		}
+	})
+	return err
+}
+
+func (n *node) view() *model.View {
+	v := new(model.View)
+	n.w.do(func() {
+		for i, o := range n.w.nodes {
+			seen := &model.NodeView{ID: model.NodeID{byte('a' + i)}, Slots: new(model.SlotSet), Catalog: true, Answers: true}
+			if seen.Slots.SetRange(i, i+1, !o.alone); o == n {
+				v.Me, v.Mine = len(v.Nodes), seen.Slots
+			} else if n.alone || o.alone {
+				continue
+			}
+			v.Nodes, v.Safe.Must = append(v.Nodes, seen), append(v.Safe.Must, model.Member{ID: seen.ID})
+		}
+	})
+	return v
+}
+
+func (n *node) exchange(ctx context.Context, to *model.NodeView, q Message) (Message, error) {
+	var other node
+	var away bool
+	if n.w.do(func() { other, away = *n.w.nodes[to.ID[0]-'a'], n.away }); other.frozen {
+		<-ctx.Done()
+	}
+	if away || other.away || other.frozen {
+		return Message{}, errors.New("no answer")
+	}
+	return other.Answer(q)
+}
+
+func (n *node) kind(name string, texts *map[string]string) *Kind {
+	return &Kind{Name: name, Replicated: texts == &n.libs, Scope: func(string) Scope { return Shared | Synced },
+		Present: func() (all map[string]string, ready bool) {
+			n.w.do(func() { all, ready = maps.Clone(*texts), texts != &n.libs || !n.replica })
+			return all, ready
+		},
+		Apply: func(name string, e Entry) (string, error) {
+			n.w.mu.Lock()
+			defer n.w.mu.Unlock()
+			if n.failing--; n.failing >= 0 {
+				return "", errors.New("not possible")
+			}
+			for other, text := range *texts { // a text like "f()" stands for a function's name
+				if other != name && text == e.Text && strings.HasSuffix(text, "()") {
+					return "", &ConflictError{other, errors.New("exists")}
+				}
+			}
+			if (*texts)[name] = e.Text; e.Gone {
+				delete(*texts, name)
+			}
+			return e.Text, nil
+		}}
+}
+
+// restart starts the node from its files and its configuration, and returns when it would serve.
+func (n *node) restart() {
+	n.stop()
+	synctest.Wait()
+	n.w.do(func() { n.users = maps.Clone(n.config) })
+	c := New(Options{Log: slog.New(slog.DiscardHandler), Clock: new(clock.Clock), Files: n, View: n.view, Exchange: n.exchange,
+		Syncs: func() (on bool) { n.w.do(func() { on = n.syncs }); return on }, Saved: func(Table) error { return nil }}, nil)
+	c.Register(n.kind("user", &n.users), n.kind("function", &n.libs))
+	c.Start()
+	ctx, stop := context.WithCancel(context.Background())
+	first := n.Catalog == nil
+	if n.w.do(func() { n.Catalog, n.stop, n.away = c, stop, false }); !first {
+		c.CatchUp(ctx)
+	}
+	go c.Run(ctx)
+	synctest.Wait()
+}
+
+// set changes a user or, if the name is a single letter, a library. The text "" deletes it.
+func (n *node) set(origin Origin, name, text string) (err error) {
+	n.w.do(func() {
+		kind, texts := "user", n.users
+		if len(name) == 1 {
+			kind, texts = "function", n.libs
+		}
+		if texts[name] = text; text == "" {
+			delete(texts, name)
+		}
+		n.Changed(kind, name, Entry{Text: text, Gone: text == ""}, origin)
+	})
+	if origin == ProxyPort {
+		err = n.Spread(context.Background(), func(model.NodeID) bool { return true })
+	}
+	synctest.Wait()
+	return err
+}
+
+func (n *node) has(want string) {
+	n.w.t.Helper()
+	var got string
+	if n.w.do(func() { got = strings.ReplaceAll(fmt.Sprint(n.users, n.libs), "map", "") }); got != want {
+		n.w.t.Errorf("a node has %s, want %s", got, want)
+	}
+}
+
+// endWith lets time pass, and checks what the nodes have. The last text stands for all further nodes.
+func (w *world) endWith(want ...string) {
+	w.t.Helper()
+	time.Sleep(2 * longestPause)
+	synctest.Wait()
+	for i, n := range w.nodes {
+		n.has(want[min(i, len(want)-1)])
+	}
+}

@@ -1,0 +1,92 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/base/journal"
+	"github.com/skeindb/skein/internal/cluster/definitions"
+	"github.com/skeindb/skein/internal/cluster/definitions/kinds"
+	"github.com/skeindb/skein/internal/cluster/definitions/legacy"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/unshard"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// newCatalog reads the definitions that the node shares with its cluster.
+func (s *Server) newCatalog() error {
+	c := s.Config
+	files := besideNodesConf{c.Path(c.ClusterConfigFile.Get()), s.env.simulatedFS()}
+	s.legacy = legacy.Node{Config: c, Log: s.Log, Peers: s.peers, Files: files, RuleFiles: besideNodesConf{files.path, s.files()}, View: s.bus.View}
+	inherited, err := s.legacy.Load()
+	if err != nil {
+		return err
+	}
+	s.catalog = definitions.New(definitions.Options{Log: s.Log, Clock: s.env.Clock, Files: files, View: s.bus.View,
+		Syncs: c.ClusterACLSync.Get, Exchange: s.exchangeDefinitions, Saved: s.legacy.Save}, inherited)
+	s.legacy.Catalog, s.cmdEnv.Definitions = s.catalog, s.catalogCommands()
+	s.ack.AwaitShared = func() { s.catalog.Flush(s.ctx) }
+	s.unsharded = unshard.New(unshard.Options{Engine: s.engine, Clock: s.env.Clock, Log: s.Log.With(journal.Kind("cluster")), Catalog: s.catalog,
+		View: s.bus.View, Announce: s.bus.Reconfigure, Moving: func() bool { return s.mover.Busy() != "" }})
+	return nil
+}
+
+func (s *Server) catalogCommands() definitions.Commands {
+	return definitions.Commands{Catalog: s.catalog, Peers: s.peers, Context: s.ctx}
+}
+
+// startCatalog applies the stored definitions. A node that is likely to share some then holds commands until it has caught up.
+func (s *Server) startCatalog() {
+	c := s.Config
+	kinds.Register(kinds.Node{Context: s.ctx, Catalog: s.catalog, Config: c, Log: s.Log, Engine: s.engine, ACL: s.acl,
+		Functions: &s.functions, Search: s.search, View: s.bus.View, Configured: s.configured})
+	s.catalog.Start()
+	s.engine.SetGate(engine.GateCatchUp, len(s.bus.View().Nodes) > 1 && (len(s.catalog.Table()) > 0 || c.ClusterACLSync.Get() || c.ProxyPort.Get()+c.TLSProxyPort.Get() > 0))
+}
+
+func (s *Server) runCatalog(ctx context.Context) {
+	if s.engine.Gate(engine.GateCatchUp) {
+		s.catalog.CatchUp(ctx)
+		s.engine.CaughtUp()
+	}
+	s.catalog.Run(ctx)
+}
+
+func (s *Server) exchangeDefinitions(ctx context.Context, n *model.NodeView, q definitions.Message) (a definitions.Message, err error) {
+	ctx, cancel := context.WithTimeout(ctx, max(s.Config.NodeTimeout(), definitions.SlowExchange))
+	defer cancel()
+	if n.Catalog {
+		a, err = s.catalogCommands().Exchange(ctx, n, q)
+	} else {
+		a, err = s.legacy.Exchange(ctx, n, q)
+	}
+	if err != nil {
+		err = fmt.Errorf("%s has not answered, or has refused it: %w", s.peers.Name(n), err)
+	}
+	return a, err
+}
+
+// besideNodesConf implements definitions.Files.
+type besideNodesConf struct {
+	path string
+	fs   disk.FS // nil: on the disk, and readable only by their owner
+}
+
+func (f besideNodesConf) Read(suffix string) (string, error) {
+	read := os.ReadFile
+	if f.fs != nil {
+		read = func(path string) ([]byte, error) { return disk.ReadFile(f.fs, path) }
+	}
+	text, err := read(f.path + suffix)
+	return string(text), err
+}
+
+func (f besideNodesConf) Write(suffix, text string) error {
+	if f.fs != nil {
+		return disk.AtomicWrite(f.fs, f.path+suffix, []byte(text), true)
+	}
+	return config.ReplaceSecret(f.path+suffix, []byte(text))
+}
