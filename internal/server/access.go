@@ -66,6 +66,8 @@ func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.Rea
 // logInForMigration is byslot.Options.LogIn.
 func (s *Server) logInForMigration(ctx context.Context, conn net.Conn, node string, internal bool) (done bool, err error) {
 	id, _ := model.ParseID(node) // if it is none, no member has it
+	// A new node needs the definitions before it serves. One that it cannot apply is no reason to keep slots from it.
+	s.catalog.Spread(ctx, func(other model.NodeID) bool { return other == id })
 	if !internal {
 		loggedIn, err := s.logins.AsReplicationUser(ctx, conn, id, nodelogin.Needed)
 		return loggedIn != nil, err

@@ -192,6 +192,9 @@ func directivesDoc(c *config.Config) string {
 		} else if d.Has(config.Protected) {
 			description += " `CONFIG SET` needs `enable-protected-configs`."
 		}
+		if d.Has(config.PerNode) {
+			description += " *Belongs to one node.*"
+		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.Join(names, "`, `"), description, def)
 	}
 	fmt.Fprintf(&b, "\n## Directives without effect\n\nThese directives of Redis and Valkey are checked and kept, so that existing files load.\n\n"+

@@ -11,7 +11,7 @@ import (
 const (
 	FirstRelease         = "d82e29a"  // 0.1.0
 	ReleaseWithoutVoters = "59d6a08"  // 0.2.0
-	LastRelease          = "60f1f398" // 0.3.0
+	LastRelease          = "65ce20e4" // 0.4.0
 )
 
 // Released is a node of a release: the binary that the variable SKEIN_BIN_<commit> names, or else one

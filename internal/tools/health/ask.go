@@ -47,6 +47,9 @@ type source struct {
 	noEvents     bool // it does not know CLUSTER EVENTS
 	noHistogram  bool // it refuses LATENCY HISTOGRAM
 	noMigrations bool // it does not know CLUSTER GETSLOTMIGRATIONS
+
+	sums   map[string]string // of its definitions; nil: unknown
+	noSums bool              // it refuses to tell them
 }
 
 // stall is a replica's report that it cannot be elected without an operator.
@@ -99,7 +102,7 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 	s.info = client.Fields(info.Text())
 	if id := s.info["run_id"]; id != s.runID { // a new process counts from the start again
 		s.runID, s.after, s.noEvents, s.noMigrations, s.stall, s.unsaved = id, 0, false, false, stall{}, false
-		s.noHistogram = false
+		s.noHistogram, s.noSums = false, false
 	}
 	if err := s.askCluster(); err != nil {
 		return err
@@ -110,7 +113,7 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 	if err := s.askMasterAuth(); err != nil || s.brief {
 		return err
 	}
-	for _, ask := range []func() error{s.askMetrics, s.askExports, s.askEvents} {
+	for _, ask := range []func() error{s.askMetrics, s.askExports, s.askEvents, s.askDefinitions} {
 		if err := ask(); err != nil {
 			return err
 		}

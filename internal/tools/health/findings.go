@@ -52,6 +52,7 @@ func (e *examination) run() []Finding {
 	}
 	e.majority()
 	e.databases()
+	e.definitions()
 	outage = slices.ContainsFunc(e.found, func(f Finding) bool { return f.severity >= notServed })
 	for _, n := range p.Nodes {
 		if n.Replica {

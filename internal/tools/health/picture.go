@@ -77,6 +77,7 @@ type Node struct {
 	slots        []Range
 	refusals     []refusal
 	info         map[string]string
+	sums         map[string]string // of its definitions; nil: unknown
 	stall        stall
 	reason       reasons.Code // of Refuses
 	noAcceptData bool         // its release lacks CLUSTER ACCEPTDATA
@@ -264,6 +265,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		}
 		if n.Up {
 			n.fill(s.info)
+			n.sums = s.sums
 			n.Refuses, n.stall, n.Latency, n.HitRate = s.refuses, s.stall, s.latency.value, s.hitRate.value
 			n.voterIDs, n.noVoters = strings.Fields(s.cluster["cluster_voters"]), s.cluster["cluster_voters_reason"]
 			n.noVotersCode = client.VotersReason(s.cluster)

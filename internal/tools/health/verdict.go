@@ -31,7 +31,8 @@ func (f Finding) Remedy() string { return strings.TrimSpace(f.Advice + " " + f.C
 type severity int
 
 const (
-	layoutRisk severity = iota // the cluster is set up so that a failover needs an operator; it still counts as healthy
+	remark     severity = iota // it may be intended, and changes no exit code
+	layoutRisk                 // the cluster is set up so that a failover needs an operator; it still counts as healthy
 	atRisk                     // nothing has failed, but one failure or more load would cause an outage
 	degraded
 	nodeDown // a node that serves no slots
@@ -39,6 +40,9 @@ const (
 	notServed
 	noCopyLeft // no running node has the data
 )
+
+// Faultless reports whether there are no findings, apart from remarks on what may be intended.
+func (p *Picture) Faultless() bool { return len(p.Findings) == 0 || p.Findings[0].severity == remark }
 
 // judge sets the findings, worst first, and the verdict, which names the worst. flags are those
 // that the recommended commands need to reach the nodes.
@@ -50,7 +54,7 @@ func (p *Picture) judge(flags string) {
 	for _, f := range found {
 		p.Advice = append(p.Advice, f.Remedy())
 	}
-	if i := slices.IndexFunc(found, func(f Finding) bool { return f.severity == layoutRisk }); i >= 0 {
+	if i := slices.IndexFunc(found, func(f Finding) bool { return f.severity <= layoutRisk }); i >= 0 {
 		found = found[:i]
 	}
 	for _, n := range p.Nodes {

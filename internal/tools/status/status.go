@@ -123,7 +123,7 @@ func (o *options) outcome(p *health.Picture) error {
 		return cmdline.Exit(exitUnknown)
 	case p.Level == health.Alarm:
 		return cmdline.Exit(exitAlarm)
-	case p.Level == health.Warning, o.strict && len(p.Findings) > 0:
+	case p.Level == health.Warning, o.strict && !p.Faultless():
 		return cmdline.Exit(exitWarning)
 	}
 	return nil

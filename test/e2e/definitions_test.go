@@ -1,0 +1,180 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/skeindb/skein/internal/testkit/testport"
+	"github.com/skeindb/skein/test/proc"
+)
+
+// definitionKinds has a row for each kind of definitions. The commands give one of them a value, for which # stands.
+var definitionKinds = []struct {
+	proxied     bool
+	change      string
+	read, shows string
+}{
+	{true, "ACL,SETUSER,app,reset,~v#", "ACL GETUSER app", "~v#"},
+	{true, "CONFIG,SET,proto-max-bulk-len,9000000#", "CONFIG GET proto-max-bulk-len", "9000000#"},
+	{true, "FUNCTION,LOAD,REPLACE,%!lua name=lib\nredis.register_function{function_name='v#' ; callback=function() end}", "FUNCTION LIST", "v#"},
+	{false, "MULTI|FT._CREATEIFNX,i,SCHEMA,t,TEXT|FT.SYNUPDATE,i,g,v#|EXEC", "FT._DUMP", "v#"},
+	{false, "CLUSTER,UNSHARD,HOLD,1|CLUSTER,UNSHARD,SET,1,#,#", "INFO cluster", "unsharded_databases:db1=#"},
+}
+
+// definitionSuite takes all kinds through the same events.
+type definitionSuite struct {
+	*proc.Cluster
+	t     *testing.T
+	proxy map[*proc.Node]int
+	value int
+}
+
+// Nodes that are cut off keep serving, so that both sides can make changes.
+var definitionArgs = []string{"--cluster-node-timeout", "120000", "--cluster-config-file", "nodes.conf", "--cluster-databases", "2", "--cluster-secret", strings.Repeat("s", 32)}
+
+// newDefinitionSuite starts two primaries, and a replica of the first.
+func newDefinitionSuite(t *testing.T, program proc.Program, args ...string) *definitionSuite {
+	s := &definitionSuite{t: t, proxy: map[*proc.Node]int{}, value: 10}
+	s.Cluster = proc.FormPrepared(t, []int{1, 0}, func(n *proc.Node) {
+		s.proxy[n] = testport.Free(t)
+		n.Program, n.Args = program, append(n.Args, "--proxy-port", strconv.Itoa(s.proxy[n]))
+	}, append(definitionArgs, args...)...)
+	return s
+}
+
+// change gives all kinds a new value through one primary.
+func (s *definitionSuite) change(n *proc.Node) {
+	s.t.Helper()
+	s.value++
+	for _, kind := range definitionKinds {
+		addr := n.Addr()
+		if kind.proxied {
+			addr = fmt.Sprint("127.0.0.1:", s.proxy[n])
+		}
+		c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1, MaxRetries: -1, ReadTimeout: proc.Patience})
+		defer c.Close()
+		for command := range strings.SplitSeq(strings.NewReplacer("#", strconv.Itoa(s.value), "%", "#").Replace(kind.change), "|") {
+			var args []any
+			for word := range strings.SplitSeq(command, ",") {
+				args = append(args, word)
+			}
+			if err := c.Do(s.t.Context(), args...).Err(); err != nil {
+				s.t.Fatalf("%s: %q: %v", n, args, err)
+			}
+		}
+	}
+}
+
+// lacks returns the kinds of which a node does not have the latest value.
+func (s *definitionSuite) lacks(n *proc.Node) (missing []string) {
+	for _, kind := range definitionKinds {
+		if got := replyTo(s.t, n.Client(), kind.read); !strings.Contains(got, strings.ReplaceAll(kind.shows, "#", strconv.Itoa(s.value))) {
+			missing = append(missing, fmt.Sprintf("%s: %s: %q", n, kind.read, got))
+		}
+	}
+	return missing
+}
+
+func (s *definitionSuite) agree(what string) {
+	s.t.Helper()
+	for _, n := range s.Nodes {
+		proc.Wait(s.t, proc.Patience, fmt.Sprint(what, ": value ", s.value), func() string { return strings.Join(s.lacks(n), "\n") })
+	}
+}
+
+func (s *definitionSuite) skein(args ...string) string {
+	s.t.Helper()
+	out, err := proc.Run(s.t, proc.ToolPatience, "", proc.Binary(s.t), args...)
+	if err != nil {
+		s.t.Fatalf("%v: %v\n%s", args, err, out)
+	}
+	return out
+}
+
+func TestDefinitions(t *testing.T) {
+	t.Parallel()
+	s := newDefinitionSuite(t, proc.Skein(t), "--save", "")
+	a, b, replica := s.Nodes[0], s.Nodes[1], s.Nodes[2]
+	s.change(a)
+	s.agree("a change")
+
+	b.Must("CONFIG", "SET", "cluster-secret", strings.Repeat("x", 32))
+	s.change(a)
+	if missing := s.lacks(b); len(missing) != len(definitionKinds) {
+		t.Fatalf("the node that is cut off lacks only %q", missing)
+	}
+	s.change(b)
+	b.Must("CONFIG", "SET", "cluster-secret", strings.Repeat("s", 32))
+	s.agree("a partition")
+
+	joiner := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs(definitionArgs...)...)
+	joiner.Must("CLUSTER", "DEFINITIONS", "SET", "user", "app", "on nopass")
+	sayTo(t, joiner, "FT.CREATE i SCHEMA own TAG", "OK")
+	for _, n := range s.Nodes {
+		joiner.Must("CLUSTER", "MEET", "127.0.0.1", n.Port)
+	}
+	s.Nodes = append(s.Nodes, joiner)
+	s.agree("a join")
+
+	a.Kill()
+	replica.Must("CLUSTER", "FAILOVER", "TAKEOVER")
+	replica.WaitSet("b", 1)
+	s.change(replica)
+	a.Start()
+	s.agree("a failover")
+
+	b.Kill()
+	files, _ := filepath.Glob(b.Path("nodes.conf.d*"))
+	for _, file := range files {
+		os.Remove(file)
+	}
+	b.Start()
+	s.agree("lost files")
+
+	s.WaitHealthy(proc.Patience)
+	b.Must("ACL", "SETUSER", "app", "+get")
+	if out, _ := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "status", a.Addr()); !strings.Contains(strings.Join(strings.Fields(out), " "), b.Addr()+` differs from other nodes in user "app".`) {
+		t.Errorf("skein status does not report the user that differs:\n%s", out)
+	}
+}
+
+func TestDefinitionsInARollingUpgradeAndBack(t *testing.T) {
+	proc.Long(t)
+	t.Parallel()
+	old := proc.Released(t, proc.LastRelease)
+	s := newDefinitionSuite(t, old, "--cluster-node-timeout", "3000", "--appendonly", "yes", "--cluster-replica-no-failover", "yes",
+		"--cluster-acl-sync", "yes", "--cluster-sync-settings", "proto-max-bulk-len")
+	waitClusterID(t, s.Nodes...)
+	s.change(s.Nodes[0])
+	s.agree("before the upgrade")
+	for _, program := range []proc.Program{proc.Skein(t), old} {
+		for _, n := range s.Nodes {
+			if program.Path == old.Path {
+				rewriteAndWait(t, n)
+			}
+			n.Stop()
+			n.Program = program
+			n.Start()
+			s.WaitHealthy(proc.Patience)
+			s.agree("a restart")
+			for _, primary := range s.Primaries() {
+				s.change(primary)
+				s.agree("a change through " + primary.String())
+			}
+		}
+	}
+}
+
+func TestDefinitionsNeedTheRightsOfTheirKind(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...)
+	sayTo(t, n, "CLUSTER EXCHANGE x", "only allowed for other nodes", "CLUSTER DEFINITIONS SET setting dir /", "no such kind or name",
+		"CLUSTER DEFINITIONS SET user app on", "OK", "ACL SETUSER default -acl", "OK",
+		"CLUSTER DEFINITIONS SET user app off", "NOPERM", "CLUSTER DEFINITIONS EXPORT", "NOPERM", "CLUSTER DEFINITIONS SET setting timeout 900", "OK")
+}
