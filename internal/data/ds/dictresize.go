@@ -33,7 +33,7 @@ const (
 )
 
 // A seed is 23 bits. Its low tagBits are the tag that cursors carry, which is never 0.
-// Adding seedStep, which is odd, gives a table's next seed.
+// Adding seedStep, which is odd, gives the tag of a table's next seed.
 const (
 	seedShift = 41
 	tagBits   = 6
@@ -47,8 +47,10 @@ func tagOf(t uint64) uint64 { return t >> seedShift & tagMask }
 // firstSeed returns a random seed, in its place in the word, for a table that was empty.
 func firstSeed() uint64 { return nextSeed(rand.Uint64()) }
 
-// nextSeed returns the seed that follows that of t.
+// nextSeed returns a seed to follow that of t. The bits above the tag are random. With equal steps, an entry's
+// places under two seeds would determine the third, and what a deleting scan has left would pile up there.
 func nextSeed(t uint64) uint64 {
+	t += rand.Uint64() << (seedShift + tagBits)
 	for {
 		if t += seedStep << seedShift; tagOf(t) != 0 {
 			return t &^ (refSpan - 1)
