@@ -103,7 +103,7 @@ const layers = `
 	route: command clock store
 	hotkeys: command
 	clientinfo:
-	engine: clientinfo command compat glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch
+	engine: clientinfo command compat glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	defrag: config engine stats store yield
@@ -151,11 +151,11 @@ const layers = `
 	health: hashslot config resp client terminal reasons
 	status: client cmdline health terminal
 	prompt: resp terminal
-	balance: client health resp terminal
+	balance: config client health resp terminal
 	explorer: client health prompt resp terminal
 	dashboard: balance client explorer health
 	kube: client cmdline health terminal
-	clusteradmin: balance dbrule resp client cmdline health terminal
+	clusteradmin: config balance dbrule resp client cmdline health terminal
 	indexcopy: client resp search/*
 	importer: indexcopy search/* hashslot resp client cmdline terminal
 	archive: hashslot resp

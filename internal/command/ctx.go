@@ -57,7 +57,7 @@ type Limits struct {
 	StreamIdmpDuration       int   // stream-idmp-duration
 	StreamIdmpSize           int   // stream-idmp-maxsize
 	MaxMemory                int64 // maxmemory, 0: no limit
-	EvictsAllKeys            bool  // maxmemory-policy may evict any key
+	EvictsAllKeys            bool  // the policy of some database may evict any key
 	MaxBulk                  int64
 	MaxString                int64 // how long a string may grow in a limited address space; 0: no limit
 	ScriptMemory             int64 // how many bytes one script may take; 0: no limit
@@ -440,7 +440,7 @@ func (c *Ctx) FindReadWrite(i int, o *store.Obj) bool {
 // Write prepares a key that was looked up with Find to be changed.
 func (c *Ctx) Write(o *store.Obj) {
 	o.DB().Write(o)
-	if !c.NoTouch && o.DB().Store().AccessKind() == store.AccessWrite {
+	if !c.NoTouch && o.DB().AccessKind() == store.AccessWrite {
 		o.Touch(c.Second())
 	}
 }

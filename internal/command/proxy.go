@@ -55,6 +55,9 @@ const (
 	CountsPatterns
 )
 
+// Splits reports whether a command may name keys of several shards.
+func (r ProxyRule) Splits() bool { return r >= SplitValues && r <= PopsMember }
+
 // AfterBlock is Spec.TimeoutArg for a timeout in milliseconds that follows the option BLOCK.
 const AfterBlock = -1 << 31
 

@@ -1,6 +1,9 @@
 package server
 
 import (
+	"context"
+	"time"
+
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
 )
@@ -21,3 +24,13 @@ type engineNode struct{ s *Server }
 func (n engineNode) Flushed()               { n.s.saver.Flushed() }
 func (n engineNode) ConnectionBytes() int64 { return n.s.net.Held() }
 func (n engineNode) Replicas() int          { return n.s.repl.Replicas() }
+
+func (n engineNode) AwaitLogReaders(limit time.Duration) bool {
+	const aofSlack = 4 << 20
+	ctx, cancel := context.WithTimeout(n.s.ctx, limit)
+	defer cancel()
+	for n.s.aof.Buffered() > aofSlack && ctx.Err() == nil {
+		time.Sleep(time.Millisecond)
+	}
+	return ctx.Err() == nil && (n.Replicas() == 0 || n.s.repl.Await(ctx, n.s.repl.Offset(), limit, n.s.repl.Online))
+}

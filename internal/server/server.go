@@ -219,12 +219,10 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.dialer = &network.Dialer{Config: cfg, TLS: s.tls, Connect: env.Dial}
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	dbs := int(cfg.Databases.Get())
-	most := dbs
 	if cfg.ClusterEnabled.Get() {
 		dbs = int(cfg.ClusterDatabases.Get())
-		most = max(dbs, most, spareDBs)
 	}
-	s.store = store.New(heap, types.Table(), most)
+	s.store = store.New(heap, types.Table(), cfg.MaxDatabases())
 	s.store.Reserve(dbs)
 	s.cmdEnv = &command.Env{Valkey: cfg.Valkey(), Version: cfg.RedisVersion.Get(), BadPayload: func(kind string, why error) {
 		log.Warn(kind+" integrity check failed", "command", "restore", "err", why)
@@ -483,10 +481,6 @@ func (s *Server) Dial() (net.Conn, error) { return s.net.Dial(false) }
 
 // Stop makes Run return.
 func (s *Server) Stop() { s.stop(nil) }
-
-// spareDBs is how many databases a cluster node can have whatever its configuration says:
-// it needs as many as its primary uses.
-const spareDBs = 16
 
 // noteDBs makes the configuration report the actual number of databases. Tools that move
 // slots key by key ask for it.

@@ -56,13 +56,19 @@ func (s *Server) followConfig() {
 			s.engine.CountSlots(c.ClusterSlotStatsEnabled.Get()&(config.SlotStatsCPU|config.SlotStatsNet) != 0)
 			return nil
 		}, "cluster-slot-stats-enabled")
+		follow(func() error {
+			if most := s.store.MaxDBs(); c.ClusterDatabases.Get() > int64(most) {
+				return fmt.Errorf("more than %d databases need a restart", most)
+			}
+			return nil
+		}, "cluster-databases")
 	}
 	follow(func() error {
 		s.engine.SetGate(engine.GateImport, c.ImportMode.Get())
 		return nil
 	}, "import-mode")
 	follow(s.memory.ApplyMaxMemory)
-	follow(s.memory.ApplyPolicy, "maxmemory-policy", "lfu-log-factor", "lfu-decay-time")
+	follow(s.memory.ApplyPolicy, "maxmemory-policy", "database-maxmemory-policy", "lfu-log-factor", "lfu-decay-time")
 	follow(func() error {
 		if err := s.oom.Apply(c, s.engine.View().Replica); err != nil {
 			s.Log.Warn("Failed to change the OOM score", "err", err)
@@ -83,6 +89,7 @@ func (s *Server) enforceLimits() {
 	c := s.Config
 	c.Settled(func() {
 		s.memory.Refresh()
+		s.store.Reach(int(c.ClusterDatabases.Get()) - 1)
 		s.engine.Tracking.SetMaxKeys(c.TrackingTableMaxKeys.Get())
 		var l netio.Limits
 		for class, of := range map[engine.Class]int{engine.ClassNormal: config.ClassNormal, engine.ClassReplica: config.ClassReplica, engine.ClassPubSub: config.ClassPubsub} {

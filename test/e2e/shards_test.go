@@ -75,7 +75,7 @@ func TestClusterDirectives(t *testing.T) {
 			t.Errorf("%s is not tried", name)
 		}
 	}
-	immutable := []string{"cluster-config-file", "cluster-port", "cluster-databases", "cluster-witness", "cluster-sentinel-port"}
+	immutable := []string{"cluster-config-file", "cluster-port", "cluster-witness", "cluster-sentinel-port"}
 	for _, v := range values {
 		if f, l := fromFile[v[0]], get(byLine, v[0]); f != v[1] || l != v[1] {
 			t.Errorf("%s: %q by file, %q by command line, want %q", v[0], f, l, v[1])

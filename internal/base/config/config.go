@@ -156,6 +156,7 @@ type Config struct {
 	// Memory and keyspace.
 	MaxMemory, MaxMemorySamples, MaxMemoryEvictionTenacity      Int
 	MaxMemoryPolicy                                             Enum[EvictionPolicy]
+	DatabaseMaxMemoryPolicy                                     Value[DatabasePolicies]
 	LFULogFactor, LFUDecayTime, ActiveExpireEffort              Int
 	LazyfreeLazyEviction, LazyfreeLazyExpire                    Bool
 	LazyfreeLazyServerDel, LazyfreeLazyUserDel                  Bool

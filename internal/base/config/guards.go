@@ -32,10 +32,11 @@ func (c *Config) BusIsOpen() bool {
 type settings struct {
 	get          func(name string) string // the value of a directive as text
 	passwordless bool                     // clients need no login
+	databases    int
 }
 
 // guards are combinations of settings that look like a protection and are none. One that leaves a
-// port open stops the start, and CONFIG SET refuses to make it. The others get a warning.
+// port or a database unprotected stops the start, and CONFIG SET refuses to make it. The others get a warning.
 var guards = []struct {
 	names        []string
 	broken, open func(settings) bool
@@ -57,6 +58,8 @@ var guards = []struct {
 			return (s.get("tls-port") != "0" || s.get("tls-proxy-port") != "0") && s.passwordless
 		},
 		"tls-auth-clients-user is set but tls-auth-clients is no, so no client would be asked for the certificate that names its user. Set tls-auth-clients to yes or optional"},
+	{[]string{"database-maxmemory-policy"}, settings.namesMissingDatabase, func(settings) bool { return true },
+		"database-maxmemory-policy names a database that this server cannot have. Correct the number, or raise databases"},
 }
 
 // WatchGuards completes the check of the guards once the users are loaded. It warns of those that
@@ -107,9 +110,9 @@ func (c *Config) settingsAfter(changes []change) settings {
 		return d.kind.format(value)
 	}
 	if password := get("requirepass"); password != c.RequirePass.Get() {
-		return settings{get, password == ""}
+		return settings{get, password == "", c.MaxDatabases()}
 	}
-	return settings{get, c.loginRequired != nil && !c.loginRequired()}
+	return settings{get, c.loginRequired != nil && !c.loginRequired(), c.MaxDatabases()}
 }
 
 // LoginTime returns how long a connection to a port for clients has to log in, or 0 for no limit.

@@ -116,6 +116,7 @@ type Set struct {
 	Sections   []Section // those that are asked for
 	Now        time.Time // by the node's clock
 	GlobalLock bool      // the collecting goroutine holds the global lock
+	DB         int       // the database that the asking client has selected
 
 	Fields []Field // in the order in which they were added
 

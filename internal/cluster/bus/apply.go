@@ -172,6 +172,7 @@ func (a *applier) show(v *model.View) {
 	b, eng := a.b, a.b.opt.Engine
 	ev := &route.View{Cluster: true, Replica: v.Myself().Flags.Has(model.FlagReplica), Own: new([256]uint64),
 		Router: b.opt.Clients.Router(v), NodeID: v.Myself().ID.String()}
+	ev.Gone = func(slot uint16) bool { return ev.Foreign(slot) && !v.Open.Has(int(slot)) && !v.Draining(int(slot)) }
 	if v.State == model.StateOK && !ev.Replica {
 		ev.Held = new([256]uint64)
 		for i := range ev.Held {

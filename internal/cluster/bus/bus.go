@@ -360,7 +360,8 @@ func (b *Bus) Start(loaded model.Position) error {
 	} else if drop := b.m.AdoptKeys(b.now()); !drop.Empty() {
 		b.beforeDelete(drop)
 		for slot := range drop.All() {
-			n := b.opt.Engine.DropSlot(uint16(slot))
+			n := b.opt.Engine.Store.SlotKeys(uint16(slot))
+			b.opt.Engine.DropSlot(uint16(slot))
 			b.opt.Log.Warn("Deleted keys of a slot that another node owns", "slot", slot, "keys", n)
 		}
 	}

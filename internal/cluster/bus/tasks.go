@@ -113,10 +113,10 @@ func (a *applier) carryOut(e model.Task) {
 		for i := range slots {
 			slots[i] = e.Slots.Word(i)
 		}
-		eng.Trim(&slots, func(slot uint16) {
+		for slot := range e.Slots.All() {
 			b.known.say(verbose, "Deleting keys in dirty slot %d", slot)
-			eng.DropShown(slot)
-		})
+		}
+		eng.Trim(&slots, func(slot uint16) bool { return !eng.Store.SlotArriving(slot) })
 	case model.FlushAll:
 		b.opt.Repl.LeaveHistory() // or the former shard would take the empty data set for a later state of its own
 		eng.FlushAll()

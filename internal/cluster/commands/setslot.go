@@ -71,7 +71,7 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 			return
 		}
 	}
-	if v.Safe.On && cmd.Action == model.SlotImporting && cl.opt.Engine.Store.SlotHidden(uint16(cmd.Slot)) {
+	if v.Safe.On && cmd.Action == model.SlotImporting && cl.opt.Engine.Store.SlotArriving(uint16(cmd.Slot)) {
 		c.Error("ERR Slot " + strconv.Itoa(cmd.Slot) + " is being imported.")
 		return
 	}

@@ -87,7 +87,7 @@ func (s *Shards) serve(c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
-	if !ok || db < 0 || db >= int64(c.DB.Store().DBs()) {
+	if !ok || !c.DB.Store().Reach(int(db)) {
 		c.Error(command.ErrDBIndex)
 		return
 	}
@@ -132,7 +132,7 @@ func (s *Shards) answer(c *command.Ctx, q *question) (a answer, errText string) 
 			}
 		}
 		for slot := range q.slots.Without(a.served).All() {
-			query.Slot, query.Hidden = uint16(slot), s.o.Engine.Store.SlotHidden(uint16(slot))
+			query.Slot, query.Hidden = uint16(slot), s.o.Engine.Store.SlotArriving(uint16(slot))
 			if query.Hidden || routes.Router == nil || query.LeaseOver && routes.NoLease != "" || routes.Router.Route(&query) != "" {
 				continue
 			}

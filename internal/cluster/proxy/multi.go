@@ -147,7 +147,7 @@ func (c *Client) exec(request) reply {
 	for _, r := range t.queue {
 		if slot = join(slot, c.needs(pin, r)); c.p.policies[r.spec.ID].selects {
 			db, ok := command.ParseInt(r.argv[1])
-			if selects = true; ok && db >= 0 && db < int64(c.p.o.Engine.Store.DBs()) {
+			if selects = true; ok && db >= 0 && db < int64(c.p.o.Engine.Store.MaxDBs()) {
 				pin = c.p.pinOf(int(db))
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // holdTime is how long a database stays closed if the program that changes its rule goes away.
@@ -13,7 +14,8 @@ const holdTime = time.Minute
 // Spec returns the subcommand of CLUSTER. k is nil in standalone mode.
 //
 //	HOLD db                closes an empty database, and replies with the version for its next rule
-//	RELEASE db             opens it again
+//	PREPARE db             likewise on one shard, but the database stays open and may have keys
+//	RELEASE db             ends either
 //	SET db version slot    gives a held database its rule; the slot -1 makes it sharded
 //	CHECK node-id          fails unless slots may move to that node
 func Spec(k *Keeper) *command.Spec {
@@ -50,8 +52,12 @@ func (k *Keeper) run(c *command.Ctx) (errText string) {
 	defer k.mu.Unlock()
 	k.learn(k.o.View())
 	switch {
-	case is("hold", 1):
-		if errText = k.hold(db); errText == "" {
+	case is("hold", 1), is("prepare", 1):
+		begin := k.hold
+		if is("prepare", 1) {
+			begin = k.prepare
+		}
+		if errText = begin(db); errText == "" {
 			c.Int(max(k.rules.byDB[db].version, adoptedVersion) + 1)
 		}
 		return errText
@@ -108,8 +114,9 @@ func (k *Keeper) hold(db int) (errText string) {
 func (k *Keeper) release(db int) {
 	if _, held := k.held[db]; held {
 		k.held[db] = time.Time{}
-		k.demand()
 	}
+	delete(k.prepared, db)
+	k.demand()
 }
 
 func (k *Keeper) set(db int, r rule) (errText string) {
@@ -117,7 +124,7 @@ func (k *Keeper) set(db int, r rule) (errText string) {
 	case !r.valid():
 		return command.ErrSyntax
 	case r == k.rules.byDB[db]: // it has come over the bus
-	case k.held[db].IsZero() || !r.replaces(k.rules.byDB[db]):
+	case k.held[db].IsZero() && (k.prepared[db].IsZero() || r.pin == store.NoPin) || !r.replaces(k.rules.byDB[db]):
 		return fmt.Sprintf("ERR Database %d is not held, or has a newer rule", db)
 	}
 	err := k.take(db, r)

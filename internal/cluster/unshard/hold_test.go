@@ -88,3 +88,22 @@ func TestRuleThatIsNotSavedIsNoSuccess(t *testing.T) {
 	wantReply(t, k.hold(1), "")
 	wantReply(t, k.set(1, rule{2, 7}), "cannot be saved")
 }
+
+// After a crash or a failover, a primary may have the rule and not yet the pin.
+func TestKeysAreGatheredOnlyOnOneShard(t *testing.T) {
+	k, c := newKeeper(t)
+	c.Do("SET a value")
+	wantReply(t, k.prepare(1), "several shards")
+	k.take(1, rule{2, 7})
+	k.apply()
+	wantReply(t, c.Do("GET a"), "CLUSTERDOWN")
+
+	k.o.View().Sole = new(model.NodeView)
+	k.demand()
+	wantReply(t, c.Do("GET a"), "value")
+	wantReply(t, k.MayMove(nil), "cannot move")
+	k.apply()
+	wantReply(t, c.Do("GET a"), "value")
+	wantReply(t, k.o.Engine.Store.Pins().String(), "db1=7")
+	wantReply(t, k.MayMove(nil), "")
+}

@@ -4,12 +4,12 @@
 // snapshots and in the change log. The rule says where they belong. Rules are in the catalog of definitions,
 // and each node confirms on the bus that it follows them. A primary changes the pin
 // of an empty database to follow its rule, and replicas follow their primary. While pin and rule differ,
-// clients cannot use the database. Nothing here moves or deletes a key.
+// clients cannot use the database. The exception is a cluster of one shard (gather.go). Nothing here deletes a key.
 //
 // A rule changes in two steps (commands.go): every node first holds the database, which proves that it is
 // empty and keeps it so, and then takes the new rule.
 //
-// Read unshard.go, rules.go, commands.go. Any goroutine that holds no slot lock may call a Keeper.
+// Read unshard.go, rules.go, commands.go, gather.go. Any goroutine that holds no slot lock may call a Keeper.
 package unshard
 
 import (
@@ -50,14 +50,15 @@ type Keeper struct {
 	announcement atomic.Pointer[string]
 	busy         atomic.Bool // a database is held, or does not follow its rule
 
-	mu    sync.Mutex // taken before the global lock
-	rules rules
-	held  map[int]time.Time // until when
+	mu       sync.Mutex // taken before the global lock
+	rules    rules
+	held     map[int]time.Time // until when
+	prepared map[int]time.Time // likewise
 }
 
 // New reads the stored rules, which apply from then on.
 func New(o Options) *Keeper {
-	k := &Keeper{o: o, held: map[int]time.Time{}}
+	k := &Keeper{o: o, held: map[int]time.Time{}, prepared: map[int]time.Time{}}
 	k.read()
 	k.demand()
 	return k
@@ -114,7 +115,7 @@ func (k *Keeper) learn(v *model.View) {
 		case !v.Mine.Empty(): // the data files were put into a new cluster
 			k.take(db, rule{adoptedVersion, int(slot)})
 		case k.o.Engine.Store.DB(db).Empty():
-			k.o.Engine.Pin(db, store.NoPin)
+			k.o.Engine.Pin(db, store.NoPin, false)
 		}
 	}
 }
@@ -132,8 +133,8 @@ func (k *Keeper) apply() {
 	// A primary that may have been replaced must not add to its log.
 	mayWrite := !e.View().Replica && (v.Mine.Empty() || v.State == model.StateOK && (!v.Safe.On || v.Safe.Leads))
 	for db, r := range k.rules.byDB {
-		if mayWrite && db < e.Store.DBs() && e.Store.DB(db).Pin() != r.pin && e.Store.DB(db).Empty() && !k.o.Moving() {
-			e.Pin(db, r.pin)
+		if mayWrite && db < e.Store.DBs() && e.Store.DB(db).Pin() != r.pin && (e.Store.DB(db).Empty() || k.gathering(db, r.pin)) && !k.o.Moving() {
+			e.Pin(db, r.pin, k.gathering(db, r.pin))
 		}
 	}
 	if k.demand() && k.o.Catalog.Saved() {
@@ -148,6 +149,7 @@ func (k *Keeper) apply() {
 // demand closes the databases that are held or do not follow their rule, and reports whether all follow theirs.
 func (k *Keeper) demand() (applied bool) {
 	st := k.o.Engine.Store
+	k.endPrepared()
 	maps.DeleteFunc(k.held, func(db int, until time.Time) bool {
 		over := k.o.Clock.Now().After(until)
 		if _, ruled := k.rules.byDB[db]; over && !ruled {
@@ -164,12 +166,14 @@ func (k *Keeper) demand() (applied bool) {
 			applied = applied && r.pin == store.NoPin
 			continue
 		}
-		if applied = applied && st.DB(db).Pin() == r.pin; k.held[db].IsZero() {
+		if applied = applied && st.DB(db).Pin() == r.pin; k.held[db].IsZero() && k.gathering(db, r.pin) {
+			st.DB(db).SetDemand(nil)
+		} else if k.held[db].IsZero() {
 			st.DB(db).SetDemand(&store.Demand{Pin: r.pin,
 				Refusal: fmt.Sprintf("CLUSTERDOWN Database %d of this node does not follow the cluster's rule for unsharded databases yet. If this lasts, run skein status", db)})
 		}
 	}
-	k.busy.Store(!applied || len(k.held) > 0)
+	k.busy.Store(!applied || len(k.held)+len(k.prepared) > 0)
 	return applied
 }
 

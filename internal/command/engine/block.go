@@ -46,6 +46,7 @@ type parked struct {
 	s *Session
 	planned
 	db        int
+	arrival   uint64 // orders all blocked commands
 	deadline  int64  // nanos, 0: none
 	retryAt   int64  // nanos: when the command runs again although no key has changed; 0: never
 	demotions uint32 // of the view with which it was admitted

@@ -61,10 +61,10 @@ func pingRun(c *command.Ctx) {
 }
 
 // usableDBs returns how many databases the client may name. A cluster node adds them on demand for its
-// primary, which may have more, and for all clients while it behaves like a standalone server.
+// primary, which may have more, for the proxy port, and for all clients while it behaves like a standalone server.
 func (s *Session) usableDBs() int {
 	st := s.e.Store
-	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.Standalone() || s.OneShard()) {
+	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.Standalone() || s.Dispatcher() != nil) {
 		return st.MaxDBs()
 	}
 	return st.DBs()

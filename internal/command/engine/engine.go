@@ -344,7 +344,7 @@ func New(o Options) *Engine {
 func (e *Engine) SetTable(t *command.Table) {
 	e.Table = t
 	e.Env.Table = t
-	e.Stats = newStats(t)
+	e.Stats = newStats(t, e.Store.MaxDBs())
 	e.exec = t.ByName("exec")
 }
 

@@ -132,7 +132,7 @@ func TestEvictionEndsSnapshot(t *testing.T) {
 // keys sampled at a time, what goes are the keys used least.
 func TestEvictionPool(t *testing.T) {
 	e, s := benchEngine(t, 0)
-	e.Store.SetAccess(store.AccessIdle, 10, 1)
+	e.Store.SetAccess(store.AccessIdle, nil, 10, 1)
 	now := e.Now() / 1000
 	const keys = 2000
 	for i := range keys {

@@ -121,7 +121,7 @@ func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64
 			return !stop()
 		}
 		at.of, at.flushes = db, e.flushes.Load()
-		if !db.DueSlot(slot, now) || e.Store.SlotHidden(slot) || e.View().Replica || !e.MayDelete() {
+		if !db.DueSlot(slot, now) || !e.mayExpire(slot) {
 			e.Store.Unlock(slot)
 			at.within = store.ExpireCursor{}
 			return true
@@ -133,6 +133,11 @@ func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64
 		}
 	}
 	return true
+}
+
+// mayExpire reports whether this node may delete the expired keys of a slot now. The caller holds its lock.
+func (e *Engine) mayExpire(slot uint16) bool {
+	return !e.Store.SlotHidden(slot) && !e.slotFrozen(slot) && !e.View().Replica && e.MayDelete()
 }
 
 // expireStep deletes some of the keys of a slot whose time has come, and reports whether
@@ -147,6 +152,11 @@ func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 	// If a hash has many expired fields, some are left for the next step.
 	done = done && !db.DueSlot(slot, now)
 	e.Store.Publish(slot)
+	if gone := e.View().Gone; gone != nil && gone(slot) { // the new owner sends the events
+		for i := range c.Changes {
+			c.Changes[i].Event = ""
+		}
+	}
 	e.Carry(c.Changes...)
 	e.AddDirty(c.ExpiredFields + c.ExpiredKeys)
 	e.Stats.ExpiredFields.Add(c.ExpiredFields)
@@ -164,7 +174,7 @@ func (e *Engine) expireMet() {
 		if !e.LockOrSkip(list.slot) {
 			continue // left to the expiry cycle
 		}
-		if !e.Store.SlotHidden(list.slot) && !e.View().Replica && e.MayDelete() { // else they are deleted later, or by the primary
+		if e.mayExpire(list.slot) { // else they are deleted later, or by the primary
 			e.expireStep(&c, e.Store.DB(list.id.db), list.slot, e.expiryTime(e.Now()), new(store.ExpireCursor))
 		}
 		e.Store.Unlock(list.slot)

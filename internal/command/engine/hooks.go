@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/skeindb/skein/internal/command"
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+)
 
 // Hooks are the packages above the engine that it calls while it serves. Set them before the first
 // session. Tests may leave out those that they do not need. Their methods may be called from any
@@ -57,6 +61,9 @@ type Node interface {
 	ConnectionBytes() int64
 	// Replicas returns the number of replicas that receive the change log.
 	Replicas() int
+	// AwaitLogReaders waits until the online replicas have the change log so far, and the append-only file
+	// has most of it. It returns false if the time is over first. The caller holds no locks.
+	AwaitLogReaders(limit time.Duration) bool
 }
 
 // Peers checks the logins of other nodes; nodelogin.Logins implements it. Its methods run on the

@@ -114,7 +114,7 @@ func (s *Session) gateImport(spec *command.Spec) (refuse string, wait bool) {
 		return *s.terms.misconf, false
 	}
 	for _, k := range s.ctx.Keys {
-		if !s.e.Store.SlotHidden(k.Slot) {
+		if !s.e.Store.SlotArriving(k.Slot) {
 			return errNotImporting, false
 		}
 	}

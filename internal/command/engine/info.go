@@ -29,6 +29,7 @@ func (e *Engine) Collect(s *stats.Set) {
 	}
 	if s.Begin(stats.Stats) {
 		e.collectCounters(s)
+		e.collectDatabases(s)
 	}
 	if s.Begin(stats.CommandStats) {
 		e.collectCommands(s)
@@ -86,6 +87,19 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Counter("acl_access_denied_channel", stats.Int(st.DeniedChannel.Load()), "Commands refused for their channels.")
 	s.Counter("acl_access_denied_tls_cert", stats.Int(st.DeniedCertificate.Load()), "Certificates that name no user.")
 	s.Counter("acl_access_denied_db", stats.Int(st.DeniedDatabase.Load()), "Commands refused for their database.")
+}
+
+// collectDatabases adds the counters of each database. They are not in the section Keyspace, whose
+// columns many parsers take as fixed.
+func (e *Engine) collectDatabases(s *stats.Set) {
+	for db := range e.Store.DBs() {
+		if n := e.Stats.evictedFrom(db); n > 0 {
+			s.Row("evicted_keys_db", strconv.Itoa(db), stats.Col("count", stats.Int(n)))
+		}
+		if n := e.Stats.sum(func(l *lane) *atomic.Int64 { return &l.perDB[db].crossSlot }); n > 0 {
+			s.Row("cross_slot_commands_db", strconv.Itoa(db), stats.Col("count", stats.Int(n)))
+		}
+	}
 }
 
 func (e *Engine) collectCommands(s *stats.Set) {

@@ -44,7 +44,7 @@ func flushRun(c *command.Ctx) {
 		s.e.flushAlls.Add(1)
 	}
 	var n int
-	if async || !c.MayBlock || s.terms.gates&GateCheckOOM != 0 { // with maxmemory, other clients would find the memory still in use
+	if async || s.multi.running || s.IsPrimary() || s.e.Store.Heap.Limit() > 0 { // with limited address space, other clients would find the memory still in use
 		n = s.e.flush(s, db, async)
 	} else { // only this client waits for it
 		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(s, db, true) }))
@@ -170,53 +170,4 @@ func swapdbRun(c *command.Ctx) {
 	}
 	c.Dirty++
 	c.OK()
-}
-
-// DropSlot deletes the keys of a slot in every database after the node has lost it.
-// Replicas and the AOF get DEL and WATCH is told, but there are no keyspace events. It
-// returns the number of keys.
-func (e *Engine) DropSlot(slot uint16) (n int) {
-	e.Store.Lock(slot)
-	defer e.Store.Unlock(slot)
-	return e.dropLocked(slot, true)
-}
-
-// DropShown is like DropSlot, but skips a hidden slot: a migration is importing keys into it, and has
-// already deleted the old ones.
-func (e *Engine) DropShown(slot uint16) {
-	e.Store.Lock(slot)
-	defer e.Store.Unlock(slot)
-	if !e.Store.SlotHidden(slot) {
-		e.dropLocked(slot, true)
-	}
-}
-
-func (e *Engine) dropLocked(slot uint16, log bool) (n int) {
-	var c command.Ctx
-	c.Env = e.Env
-	for i := range e.Store.DBs() {
-		c.Reset(nil, nil)
-		c.LogOn = log && e.logOn.Load()
-		n += e.Store.DB(i).ClearSlot(slot, func(o *store.Obj) {
-			key := append([]byte(nil), o.Key()...)
-			c.Propagate([]byte("DEL"), key)
-			if e.indexed() {
-				c.Changes = append(c.Changes, command.Change{DB: i, Slot: slot, Key: key})
-			}
-			e.Watches.Touch(i, key, "del")
-			if e.interest.Load()&interestTracking != 0 {
-				if e.Tracking.TellReaders(nil, key); e.Tracking.Broadcasts() {
-					e.Tracking.Broadcast(nil, [][]byte{key})
-				}
-			}
-		})
-		if len(c.Effects) > 0 {
-			e.log.Append(i, i, c.Effects)
-		}
-		if len(c.Changes) > 0 {
-			e.Indexer.Update(c.Changes)
-		}
-	}
-	e.AddDirty(int64(n))
-	return n
 }

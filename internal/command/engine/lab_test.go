@@ -313,9 +313,10 @@ type fakeNode struct {
 	replicas int
 }
 
-func (fakeNode) Flushed()               {}
-func (fakeNode) ConnectionBytes() int64 { return 0 }
-func (n fakeNode) Replicas() int        { return n.replicas }
+func (fakeNode) AwaitLogReaders(time.Duration) bool { return true }
+func (fakeNode) Flushed()                           {}
+func (fakeNode) ConnectionBytes() int64             { return 0 }
+func (n fakeNode) Replicas() int                    { return n.replicas }
 
 // onEvict is an engine.Evictor that calls a function and frees nothing.
 type onEvict func()

@@ -15,19 +15,26 @@ import (
 // stay with one processor, so processors seldom write to the same cache line. Readers add the lanes up.
 type lane struct {
 	commands, hits, misses, dirty atomic.Int64
-	errorReplies, nanos, evicted  atomic.Int64
+	errorReplies, nanos           atomic.Int64
 
 	stats  *Stats
+	perDB  []dbCounters
 	perCmd []atomic.Pointer[commandCounters] // by Spec.ID; nil until the command is used
 
 	mu     sync.Mutex       // taken before Stats.mu
 	errors map[string]int64 // by the first word of the reply
 
-	_ [88]byte // to three cache lines
+	_ [72]byte // to three cache lines
 }
 
 // MaxLanes bounds Session.Lane.
 const MaxLanes = 128
+
+// dbCounters are a lane's counters of one database.
+type dbCounters struct {
+	evicted   atomic.Int64
+	crossSlot atomic.Int64 // see countCrossSlot; CONFIG RESETSTAT keeps it
+}
 
 type commandCounters struct {
 	calls, nanos, rejected, failed atomic.Int64
@@ -42,10 +49,11 @@ type CommandStats struct {
 	Hist [32]int64
 }
 
-func newStats(t *command.Table) *Stats {
+func newStats(t *command.Table, dbs int) *Stats {
 	st := &Stats{specs: t.All(), lanes: make([]lane, min(2*runtime.GOMAXPROCS(0), MaxLanes)), errorKinds: map[string]bool{}}
 	for i := range st.lanes {
 		l := &st.lanes[i]
+		l.perDB = make([]dbCounters, dbs)
 		l.stats, l.perCmd, l.errors = st, make([]atomic.Pointer[commandCounters], len(st.specs)), map[string]int64{}
 	}
 	return st
@@ -54,14 +62,23 @@ func newStats(t *command.Table) *Stats {
 // NextLane returns the numbers of the lanes in turn.
 func (st *Stats) NextLane() uint8 { return uint8(st.lastLane.Add(1) % uint32(len(st.lanes))) }
 
-// CountEvicted counts evicted keys, each of which is also a change, in a lane from NextLane.
-func (st *Stats) CountEvicted(lane uint8, n int64) {
-	st.lanes[lane].evicted.Add(n)
-	st.lanes[lane].dirty.Add(n)
+// CountEvicted counts an evicted key, which is also a change, in a lane from NextLane.
+func (st *Stats) CountEvicted(lane uint8, db int) {
+	st.lanes[lane].perDB[db].evicted.Add(1)
+	st.lanes[lane].dirty.Add(1)
 }
 
 // Evicted returns the number of evicted keys.
-func (st *Stats) Evicted() int64 { return st.sum(func(l *lane) *atomic.Int64 { return &l.evicted }) }
+func (st *Stats) Evicted() (n int64) {
+	for db := range st.lanes[0].perDB {
+		n += st.evictedFrom(db)
+	}
+	return n
+}
+
+func (st *Stats) evictedFrom(db int) int64 {
+	return st.sum(func(l *lane) *atomic.Int64 { return &l.perDB[db].evicted })
+}
 
 func (s *Session) lane() *lane { return &s.e.Stats.lanes[s.laneIndex] }
 
@@ -190,7 +207,10 @@ func (st *Stats) Errors(visit func(kind string, n int64)) {
 // reset zeroes the statistics. It keeps the number of changes since the last save, which is not a
 // statistic.
 func (l *lane) reset() {
-	for _, c := range []*atomic.Int64{&l.commands, &l.hits, &l.misses, &l.errorReplies, &l.nanos, &l.evicted} {
+	for db := range l.perDB {
+		l.perDB[db].evicted.Store(0)
+	}
+	for _, c := range []*atomic.Int64{&l.commands, &l.hits, &l.misses, &l.errorReplies, &l.nanos} {
 		c.Store(0)
 	}
 	for i := range l.perCmd {

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/resp"
@@ -14,7 +16,7 @@ import (
 const errPinChanged = "TRYAGAIN The database was changed between sharded and unsharded"
 
 func pinSpec() *command.Spec {
-	return &command.Spec{Name: "pindb", Group: command.Server, Since: "8.0.0", Arity: 3, Complexity: "O(N) with the blocked clients",
+	return &command.Spec{Name: "pindb", Group: command.Server, Since: "8.0.0", Arity: 3, Complexity: "O(N) with the keys and the blocked clients",
 		Summary: "Records the slot of an unsharded database for replicas and in the append-only file.", Syntax: "index slot",
 		Flags: command.Write | command.Global | command.Admin | command.NoScript | command.Internal,
 		Run: func(c *command.Ctx) {
@@ -33,13 +35,17 @@ func pinSpec() *command.Spec {
 		}}
 }
 
-// Pin changes the pin of an empty database and logs that. It does nothing unless this node is a primary
-// that may write now. The caller holds no locks.
-func (e *Engine) Pin(db, pin int) {
+// Pin changes the pin of a database and logs that. It does nothing unless this node is a primary that may
+// write now. A database with keys is left alone unless gather is set, and then while a snapshot is being made.
+// The caller holds no locks.
+func (e *Engine) Pin(db, pin int, gather bool) {
 	if !e.Store.LockGlobalUnless(e.busy) {
 		return
 	}
 	defer e.Store.UnlockGlobal()
+	if !e.Store.DB(db).Empty() && (!gather || e.Store.SnapshotRunning() || e.Store.Full()) {
+		return
+	}
 	if e.Gate(GateReplica|GateLoading|GateRecovery|GatePauseAll|GatePauseWrite|GateFrozen) || !e.setPin(db, pin) {
 		return
 	}
@@ -55,19 +61,67 @@ func (e *Engine) DropPins() {
 	}
 }
 
-// setPin also ends the blocked commands of the database, which know their keys by the old slots.
+// setPin also updates the search indexes and blocked commands, which know keys by their old slots.
 func (e *Engine) setPin(db, pin int) bool {
 	if !e.Store.SetPin(db, pin) {
 		return false
 	}
-	for _, s := range e.waiters.all() {
-		s.blocked.own.Lock()
-		if p := s.blocked.cmd; p != nil && p.custom == nil && p.db == db {
-			s.endLocked(ending{how: endError, text: errPinChanged})
-		}
-		s.blocked.own.Unlock()
+	if e.indexed() {
+		change := []command.Change{{DB: db, Slot: uint16(pin)}}
+		e.Store.DB(db).EachKey(func(o *store.Obj) bool {
+			change[0].Key = o.Key()
+			e.Indexer.Update(change)
+			return true
+		})
 	}
+	for _, p := range e.waiters.takeDatabase(db) {
+		if pin == store.NoPin {
+			p.s.endIf(p, ending{how: endError, text: errPinChanged})
+		} else {
+			p.moveTo(uint16(pin)) // RecheckBlocked redirects it if the slot is another node's
+		}
+	}
+	e.waiters.signalDB(nil, db, false) // the old lists may have been ready
 	return true
+}
+
+// takeDatabase takes the waiting lists of a database out of use, and returns their commands in the order of arrival.
+func (w *waiters) takeDatabase(db int) (all []*parked) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id, list := range w.lists {
+		if id.db != db {
+			continue
+		}
+		delete(w.lists, id)
+		for at := list.first; at != nil; at = at.next {
+			all = append(all, at.p)
+		}
+	}
+	slices.SortFunc(all, func(a, b *parked) int { return cmp.Compare(a.arrival, b.arrival) })
+	return slices.Compact(all)
+}
+
+// moveTo makes a blocked command wait in the slot that now has all its keys. It is replaced by a copy, because
+// others read its locks and lists before they hold any. The caller holds the global lock.
+func (p *parked) moveTo(slot uint16) {
+	s := p.s
+	s.blocked.own.Lock()
+	defer s.blocked.own.Unlock()
+	if s.blocked.cmd != p {
+		return
+	}
+	var args []int
+	for i := range p.places {
+		args = append(args, int(p.places[i].arg))
+	}
+	moved := *p
+	moved.locks = store.StripeSet{}
+	moved.locks.Add(slot)
+	s.e.waiters.remove(p)
+	s.e.waiters.add(&moved, args)
+	s.countBlocked(moved.size() - p.size())
+	s.blocked.cmd = &moved
 }
 
 // placeKeys gives the keys of the planned command their slots in its database.

@@ -119,6 +119,10 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) string {
 		checked = keys[:1]
 	}
 	if reply, ask := v.Check(checked, t.leaseOver, t.spansSlots); !ask {
+		if reply == "" && len(keys) > 1 && command.InSeveralSlots(keys) && (d == nil || !spec.Proxy.Splits()) &&
+			!s.ctx.Scripted && !s.ctx.Retry && (spec == s.e.exec || !s.InMulti()) {
+			s.countCrossSlot()
+		}
 		return reply
 	}
 	slot, leaseOver := keys[0].Slot, t.leaseOver && !v.Replica
@@ -128,7 +132,7 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) string {
 		MayWrite: flags&(command.MayReplicate|command.ReadOnly) == command.MayReplicate,
 		Shard:    spec.Flags&command.PubSubFlag != 0 || spec == s.e.exec && s.multi.onlyChannels(), Migrate: spec.Flags&command.Freezes != 0,
 		ReadOnly: s.flags&FlagReadOnly != 0, Asking: s.flags&flagAsking != 0 || spec.Flags&command.Asking != 0,
-		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(), Hidden: s.e.Store.SlotHidden(slot), LeaseOver: leaseOver,
+		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(), Hidden: s.e.Store.SlotArriving(slot), LeaseOver: leaseOver,
 	}
 	first := s.ctx.Argv[keys[0].Arg]
 	for _, k := range keys[1:] {
@@ -163,6 +167,9 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) string {
 	}
 	return reply
 }
+
+// countCrossSlot counts a command, transaction or script that works only because the cluster has one shard.
+func (s *Session) countCrossSlot() { s.lane().perDB[s.dbIndex].crossSlot.Add(1) }
 
 // A slot that moves key by key does so one database after the other. So it matters in which
 // database a command looks for its keys.

@@ -200,7 +200,7 @@ func (s *Session) execute(spec *command.Spec) {
 // carryOut runs the planned command, which has its locks and has passed all checks.
 func (s *Session) carryOut() {
 	c := &s.ctx
-	if t := &s.terms; s.special|t.gates&(GatePauseAll|GatePauseWrite|GateImport) == 0 && !t.view.Replica && !t.view.Safe && !t.leaseOver {
+	if t := &s.terms; s.special|t.gates&(GatePauseAll|GatePauseWrite|GateImport|GateFrozen) == 0 && !t.view.Replica && !t.view.Safe && !t.leaseOver {
 		c.Expire, c.LogOn = command.ExpireDelete, s.e.logOn.Load() // the usual case of the other branch
 		s.touched |= c.Spec.Flags
 	} else {
@@ -262,7 +262,7 @@ func (s *Session) expireMode() command.ExpireMode {
 	switch {
 	case s.special&specialPrimary != 0:
 		return command.ExpireIgnore
-	case (v.Replica || s.terms.leaseOver || gates&(GatePauseAll|GatePauseWrite) != 0) && s.ctx.Spec.Flags&command.Write == 0:
+	case (v.Replica || s.terms.leaseOver || gates&(GatePauseAll|GatePauseWrite|GateFrozen) != 0) && s.ctx.Spec.Flags&command.Write == 0:
 		return command.ExpireHide
 	case gates&GateImport != 0 && s.flags&FlagImportSource != 0:
 		return command.ExpireIgnore

@@ -338,6 +338,9 @@ func (r *Script) goesApart() bool {
 func (r *Script) maySpan() bool {
 	if !r.spans {
 		r.spans = command.InSeveralSlots(r.keys) || r.s.OneShard() || r.s.terms.spansSlots()
+		if r.spans && !command.InSeveralSlots(r.keys) { // otherwise route has counted it
+			r.s.countCrossSlot()
+		}
 	}
 	return r.spans
 }
@@ -350,6 +353,9 @@ func (r *Script) reach(spec *command.Spec) string {
 	if routed {
 		if r.home < 0 {
 			r.home = int(c.Keys[0].Slot)
+			if s.OneShard() && c.DB.Pin() == store.NoPin {
+				r.maySpan() // counts it: the proxy port could not tell which shard runs a script without keys
+			}
 		}
 		for _, k := range c.Keys {
 			if int(k.Slot) != r.home && !r.maySpan() && !r.AllowCross {

@@ -8,8 +8,8 @@ import (
 
 // Slots that move to another node are frozen for a moment while the last effects reach the
 // target, and sometimes earlier if the target cannot keep up. Writes to them wait as for
-// any freeze (freeze.go), and so do FLUSHALL and scripts that may write anywhere. Keys that
-// expire or are evicted meanwhile do no harm: the target drops its copies by itself.
+// any freeze (freeze.go), and so do FLUSHALL and scripts that may write anywhere. Their keys
+// do not expire meanwhile, because the target would not hear of it, and would send the event again.
 
 // FreezeSlots holds back writes to slots until ThawSlots. It first waits for the running
 // commands that could write to them (barrier.go), and calls cut before any other starts. The
@@ -63,6 +63,16 @@ func (e *Engine) ThawSlots(slots *SlotSet) {
 	}
 	f.movers--
 	e.endFreeze()
+}
+
+// slotFrozen reports whether writes to a slot are held back.
+func (e *Engine) slotFrozen(slot uint16) bool {
+	if !e.Gate(GateFrozen) {
+		return false
+	}
+	e.freezes.mu.Lock()
+	defer e.freezes.mu.Unlock()
+	return e.freezes.has(slot)
 }
 
 // isMoving reports whether one of the keys' slots is frozen by FreezeSlots.

@@ -1,6 +1,15 @@
 package engine
 
-import "sync/atomic"
+import (
+	"bytes"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/base/yield"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
 
 // TrimStats count the deletions of whole slots that the node does not own (Engine.Trim).
 type TrimStats struct {
@@ -8,38 +17,160 @@ type TrimStats struct {
 	Keys, Trimmed      atomic.Int64 // of the latest one: the keys at its start, and those deleted so far
 }
 
-// Trim calls drop, which deletes the keys of a slot, for each of the slots, and counts that in
-// Engine.Trims. The caller holds no slot locks, or all of them.
-func (e *Engine) Trim(slots *SlotSet, drop func(slot uint16)) {
-	t, keys := &e.Trims, 0
-	eachSlot(slots, func(slot uint16) { keys += e.Store.SlotKeys(slot) })
-	if keys > 0 {
-		t.Keys.Store(int64(keys))
-		t.Trimmed.Store(0)
-		t.Started.Add(1)
-		defer t.Completed.Add(1)
-	}
-	eachSlot(slots, func(slot uint16) {
-		before := e.Store.SlotKeys(slot)
-		drop(slot)
-		t.Trimmed.Add(int64(max(before-e.Store.SlotKeys(slot), 0)))
-	})
+// Running reports whether a trim is under way.
+func (t *TrimStats) Running() bool { return t.Completed.Load() < t.Started.Load() }
+
+// Trim deletes the keys of slots that the node has lost, in every database. Replicas and the AOF get
+// DEL and WATCH is told, but there are no keyspace events. The caller holds no locks.
+//
+// A slot may have millions of keys. It is detached at once, so that clients no longer see them, and then
+// emptied in small steps, no faster than the replicas follow. Snapshots and the change log agree after each
+// step. ok is called under the slot's lock whenever that was taken, and returns false to leave the slot alone.
+func (e *Engine) Trim(slots *SlotSet, ok func(slot uint16) bool) {
+	(&trimmer{e: e, held: new(held), log: true, ok: ok}).run(slots)
 }
 
-// DropSlotIf is DropSlot for a command of s that takes slot locks itself. It deletes nothing unless
-// ok, which it calls under the slot's lock, returns true. A command from a primary or from the
+// DropSlot is Trim for one slot. It skips a slot into which a migration is importing keys, because that has
+// already deleted the old ones.
+func (e *Engine) DropSlot(slot uint16) {
+	var slots SlotSet
+	slots[slot>>6] = 1 << (slot & 63)
+	e.Trim(&slots, func(slot uint16) bool { return !e.Store.SlotArriving(slot) })
+}
+
+// Trim is Engine.Trim for a command of s that takes slot locks itself. A command from a primary or from the
 // append-only file logs no DEL, because the command itself is in the log. It cannot fail, so it
 // waits even for a slow script.
-func (s *Session) DropSlotIf(slot uint16, ok func() bool) {
-	if !s.held.has(slot) {
-		s.e.Store.Lock(slot)
-		defer s.e.Store.Unlock(slot)
+func (s *Session) Trim(slots *SlotSet, ok func(slot uint16) bool) {
+	(&trimmer{e: s.e, held: &s.held, log: s.special&specialPrimary == 0, ok: ok, before: s.Link.OnDropSlot}).run(slots)
+}
+
+const (
+	trimStepKeys = 64
+	trimTurn     = time.Millisecond // for how long a trim keeps a lock
+	trimWindow   = 256 << 10        // bytes of DELs after which a trim waits for the replicas
+	// trimPatience is how long it waits for them at a time, and trimPacedTime for how long it does so at all.
+	// After that it goes on at full speed, because a failover of this node waits for the trim.
+	trimPatience  = 5 * time.Second
+	trimPacedTime = time.Minute
+)
+
+// trimmer is one run of Trim.
+type trimmer struct {
+	e      *Engine
+	held   *held // the locks that the caller has anyway
+	log    bool
+	ok     func(slot uint16) bool
+	before func(slot uint16) // may be nil
+
+	turns       *yield.Yielder // nil until the first rest
+	began       time.Time      // set with turns
+	rested      time.Time      // the end of the last rest
+	unconfirmed int            // bytes logged since the last wait for the replicas
+	hurried     bool           // it no longer waits for them
+
+	// Buffers of one step.
+	effects, names []byte
+	changes        []command.Change
+}
+
+func (t *trimmer) run(slots *SlotSet) {
+	stats, keys := &t.e.Trims, 0
+	eachSlot(slots, func(slot uint16) { keys += t.e.Store.SlotKeys(slot) })
+	if keys > 0 {
+		stats.Keys.Store(int64(keys))
+		stats.Trimmed.Store(0)
+		stats.Started.Add(1)
+		defer stats.Completed.Add(1)
 	}
-	if !ok() {
+	t.rested = time.Now()
+	eachSlot(slots, t.empty)
+	if t.turns != nil {
+		t.turns.End()
+	}
+}
+
+// empty deletes the keys of one slot.
+func (t *trimmer) empty(slot uint16) {
+	st := t.e.Store
+	if !t.held.has(slot) {
+		st.Lock(slot)
+		defer st.Unlock(slot)
+	}
+	if !t.ok(slot) {
 		return
 	}
-	if s.Link.OnDropSlot != nil {
-		s.Link.OnDropSlot(slot)
+	if t.before != nil {
+		t.before(slot)
 	}
-	s.e.dropLocked(slot, s.special&specialPrimary == 0)
+	detach := !st.SlotArriving(slot)
+	if detach {
+		st.DetachSlot(slot)
+	}
+	for pos := uint64(0); st.SlotKeys(slot) > 0; {
+		pos = t.step(slot, pos)
+		if t.held.kind != heldNone || time.Since(t.rested) < trimTurn && t.unconfirmed < trimWindow {
+			continue
+		}
+		st.Unlock(slot)
+		t.rest()
+		st.Lock(slot)
+		if detach && !st.SlotDetached(slot) {
+			return // an import or another trim has taken over, and the keys may be new ones
+		}
+		if !t.ok(slot) {
+			break
+		}
+	}
+	if detach {
+		st.HideSlot(slot, false)
+	}
+}
+
+// step deletes some keys of the first database that has any in the slot, and returns where to go on.
+func (t *trimmer) step(slot uint16, pos uint64) (next uint64) {
+	e, i := t.e, 0
+	for e.Store.DB(i).SlotLen(slot) == 0 {
+		i++
+	}
+	t.effects, t.names, t.changes = t.effects[:0], t.names[:0], t.changes[:0]
+	next = e.Store.DB(i).ScanSlot(slot, pos, trimStepKeys, func(o *store.Obj) {
+		start := len(t.names)
+		t.names = append(t.names, o.Key()...)
+		t.changes = append(t.changes, command.Change{DB: i, Slot: slot, Key: t.names[start:]})
+		o.DB().DeleteIn(o, true)
+	})
+	for k := range t.changes {
+		key := t.changes[k].Key
+		t.effects = resp.AppendCommand(t.effects, []byte("DEL"), key)
+		e.Watches.Touch(i, key, "del")
+		if e.interest.Load()&interestTracking != 0 {
+			key = bytes.Clone(key) // a message may be held back
+			if e.Tracking.TellReaders(nil, key); e.Tracking.Broadcasts() {
+				e.Tracking.Broadcast(nil, [][]byte{key})
+			}
+		}
+	}
+	if len(t.effects) > 0 && t.log && e.logOn.Load() {
+		e.log.Append(i, i, t.effects)
+		t.unconfirmed += len(t.effects)
+	}
+	if e.indexed() {
+		e.Indexer.Update(t.changes)
+	}
+	e.AddDirty(int64(len(t.changes)))
+	e.Trims.Trimmed.Add(int64(len(t.changes)))
+	return next
+}
+
+// rest lets clients run and replicas catch up. The caller holds no locks.
+func (t *trimmer) rest() {
+	if t.turns == nil {
+		t.turns, t.began = yield.New(), time.Now()
+	}
+	if t.turns.Pass(); t.unconfirmed >= trimWindow {
+		t.unconfirmed = 0
+		t.hurried = t.hurried || time.Since(t.began) > trimPacedTime || t.e.Node != nil && !t.e.Node.AwaitLogReaders(trimPatience)
+	}
+	t.rested = time.Now()
 }

@@ -26,6 +26,7 @@ type waiters struct {
 	queue    []*waitList // ready, but no running command serves them
 	expired  []*waitList // an expired key has appeared; a tick deletes it after metWait
 	metAt    int64       // nanos when the first of them did
+	arrivals uint64      // commands added so far
 	ready    atomic.Int32
 	stripes  [store.Stripes]stripeWaits
 	interest *atomic.Uint32
@@ -47,6 +48,7 @@ type place struct {
 	p          *parked
 	list       *waitList
 	prev, next *place
+	arg        int32 // the argument that names the key
 	out        bool
 }
 
@@ -69,6 +71,8 @@ func (w *waiters) init(interest *atomic.Uint32) {
 func (w *waiters) add(p *parked, args []int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.arrivals++
+	p.arrival = w.arrivals
 	p.places = make([]place, 0, len(args))
 	wide := p.locks.Len() > 1
 	var seen store.StripeSet
@@ -82,7 +86,7 @@ func (w *waiters) add(p *parked, args []int) {
 		if l.last != nil && l.last.p == p {
 			continue // the key is named twice
 		}
-		p.places = append(p.places, place{p: p, list: l, prev: l.last})
+		p.places = append(p.places, place{p: p, list: l, prev: l.last, arg: int32(a)})
 		at := &p.places[len(p.places)-1]
 		if l.last == nil {
 			l.first = at
@@ -151,7 +155,7 @@ func (w *waiters) remove(p *parked) {
 		if p.gone {
 			l.gone--
 		}
-		if l.first == nil {
+		if l.first == nil && w.lists[l.id] == l { // see takeDatabase
 			delete(w.lists, l.id)
 		}
 		st := &w.stripes[store.StripeOf(l.slot)]

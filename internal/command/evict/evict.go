@@ -15,11 +15,38 @@ type Settings struct {
 	Limit    int64 // bytes, 0: none
 	Volatile bool  // only keys that have an expiry
 	Order    Order
+	Own      map[int]Policy // the databases to which Volatile and Order do not apply
 	Samples  int
 	Lazy     bool          // freed in the background, and reported as UNLINK instead of DEL
 	Budget   time.Duration // time for one Run; Tick frees what is then still over the limit. 0: no limit
 
 	replica bool // the node was one; a run ends when that changes
+}
+
+// Policy says which keys of a database may be evicted, and which of them first.
+type Policy struct {
+	Order    Order
+	Volatile bool
+}
+
+func (s *Settings) policyOf(db int) Policy {
+	if p, ok := s.Own[db]; ok {
+		return p
+	}
+	return Policy{s.Order, s.Volatile}
+}
+
+// evicts reports whether any database may lose keys.
+func (s *Settings) evicts() bool {
+	if s.Order != Nothing {
+		return true
+	}
+	for _, p := range s.Own {
+		if p.Order != Nothing {
+			return true
+		}
+	}
+	return false
 }
 
 // Order says which of the sampled keys to evict first.
@@ -127,7 +154,7 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 	}
 	for n := 1; n == 1 || over(); n++ {
 		if e.Store.LazyfreePending() > 0 { // memory is being freed in the background
-			for e.Store.LazyfreePending() > 0 && over() && !late() {
+			for e.Store.LazyfreePending() > 0 && over() && (e.Store.FreeingAside() || !late()) {
 				runtime.Gosched()
 			}
 			if !over() {
@@ -143,11 +170,11 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 		if e.Store.ReclaimKept() {
 			continue
 		}
-		if set.Order != Nothing && (e.Gate(engine.GatePauseWrite|engine.GatePauseAll) || v.Futile != nil && v.Futile()) {
+		if set.evicts() && (e.Gate(engine.GatePauseWrite|engine.GatePauseAll) || v.Futile != nil && v.Futile()) {
 			giveUp(false) // writes wait for the end of that, and make room then
 			return 0
 		}
-		if set.Order == Nothing || e.Gate(engine.GateImport) || !p.evictOne(set) {
+		if !set.evicts() || e.Gate(engine.GateImport) || !p.evictOne(set) {
 			if heap := e.Store.Heap; over() && -room <= heap.Slack() {
 				heap.Settle() // refuse only by the exact figure
 			}

@@ -15,11 +15,10 @@ type pool struct {
 	victims [poolSize]victim
 	n       int // victims in use, the best at the end
 
-	// The pool is refilled after so many more evictions, or when one of the other fields is outdated.
-	left     int
-	second   uint32
-	by       Order
-	volatile bool
+	// The pool is refilled after so many more evictions, or in the next second.
+	left   int
+	second uint32
+	policy Policy // of all victims
 
 	log store.Deferred // the deletions of a run
 	obj store.Obj
@@ -45,13 +44,14 @@ type victim struct {
 // evictOne deletes the best of some sampled keys, and returns false when there is none.
 func (p *pool) evictOne(set *Settings) bool {
 	second := uint32(p.e.Now() / 1000)
-	if p.by != set.Order || p.volatile != set.Volatile {
-		p.n, p.by, p.volatile = 0, set.Order, set.Volatile
-	}
 	if p.n == 0 || p.left <= 0 || p.second != second {
 		p.left, p.second = batch, second
-		if !p.refill(set) && p.n == 0 {
+		if !p.choosePolicy(set) {
 			return false
+		}
+		if !p.refill(set) && p.n == 0 {
+			// Others may have taken the last keys of this policy, while another policy still has some.
+			return len(set.Own) > 0 && !p.e.ScriptBusy()
 		}
 	}
 	for p.n > 0 {
@@ -63,17 +63,36 @@ func (p *pool) evictOne(set *Settings) bool {
 	return true // if all were deleted or used meanwhile, the next call samples again
 }
 
+// choosePolicy decides which databases the next batch comes from, and returns false if none may lose a key.
+// The scores of different policies cannot be compared, so each gets turns in proportion to the keys
+// that it may evict.
+func (p *pool) choosePolicy(set *Settings) bool {
+	var one [1]store.Draw
+	evictable := func(db int) (ok, volatile bool) {
+		policy := set.policyOf(db)
+		return policy.Order != Nothing, policy.Volatile
+	}
+	if len(set.Own) > 0 && !p.e.Store.Draw(one[:], evictable) {
+		return false
+	}
+	if policy := set.policyOf(one[0].DB); policy != p.policy {
+		p.n, p.policy = 0, policy
+	}
+	return true
+}
+
 // refill samples keys, and reports whether it has found any. To find a key costs more than to judge it, so
 // each draw gives a group of neighbours. Random eviction has nothing to judge, and gives each key the same chance.
 func (p *pool) refill(set *Settings) (found bool) {
 	e, want, perDraw := p.e, batch*min(max(set.Samples, 1), maxSamples), store.GroupSize
-	if set.Order == Random {
+	if p.policy.Order == Random {
 		want, perDraw = batch, 1
 	}
+	from := func(db int) (ok, volatile bool) { return set.policyOf(db) == p.policy, p.policy.Volatile }
 	var room [store.MaxDraws]store.Draw
 	for skipped := 0; want > 0 || !found; {
 		draws := room[:min(max(want/perDraw, min(want, minDraws), 1), len(room))]
-		if !e.Store.Draw(draws, set.Volatile) {
+		if !e.Store.Draw(draws, from) {
 			return found
 		}
 		for _, d := range draws {
@@ -108,9 +127,9 @@ func (p *pool) sample(d store.Draw) int {
 	db := p.e.Store.DB(d.DB)
 	switch {
 	case p.e.Store.SlotHidden(d.Slot):
-	case p.by != Random:
-		return db.RandomGroup(d.Slot, d.Rnd, p.volatile, &p.obj, func() { p.offer(d) })
-	case p.volatile && db.RandomVolatile(d.Slot, d.Rnd, &p.obj), !p.volatile && db.Random(d.Slot, d.Rnd, &p.obj):
+	case p.policy.Order != Random:
+		return db.RandomGroup(d.Slot, d.Rnd, p.policy.Volatile, &p.obj, func() { p.offer(d) })
+	case p.policy.Volatile && db.RandomVolatile(d.Slot, d.Rnd, &p.obj), !p.policy.Volatile && db.Random(d.Slot, d.Rnd, &p.obj):
 		p.offer(d)
 		return 1
 	}
@@ -120,7 +139,7 @@ func (p *pool) sample(d store.Draw) int {
 // score returns how well the key at p.obj can be spared. It does not rise as time passes, except when
 // the counters of LFU decay.
 func (p *pool) score() int64 {
-	switch o := &p.obj; p.by {
+	switch o := &p.obj; p.policy.Order {
 	case LRU:
 		// A key that another goroutine has used since p.second was read seems to be idle for ages.
 		const ahead = 60
@@ -172,10 +191,10 @@ func (p *pool) take(c *victim, set *Settings) bool {
 	if !e.MayDelete() || e.View().Replica != set.replica || e.Store.SlotHidden(c.slot) || !db.Find(c.slot, c.hash, c.key, o) {
 		return false
 	}
-	if set.Volatile && o.ExpireAt() == 0 || p.score() < c.score {
+	if set.policyOf(db.Index()) != p.policy || p.policy.Volatile && o.ExpireAt() == 0 || p.score() < c.score {
 		return false
 	}
-	e.Stats.CountEvicted(p.lane, 1) // first, so that INFO never shows freed memory without its evictions
+	e.Stats.CountEvicted(p.lane, db.Index()) // first, so that INFO never shows freed memory without its evictions
 	db.DeleteIn(o, set.Lazy)
 	name := "DEL"
 	if set.Lazy {

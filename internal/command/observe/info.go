@@ -62,8 +62,9 @@ func selectSections(args []string) (selected []stats.Section) {
 }
 
 // collect returns all fields of some sections.
-func (ob *Observer) collect(sections []stats.Section, globalLock bool) *stats.Set {
+func (ob *Observer) collect(sections []stats.Section, db int, globalLock bool) *stats.Set {
 	s := ob.collectOthers(sections, globalLock)
+	s.DB = db
 	ob.collectOwn(s)
 	return s
 }
@@ -90,10 +91,10 @@ func (ob *Observer) collectModules(s *stats.Set) {
 	}
 }
 
-// Info returns the text of INFO with the given arguments. globalLock says that the caller holds
-// the global lock.
-func (ob *Observer) Info(args []string, globalLock bool) string {
-	set := ob.collect(selectSections(args), globalLock)
+// Info returns the text of INFO with the given arguments, for a client of database db. globalLock says
+// that the caller holds the global lock.
+func (ob *Observer) Info(args []string, db int, globalLock bool) string {
+	set := ob.collect(selectSections(args), db, globalLock)
 	var b []byte
 	for _, s := range infoSections {
 		if !slices.Contains(set.Sections, s.id) {
@@ -115,5 +116,5 @@ func (ob *Observer) info(c *command.Ctx) {
 	for i := range args {
 		args[i] = string(c.Arg(i + 1))
 	}
-	c.Verbatim("txt", ob.Info(args, c.Global))
+	c.Verbatim("txt", ob.Info(args, c.DB.Index(), c.Global))
 }

@@ -216,6 +216,7 @@ var rowMetrics = []struct {
 	family, column string
 	metric
 }{
+	{"evicted_keys_db", "count", metric{"db_evicted_keys_total", counter, "Keys of a database that were evicted."}},
 	{"db", "keys", metric{"db_keys", gauge, "Keys of a database."}},
 	{"db", "expires", metric{"db_keys_expiring", gauge, "Keys of a database that will expire."}},
 	{"db", "avg_ttl", metric{"db_avg_ttl_seconds", gauge, "Average time to live of the keys that will expire."}},
@@ -231,7 +232,7 @@ var rowMetrics = []struct {
 // rowLabels returns the labels that identify a row of one of those families.
 func rowLabels(f *stats.Field) string {
 	switch f.Family {
-	case "db":
+	case "db", "evicted_keys_db":
 		return "db=" + label(f.Name)
 	case "cmdstat_":
 		return "cmd=" + label(f.Key)

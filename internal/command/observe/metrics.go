@@ -34,7 +34,7 @@ func (m metric) appendTo(b []byte, samples ...string) []byte {
 func (ob *Observer) Metrics() []byte {
 	// The percentiles are exported as a summary, straight from the histograms.
 	sections := slices.DeleteFunc(selectSections([]string{"everything"}), func(s stats.Section) bool { return s == stats.LatencyStats })
-	set := ob.collect(append(sections, stats.ClusterInfo), false)
+	set := ob.collect(append(sections, stats.ClusterInfo), 0, false)
 
 	b := metric{"up", gauge, "1: the node answers."}.appendTo(nil, " 1")
 	var labels []string

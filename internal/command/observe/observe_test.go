@@ -55,7 +55,7 @@ func TestInfoSections(t *testing.T) {
 		{"nosuch", ""},
 	} {
 		var titles []string
-		for _, f := range fields(ob.Info(strings.Fields(tt.args), false)) {
+		for _, f := range fields(ob.Info(strings.Fields(tt.args), 0, false)) {
 			if strings.HasPrefix(f, "#") {
 				titles = append(titles, f)
 			}
@@ -64,7 +64,7 @@ func TestInfoSections(t *testing.T) {
 			t.Errorf("INFO %s: sections %q, want %q", tt.args, got, tt.want)
 		}
 	}
-	if got := ob.Info([]string{"cluster", "keyspace"}, false); got != "# Cluster\r\ncluster_enabled:0\r\n\r\n# Keyspace\r\n" {
+	if got := ob.Info([]string{"cluster", "keyspace"}, 0, false); got != "# Cluster\r\ncluster_enabled:0\r\n\r\n# Keyspace\r\n" {
 		t.Errorf("sections are not parted by one empty line: %q", got)
 	}
 }
@@ -81,7 +81,7 @@ func TestKeyspaceCountsKeysAndExpiries(t *testing.T) {
 	}
 	left := 1e15 - ob.o.Engine.Now() // of both that expire
 	var ttl int64
-	if got := ob.Info([]string{"keyspace"}, false); !strings.HasPrefix(got, "# Keyspace\r\ndb1:keys=5,expires=2,avg_ttl=") {
+	if got := ob.Info([]string{"keyspace"}, 0, false); !strings.HasPrefix(got, "# Keyspace\r\ndb1:keys=5,expires=2,avg_ttl=") {
 		t.Errorf("INFO keyspace = %q", got)
 	} else if fmt.Sscanf(got[strings.LastIndexByte(got, '=')+1:], "%d", &ttl); ttl > left || ttl < left-60000 {
 		t.Errorf("INFO keyspace = %q, want avg_ttl %d", got, left)

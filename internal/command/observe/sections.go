@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"fmt"
 	"os"
 	"runtime"
 	"strconv"
@@ -199,7 +198,11 @@ func (ob *Observer) memory(s *stats.Set) {
 	s.Gauge("allocator_resident", stats.Bytes(u.held+u.retained), "Memory in pages that have not been returned to the operating system.")
 	s.Size("total_system_memory", systemMemory(), "Memory of the machine.")
 	s.Size("maxmemory", c.MaxMemory.Get(), "Limit of the memory used, 0: none.")
-	s.Text("maxmemory_policy", fmt.Sprint(c.MaxMemoryPolicy.Get()))
+	s.Text("maxmemory_policy", c.PolicyOf(s.DB).String())
+	if own := c.DatabaseMaxMemoryPolicy.Get(); len(own) > 0 {
+		s.Text("default_maxmemory_policy", c.MaxMemoryPolicy.Get().String())
+		s.Text("database_maxmemory_policy", own.String())
+	}
 	s.Gauge("allocator_frag_ratio", stats.Float(ratio(u.held, u.data), 2), "allocator_active_bytes divided by allocator_allocated_bytes.")
 	s.Gauge("allocator_frag_bytes", stats.Bytes(u.held-u.data), "Unused space in pages that hold data.")
 	s.Gauge("allocator_rss_ratio", stats.Float(ratio(u.held+u.retained, u.held), 2), "allocator_resident_bytes divided by allocator_active_bytes.")

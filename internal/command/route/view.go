@@ -29,7 +29,9 @@ type View struct {
 	// others.
 	Own *[256]uint64
 	// Held has a bit for each slot that it serves at all, even while it moves; nil: none.
-	Held   *[256]uint64
+	Held *[256]uint64
+	// Gone reports whether a slot is wholly another node's, so that any keys here are stale copies. It may be nil.
+	Gone   func(slot uint16) bool
 	Router Router
 	NodeID string
 	// NoLease is the error reply while the lease is over, if the cause is known.

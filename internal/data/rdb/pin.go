@@ -41,7 +41,8 @@ func (r *Reader) pin() {
 func loadPin(r *Reader, st *store.Store) error {
 	st.LockGlobal()
 	defer st.UnlockGlobal()
-	if !st.SetPin(r.pinned, int(r.pins[r.pinned])) {
+	pin := int(r.pins[r.pinned])
+	if !st.Reach(r.pinned) || !st.DB(r.pinned).Empty() && st.DB(r.pinned).Pin() != pin || !st.SetPin(r.pinned, pin) {
 		return fmt.Errorf("rdb: database %d is unsharded in the file, but this server lacks it or has keys in it", r.pinned)
 	}
 	return nil

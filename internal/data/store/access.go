@@ -6,7 +6,7 @@ import (
 )
 
 // The access field of a record has 24 bits and one of two meanings, which all records of
-// a store share:
+// a database share:
 //
 //	| second of the last access, modulo 2^24 |       AccessClock, AccessIdle, AccessWrite
 //	| minute u16 (high) | uses u8 (low)      |       AccessUses
@@ -33,26 +33,33 @@ const firstUses = 5
 
 // accessSettings may change at any time.
 type accessSettings struct {
-	kind      atomic.Uint32
-	decay     atomic.Uint32 // minutes, 0: never
+	kinds     []atomic.Uint32 // by the number of the database
+	decay     atomic.Uint32   // minutes, 0: never
 	logFactor atomic.Int64
 }
 
-// SetAccess sets the meaning of the access fields from now on. An access raises a counter
+// SetAccess sets the meaning of the access fields from now on: kind, except in the databases
+// that own lists. An access raises a counter
 // that is n above firstUses with probability 1/(n*logFactor+1); it falls by one every
 // decayMinutes (0: never). Any goroutine may call it, whatever locks it holds.
-func (st *Store) SetAccess(kind AccessKind, logFactor, decayMinutes int64) {
+func (st *Store) SetAccess(kind AccessKind, own map[int]AccessKind, logFactor, decayMinutes int64) {
 	st.access.logFactor.Store(max(logFactor, 0))
 	st.access.decay.Store(uint32(min(max(decayMinutes, 0), 1<<17)))
-	st.access.kind.Store(uint32(kind))
+	for db := range st.access.kinds {
+		k, ok := own[db]
+		if !ok {
+			k = kind
+		}
+		st.access.kinds[db].Store(uint32(k))
+	}
 }
 
 // AccessKind returns the meaning of the access fields.
-func (st *Store) AccessKind() AccessKind { return AccessKind(st.access.kind.Load()) }
+func (db *DB) AccessKind() AccessKind { return AccessKind(db.st.access.kinds[db.index].Load()) }
 
 // firstAccess returns the access field of a key that is created at the given second.
-func (st *Store) firstAccess(second uint32) uint32 {
-	if st.AccessKind() == AccessUses {
+func (db *DB) firstAccess(second uint32) uint32 {
+	if db.AccessKind() == AccessUses {
 		return uses(second, firstUses)
 	}
 	return second
@@ -69,9 +76,16 @@ func (o *Obj) setAccess(v uint32) {
 	o.rec[offAccess], o.rec[offAccess+1], o.rec[offAccess+2] = byte(v), byte(v>>8), byte(v>>16)
 }
 
+// AdaptAccess makes a key count as new if it has come from a database whose access fields have the other meaning.
+func (o *Obj) AdaptAccess(from *DB, second uint32) {
+	if (from.AccessKind() == AccessUses) != (o.db.AccessKind() == AccessUses) {
+		o.setAccess(o.db.firstAccess(second))
+	}
+}
+
 // Touch records an access at the given second.
 func (o *Obj) Touch(second uint32) {
-	if o.db.st.AccessKind() == AccessUses {
+	if o.db.AccessKind() == AccessUses {
 		o.use(second)
 		return
 	}
@@ -80,7 +94,7 @@ func (o *Obj) Touch(second uint32) {
 
 // TouchRead is Touch for an access that changes nothing.
 func (o *Obj) TouchRead(second uint32) {
-	switch kind := o.db.st.AccessKind(); {
+	switch kind := o.db.AccessKind(); {
 	case kind < AccessUses:
 		o.setAccess(second)
 	case kind == AccessUses:
@@ -117,7 +131,7 @@ func (o *Obj) Uses(second uint32) uint8 {
 // AccessFacts returns what a file stores about a key's use: the seconds since the last
 // access, or the counter, or neither. -1 stands for a value that is not stored.
 func (o *Obj) AccessFacts(second uint32) (idle int64, freq int) {
-	switch o.db.st.AccessKind() {
+	switch o.db.AccessKind() {
 	case AccessIdle, AccessWrite:
 		return int64(o.IdleSeconds(second)), -1
 	case AccessUses:
@@ -133,7 +147,7 @@ const maxIdleSec = 1<<24 - 1
 // another node reports; -1 means not reported. It ignores the value that does not fit
 // AccessKind.
 func (o *Obj) SetAccessFacts(second uint32, idle int64, freq int) {
-	switch counted := o.db.st.AccessKind() == AccessUses; {
+	switch counted := o.db.AccessKind() == AccessUses; {
 	case counted && freq >= 0:
 		o.setAccess(uses(second, uint8(min(freq, 255))))
 	case !counted && idle > 0:

@@ -32,7 +32,7 @@ func touched(t *testing.T, st *Store, n int, second uint32) *Obj {
 func TestUses(t *testing.T) {
 	st := newTest(t, 1)
 	const now = 1_800_000_000 / 60 * 60
-	st.SetAccess(AccessUses, 0, 1)
+	st.SetAccess(AccessUses, nil, 0, 1)
 	o := touched(t, st, 0, now)
 	want := func(what string, second uint32, n uint8) {
 		t.Helper()
@@ -54,13 +54,13 @@ func TestUses(t *testing.T) {
 	want("told", now, 77)
 	o.SetAccessFacts(now, 100, -1)
 	want("told how long it was idle", now, 77)
-	st.SetAccess(AccessUses, 10, 10)
+	st.SetAccess(AccessUses, nil, 10, 10)
 	want("99 minutes later, decay 10", now+99*60, 77-9)
-	st.SetAccess(AccessUses, 10, 0)
+	st.SetAccess(AccessUses, nil, 10, 0)
 	want("no decay", now+86400, 77)
 	const wrap = 65536 * 60 * 400 // a minute whose 16 bits are 0
 	o.SetAccessFacts(wrap-60, -1, 9)
-	st.SetAccess(AccessUses, 10, 1)
+	st.SetAccess(AccessUses, nil, 10, 1)
 	want("two minutes on, over the wrap", wrap+60, 7)
 
 	// The documentation of Redis has 142 for a hundred thousand hits with factor 10;
@@ -83,7 +83,7 @@ func TestAccessFacts(t *testing.T) {
 	o := touched(t, st, 1, now)
 	facts := func(kind AccessKind, idle int64, freq int) {
 		t.Helper()
-		st.SetAccess(kind, 10, 1)
+		st.SetAccess(kind, nil, 10, 1)
 		if i, f := o.AccessFacts(now + 50); i != idle || f != freq {
 			t.Errorf("kind %d: idle %d, freq %d, want %d, %d", kind, i, f, idle, freq)
 		}
@@ -94,7 +94,7 @@ func TestAccessFacts(t *testing.T) {
 	facts(AccessIdle, 1050, -1)
 	o.SetAccessFacts(now, 1<<40, -1)
 	facts(AccessIdle, (maxIdleSec+50)&maxIdleSec, -1)
-	st.SetAccess(AccessUses, 10, 1)
+	st.SetAccess(AccessUses, nil, 10, 1)
 	o.SetAccessFacts(now, 1000, 9)
 	facts(AccessUses, -1, 9)
 	var to Obj

@@ -90,7 +90,7 @@ func TestRandomSlotIsUniformOverKeys(t *testing.T) {
 		for range draws {
 			var d [1]Draw
 			switch {
-			case !st.Draw(d[:], volatile):
+			case !st.Draw(d[:], func(int) (bool, bool) { return true, volatile }):
 				t.Fatal("no key was found")
 			case d[0].DB == 2:
 				other++

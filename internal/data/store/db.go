@@ -74,7 +74,7 @@ func (db *DB) Create(slot uint16, hash uint64, key []byte, id LayoutID, n int, e
 func (db *DB) create(slot uint16, hash uint64, key []byte, id LayoutID, n int, long bool, expireAt int64, second uint32, o *Obj) {
 	size := headerLen(len(key), expireAt != 0, long) + len(key) + n
 	ref := db.st.Heap.Alloc(StripeOf(slot), size, mem.Records)
-	o.write(db, slot, hash, ref, key, id, n, long, expireAt, db.st.firstAccess(second))
+	o.write(db, slot, hash, ref, key, id, n, long, expireAt, db.firstAccess(second))
 	s := db.slot(slot)
 	if s.dict.Len() == 0 {
 		db.occupied[slot>>6].Or(1 << (slot & 63))
@@ -319,12 +319,18 @@ func (db *DB) ClearSlot(slot uint16, before func(o *Obj)) int {
 			break
 		}
 	}
-	s.dict.Free(a)
+	db.freeIndex(slot)
+	return n
+}
+
+// freeIndex makes an occupied slot empty, after its records were freed or moved.
+func (db *DB) freeIndex(slot uint16) {
+	s := db.slot(slot)
+	s.dict.Free(db.st.arena(slot))
 	db.addKeys(slot, -s.n.Load(), -s.volatile.Load())
 	db.setUpcoming(slot, nil, 0)
 	db.occupied[slot>>6].And(^uint64(1 << (slot & 63)))
 	db.inUse.Add(-1)
-	return n
 }
 
 // openRef points o at a record, given only its reference.

@@ -34,7 +34,8 @@ type lazyFreer struct {
 	wg      sync.WaitGroup
 	pending atomic.Int64 // objects queued and not yet freed
 	freed   atomic.Int64
-	aside   bool // the jobs are those of FreeAside; for the goroutine only
+	awaited atomic.Int32 // calls of FreeAside whose memory is not free yet
+	aside   bool         // the jobs are those of FreeAside; for the goroutine only
 }
 
 func (l *lazyFreer) start(st *Store) {
@@ -67,14 +68,20 @@ func (st *Store) Lazyfreed() int64       { return st.lazy.freed.Load() }
 // As somebody waits, it does not count as Lazyfreed. The caller holds the global lock.
 func (st *Store) FreeAside(drop func()) (wait func()) {
 	l, done := &st.lazy, make(chan struct{})
+	l.awaited.Add(1)
 	l.jobs <- lazyJob{do: func() { l.aside = true }}
 	drop()
 	l.jobs <- lazyJob{do: func() {
 		l.aside = false
+		l.awaited.Add(-1)
 		close(done)
 	}}
 	return func() { <-done }
 }
+
+// FreeingAside reports whether FreeAside is at work. Its memory should be free already, so no key
+// may be evicted and no write refused for it.
+func (st *Store) FreeingAside() bool { return st.lazy.awaited.Load() > 0 }
 
 // SetLazyDelete sets whether Delete frees the memory of big values in the background
 // (lazyfree-lazy-server-del).

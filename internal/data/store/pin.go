@@ -19,16 +19,19 @@ func (db *DB) SlotOf(key []byte) uint16 {
 	return hashslot.Slot(key)
 }
 
-// SetPin changes the pin of database i, and reports whether it now has that pin. It fails if there are
-// keys. The caller holds the global lock.
+// SetPin changes the pin of database i, and reports whether it now has that pin. If a database with keys
+// gets its first pin, they move to that slot. Any other change needs an empty database. The caller holds the global lock.
 func (st *Store) SetPin(i, pin int) bool {
 	if i < 1 || pin < NoPin || pin >= Slots || !st.Reach(i) {
 		return false
 	}
 	db := st.DB(i)
-	if db.Pin() != pin && db.Empty() {
+	if db.Pin() != pin && (db.Empty() || db.Pin() == NoPin) {
 		db.pin.Store(int32(pin - NoPin))
 		st.pinChanges.Add(1)
+		if !db.Empty() {
+			db.gather(uint16(pin))
+		}
 	}
 	return db.Pin() == pin
 }

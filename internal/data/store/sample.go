@@ -164,14 +164,15 @@ type Draw struct {
 // MaxDraws is how many keys Draw takes at once.
 const MaxDraws = 32
 
-// Draw fills draws with random keys of all databases or, with volatile, with keys that have an expiry,
-// and prefetches them. It returns false if there is no such key. It needs no lock, so a slot may be empty
+// Draw fills draws with random keys and prefetches them. from says whether a database takes part, and
+// whether only its keys with an expiry do. Draw returns false if there is no such key. It needs no lock, so a slot may be empty
 // by the time the caller has locked it.
-func (st *Store) Draw(draws []Draw, volatile bool) bool {
+func (st *Store) Draw(draws []Draw, from func(db int) (ok, volatile bool)) bool {
 	type share struct {
-		db    *DB
-		index int
-		end   uint64 // the positions of this database and those before it
+		db       *DB
+		index    int
+		volatile bool
+		end      uint64 // the positions of this database and those before it
 	}
 	var few [16]share
 	var dbs [MaxDraws]*DB
@@ -179,9 +180,13 @@ func (st *Store) Draw(draws []Draw, volatile bool) bool {
 	for n := 0; n < len(draws); {
 		shares, total := few[:0], uint64(0)
 		for i := range st.DBs() {
-			if db := st.DB(i); !db.Empty() {
+			db := st.DB(i)
+			if db.Empty() {
+				continue
+			}
+			if ok, volatile := from(i); ok {
 				total += db.sizes.of(volatile).room()
-				shares = append(shares, share{db, i, total})
+				shares = append(shares, share{db, i, volatile, total})
 			}
 		}
 		if total == 0 {
@@ -200,7 +205,7 @@ func (st *Store) Draw(draws []Draw, volatile bool) bool {
 			if i > 0 {
 				pos -= shares[i-1].end
 			}
-			places[k], of[k] = shares[i].db.placeAt(pos, volatile, &rnd), i
+			places[k], of[k] = shares[i].db.placeAt(pos, shares[i].volatile, &rnd), i
 		}
 		for k := range tries {
 			holds[k] = places[k].holdsKey()

@@ -46,9 +46,15 @@ func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool,
 	if pos >= ds.CursorEnd {
 		return 0, true
 	}
+	pin := NoPin
 	for sc := new(scanner); sc.n < count; {
 		if s := db.NextOccupied(slot); s != slot {
 			slot, pos = s, 0
+		}
+		if now := db.Pin(); now != pin { // the keys may have been gathered behind the cursor
+			if pin = now; pin != NoPin && slot != pin {
+				slot, pos = pin, 0
+			}
 		}
 		if slot >= Slots {
 			return 0, true
@@ -66,7 +72,7 @@ func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool,
 			slot++
 		}
 	}
-	if slot >= Slots {
+	if slot >= Slots || pin != NoPin && slot > pin {
 		return 0, true
 	}
 	// Never return 0 for a scan that is not over: position 0 of slot 0 can only be the

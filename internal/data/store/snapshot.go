@@ -357,6 +357,9 @@ func (s *Snapshot) abortion() error {
 // Progress returns the number of records written out and the number at the cut.
 func (s *Snapshot) Progress() (done, total int) { return int(s.done.Load()), s.total }
 
+// SnapshotRunning reports whether a snapshot is being made.
+func (st *Store) SnapshotRunning() bool { return st.snap.cur.Load() != nil }
+
 // SnapshotProgress is Progress of the snapshot that is being made, zeros if there is none.
 func (st *Store) SnapshotProgress() (done, total int) {
 	if s := st.snap.cur.Load(); s != nil {

@@ -10,7 +10,7 @@
 // Read store.go, stripes.go, lock.go and deferred.go (locks), record.go and apart.go (one key), layout.go and
 // types.go (what a value type supplies), db.go
 // (slots), count.go, sample.go, expire.go, scan.go, ttl.go, hidden.go, snapshot.go, turn.go,
-// reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go, pin.go.
+// reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go, pin.go, gather.go.
 //
 // # Locks
 //
@@ -85,6 +85,7 @@ func New(heap *mem.Heap, types *Types, n int) *Store {
 		st.dbs[i].Store(&DB{st: st, index: i, place: i, table: &tables[i], sizes: &sizes[i]})
 	}
 	st.published.dbs = make([]keyCounter, n)
+	st.access.kinds = make([]atomic.Uint32, n)
 	st.seen.Store(int32(n))
 	st.lazy.start(st)
 	return st

@@ -39,7 +39,9 @@ func (x *Index) HideExpiredFields(c *command.Ctx, deadline time.Time) error {
 		if err := x.lock(c, k.slot); err != nil {
 			return err
 		}
-		x.update([]changedKey{k}, c.Now)
+		if x.db.SlotOf(k.name) == k.slot { // or else the database was unsharded meanwhile
+			x.update([]changedKey{k}, c.Now)
+		}
 		c.Unlock()
 	}
 }
@@ -75,7 +77,7 @@ func (f *expiringFields) set(k changedKey, atMs int64) {
 	defer f.mu.Unlock()
 	switch e := f.byKey[string(k.name)]; {
 	case e != nil && atMs != 0:
-		e.atMs = atMs
+		e.atMs, e.key.slot = atMs, k.slot
 		heap.Fix(&f.queue, e.position)
 	case e != nil:
 		heap.Remove(&f.queue, e.position)

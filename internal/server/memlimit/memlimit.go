@@ -61,7 +61,11 @@ func (l *Limiter) Attach(e *engine.Engine, clients *netio.Server) {
 // once a CONFIG SET has succeeded as a whole.
 func (l *Limiter) Refresh() {
 	c := l.cfg
-	l.limits.Store(&memoryLimits{max: c.MaxMemory.Get(), policy: c.MaxMemoryPolicy.Get(),
+	own := map[int]evict.Policy{}
+	for db, p := range c.DatabaseMaxMemoryPolicy.Get() {
+		own[db] = evictionPolicy(p)
+	}
+	l.limits.Store(&memoryLimits{max: c.MaxMemory.Get(), policy: evictionPolicy(c.MaxMemoryPolicy.Get()), own: own,
 		clients: c.MaxMemoryClients.Get(), replicaIgnores: c.ReplicaIgnoreMaxMemory.Get()})
 }
 
@@ -82,7 +86,8 @@ func (l *Limiter) CountedBacklog() int64 { return max(1<<20, l.limits.Load().max
 // memoryLimits are the settings that eviction goes by, as of the last successful CONFIG SET.
 type memoryLimits struct {
 	max, clients   int64
-	policy         config.EvictionPolicy
+	policy         evict.Policy
+	own            map[int]evict.Policy
 	replicaIgnores bool
 }
 
@@ -114,7 +119,7 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 	return &evict.Evictor{Engine: l.engine, Used: used, Await: await, Futile: l.snapshotBehind, Settings: func() evict.Settings {
 		limits := l.limits.Load()
 		p := limits.policy
-		set := evict.Settings{Limit: limits.max, Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
+		set := evict.Settings{Limit: limits.max, Order: p.Order, Volatile: p.Volatile, Own: limits.own, Samples: int(c.MaxMemorySamples.Get()),
 			Lazy: c.LazyfreeLazyEviction.Get(), Budget: evictionBudget(c.MaxMemoryEvictionTenacity.Get())}
 		// With safe writes a replica that evicted would be elected without acknowledged keys.
 		v := l.engine.View()
@@ -132,26 +137,29 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 		if room > 0 && (set.Limit == 0 || set.Limit > room) {
 			set.Limit = room
 			if keepsKeys {
-				p = config.NoEviction
+				set.Order, set.Own = evict.Nothing, nil
 			}
 		}
 		if l.heap.Crowded() {
 			set.Budget = 0 // or writers use up the spare before the keys have gone
 		}
-		switch p {
-		case config.NoEviction:
-			set.Order, set.Volatile = evict.Nothing, false
-		case config.VolatileRandom, config.AllKeysRandom:
-			set.Order = evict.Random
-		case config.VolatileTTL:
-			set.Order = evict.TTL
-		case config.VolatileLFU, config.AllKeysLFU:
-			set.Order = evict.LFU
-		default:
-			set.Order = evict.LRU
-		}
 		return set
 	}}
+}
+
+func evictionPolicy(p config.EvictionPolicy) evict.Policy {
+	order := evict.LRU
+	switch p {
+	case config.NoEviction:
+		order = evict.Nothing
+	case config.VolatileRandom, config.AllKeysRandom:
+		order = evict.Random
+	case config.VolatileTTL:
+		order = evict.TTL
+	case config.VolatileLFU, config.AllKeysLFU:
+		order = evict.LFU
+	}
+	return evict.Policy{Order: order, Volatile: p.Volatile()}
 }
 
 // evictionBudget returns how long evictions may delay a command: 50 us for each point of
@@ -197,17 +205,24 @@ func slack(limit int64) int64 {
 // counters.
 func (l *Limiter) ApplyPolicy() error {
 	c := l.cfg
-	kind := store.AccessClock
-	switch p := c.MaxMemoryPolicy.Get(); {
-	case p.LFU():
-		kind = store.AccessUses
-	case p == config.VolatileLRU || p == config.AllKeysLRU:
-		kind = store.AccessIdle
-	case p == config.VolatileLRM || p == config.AllKeysLRM:
-		kind = store.AccessWrite
+	own := map[int]store.AccessKind{}
+	for db, p := range c.DatabaseMaxMemoryPolicy.Get() {
+		own[db] = accessKind(p)
 	}
-	l.engine.Store.SetAccess(kind, c.LFULogFactor.Get(), c.LFUDecayTime.Get())
+	l.engine.Store.SetAccess(accessKind(c.MaxMemoryPolicy.Get()), own, c.LFULogFactor.Get(), c.LFUDecayTime.Get())
 	return nil
+}
+
+func accessKind(p config.EvictionPolicy) store.AccessKind {
+	switch {
+	case p.LFU():
+		return store.AccessUses
+	case p == config.VolatileLRU || p == config.AllKeysLRU:
+		return store.AccessIdle
+	case p == config.VolatileLRM || p == config.AllKeysLRM:
+		return store.AccessWrite
+	}
+	return store.AccessClock
 }
 
 // leastClientLimit is the lowest effective value of maxmemory-clients: with less, no client

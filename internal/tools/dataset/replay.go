@@ -38,6 +38,7 @@ type replay struct {
 	single   bool     // a command depends on keys that it does not name, so there is only one group
 	maxDB    int
 	pins     hashslot.Pins // of the snapshot
+	gathered hashslot.Pins // set since then, which may have moved keys of the snapshot
 	// A rename also changes the time series that the key has rules with.
 	renames, hasSeries bool
 
@@ -186,6 +187,13 @@ func (r *replay) study(db int, argv [][]byte) error {
 		return nil
 	case is("pindb") && len(argv) == 3:
 		r.maxDB = max(r.maxDB, number(argv[1]))
+		if r.gathered == nil {
+			r.gathered = hashslot.Pins{}
+		}
+		r.gathered[number(argv[1])] = uint16(number(argv[2]))
+		if archive.Is(argv[2], "-1") {
+			delete(r.gathered, number(argv[1]))
+		}
 	case is("flushall"):
 		r.flushed = true
 	case is("flushdb"):
@@ -242,15 +250,23 @@ func (r *replay) unchanged(k *Key, use func(*Key) error) error {
 		return nil
 	}
 	if r.originOf(k.DB) == k.DB {
-		return use(k)
+		return use(r.place(k))
 	}
 	for db, from := range r.origin {
 		if from == k.DB {
 			k.DB = db
-			return use(k)
+			return use(r.place(k))
 		}
 	}
 	return nil
+}
+
+// place gives a key of the snapshot its new slot, if its database was unsharded later.
+func (r *replay) place(k *Key) *Key {
+	if slot, ok := r.gathered[k.DB]; ok {
+		k.Slot, k.Unsharded = slot, true
+	}
+	return k
 }
 
 func (r *replay) named(name []byte) bool {
@@ -367,7 +383,7 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 			} else if archive.Is(argv[0], "trimslots") {
 				for i := 3; i+1 < len(argv); i += 2 {
 					for slot := number(argv[i]); slot <= min(number(argv[i+1]), hashslot.Count-1); slot++ {
-						e.DropShown(uint16(slot))
+						e.DropSlot(uint16(slot))
 					}
 				}
 			} else if _, err := s.Replay(raw, func([][]byte, int) {}); failure == nil {

@@ -312,6 +312,7 @@ func move(c *command.Ctx) {
 	k := command.KeyIn(db, 1, c.Argv[1])
 	c.Appeared(db, k.Slot, c.Argv[1])
 	c.DB.MoveTo(src, db, k.Slot, k.Hash, c.Argv[1], dst)
+	dst.AdaptAccess(c.DB, uint32(c.Now/1000))
 	c.Changed(1, "move_from")
 	c.Changes = append(c.Changes, command.Change{DB: db.Index(), Slot: k.Slot, Key: c.Argv[1], Event: "move_to"})
 	if gone {
@@ -346,7 +347,7 @@ func objectFreq(c *command.Ctx) {
 	if !look(c, o) {
 		return
 	}
-	if c.DB.Store().AccessKind() != store.AccessUses {
+	if c.DB.AccessKind() != store.AccessUses {
 		c.Error("ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.")
 		return
 	}
@@ -358,7 +359,7 @@ func objectIdletime(c *command.Ctx) {
 	if !look(c, o) {
 		return
 	}
-	if c.DB.Store().AccessKind() == store.AccessUses {
+	if c.DB.AccessKind() == store.AccessUses {
 		c.Error("ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.")
 		return
 	}
@@ -370,7 +371,7 @@ func objectRefcount(c *command.Ctx) {
 	if !look(c, o) {
 		return
 	}
-	if str.IsInteger(o) && c.DB.Store().AccessKind() == store.AccessClock {
+	if str.IsInteger(o) && c.DB.AccessKind() == store.AccessClock {
 		// Redis shares the integers below 10000 among keys and reports the largest count
 		// for them, unless the eviction policy needs the access time of each.
 		if n, _ := command.ParseInt(o.Bytes()); n >= 0 && n < 10000 {

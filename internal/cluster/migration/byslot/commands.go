@@ -261,7 +261,7 @@ func (m *Mover) flushSlot(c *command.Ctx) {
 		return
 	}
 	e := m.o.Engine
-	if e.Store.SlotHidden(uint16(slot)) {
+	if e.Store.SlotArriving(uint16(slot)) {
 		c.Error("ERR Slot " + strconv.Itoa(int(slot)) + " is being imported.")
 		return
 	}

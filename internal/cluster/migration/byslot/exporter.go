@@ -670,13 +670,17 @@ func (x *exporter) snapshot() bool {
 	return true
 }
 
-// takeTurn waits until no other snapshot is being made. It returns nil if the job ends first.
+// takeTurn waits until no other snapshot is being made, and the keys of earlier moves are deleted: writers
+// that were stopped for the hand-over would have to wait for that. It returns nil if the job ends first.
 func (x *exporter) takeTurn(abort context.CancelCauseFunc) (release func()) {
 	for {
 		ctx, cancel := context.WithTimeout(x.ctx, 10*time.Millisecond)
-		release, err := x.m.o.Engine.Store.TakeTurn(ctx, store.ForTransfer, abort)
-		cancel()
-		if err == nil {
+		if e := x.m.o.Engine; e.Trims.Running() {
+			time.Sleep(time.Millisecond)
+		} else {
+			release, _ = e.Store.TakeTurn(ctx, store.ForTransfer, abort)
+		}
+		if cancel(); release != nil {
 			return release
 		}
 		if x.ctx.Err() != nil || !x.obey() {

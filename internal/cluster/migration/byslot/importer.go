@@ -202,10 +202,9 @@ func (i *importer) clean() {
 	if unheard && !e.View().Replica {
 		i.m.setAside(&i.slots)
 	}
-	if e.View().Replica {
+	if i.m.drop(&i.slots); e.View().Replica {
 		i.m.track(Job{Name: i.name, Import: true, Slots: i.slots, Message: errFailedOver}, i.source)
 	} else {
-		i.m.drop(&i.slots)
 		e.HideSlots(i.slots.set(), false)
 	}
 	i.step(Event{Kind: EvCleaned})
@@ -226,7 +225,11 @@ func (m *Mover) setLeftoversAside(slots *Slots) (errText string) {
 	importing := m.importingLocked(slots) >= 0
 	m.mu.Unlock()
 	keys := 0
-	slots.Each(func(slot int) { keys += m.o.Engine.Store.SlotKeys(uint16(slot)) })
+	slots.Each(func(slot int) {
+		if st := m.o.Engine.Store; !st.SlotDetached(uint16(slot)) {
+			keys += st.SlotKeys(uint16(slot))
+		}
+	})
 	if keys == 0 || importing || m.o.BeforeDelete == nil {
 		return ""
 	}
@@ -237,7 +240,7 @@ func (m *Mover) setLeftoversAside(slots *Slots) (errText string) {
 	return m.openError(slots)
 }
 
-// drop deletes the keys in those slots that this node does not own.
+// drop deletes the keys in those slots that this node does not own, unless it is a replica.
 func (m *Mover) drop(slots *Slots) {
 	me := m.o.Cluster.MyID()
 	var others Slots
@@ -246,10 +249,8 @@ func (m *Mover) drop(slots *Slots) {
 			others.Add(slot)
 		}
 	})
-	m.o.Engine.Trim(others.set(), func(slot uint16) {
-		if m.o.Cluster.Owner(int(slot)) != me { // deleting the earlier slots takes time
-			m.o.Engine.DropSlot(slot)
-		}
+	m.o.Engine.Trim(others.set(), func(slot uint16) bool { // deleting takes time
+		return m.o.Cluster.Owner(int(slot)) != me && !m.o.Engine.View().Replica
 	})
 }
 

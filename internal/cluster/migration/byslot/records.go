@@ -40,7 +40,7 @@ func (r *records) Record(db int, o *store.Obj) {
 	// Idle times are sent whatever the eviction policy is: the target may have another.
 	freq := -1
 	idle := int64(0)
-	if o.DB().Store().AccessKind() == store.AccessUses {
+	if o.DB().AccessKind() == store.AccessUses {
 		freq = int(o.Uses(now))
 	} else {
 		idle = int64(o.IdleSeconds(now))

@@ -33,7 +33,7 @@ func TestRecordsTellUse(t *testing.T) {
 		{store.AccessClock, 0, -1, "ABSTTL"}, {store.AccessClock, 30, -1, "ABSTTL IDLETIME 30"}, {store.AccessIdle, 30, -1, "ABSTTL IDLETIME 30"},
 		{store.AccessUses, -1, 200, "ABSTTL FREQ 200"}, {store.AccessUses, -1, 0, "ABSTTL FREQ 0"},
 	} {
-		st.SetAccess(tt.kind, 10, 0)
+		st.SetAccess(tt.kind, nil, 10, 0)
 		o.Touch(now)
 		o.SetAccessFacts(now, tt.idle, tt.freq)
 		r := &records{second: func() uint32 { return now }}

@@ -163,7 +163,6 @@ func TrimSpec(m *Mover) *command.Spec {
 // is propagated as DELs, which every replica understands.
 func trimSlots(m *Mover, c *command.Ctx) {
 	s := engine.SessionOf(c)
-	e := s.Engine()
 	replayed := s.IsPrimary()
 	n, isNumber := command.ParseInt(c.Arg(2))
 	var slots Slots
@@ -190,9 +189,7 @@ func trimSlots(m *Mover, c *command.Ctx) {
 		c.Error(errText)
 		return
 	}
-	e.Trim(slots.set(), func(slot uint16) {
-		s.DropSlotIf(slot, func() bool { return replayed || m.mayTrim(int(slot)) == "" })
-	})
+	s.Trim(slots.set(), func(slot uint16) bool { return replayed || m.mayTrim(int(slot)) == "" })
 	c.OK()
 }
 
@@ -204,7 +201,7 @@ func (m *Mover) mayTrim(slot int) (errText string) {
 		return "ERR TRIMSLOTS can only be used on primary nodes"
 	case importing || cl.Owner(slot) == cl.MyID():
 		return "ERR the slot " + strconv.Itoa(slot) + " is served by this node"
-	case e.Store.SlotHidden(uint16(slot)):
+	case e.Store.SlotArriving(uint16(slot)):
 		return "ERR Slot " + strconv.Itoa(slot) + " is being imported."
 	}
 	return ""

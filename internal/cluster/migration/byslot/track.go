@@ -227,14 +227,12 @@ func (m *Mover) dropTaken(slots *Slots) (any bool) {
 	cl, e := m.o.Cluster, m.o.Engine
 	me := cl.MyID()
 	slots.Each(func(slot int) {
-		if o := cl.Owner(slot); o == "" || o == me {
-			return
-		}
-		any = true
-		if importing, _ := cl.Open(slot); !importing {
-			e.DropShown(uint16(slot))
-		}
+		o := cl.Owner(slot)
+		any = any || o != "" && o != me
 	})
+	if any {
+		e.Trim(slots.set(), func(slot uint16) bool { return cl.Owner(int(slot)) != "" && m.mayTrim(int(slot)) == "" })
+	}
 	return any
 }
 
