@@ -27,6 +27,9 @@ func checkCopies(d *deployment) {
 			owners = append(owners, p.Myself())
 		}
 		shardOf = func(key string) int {
+			if d.unsharded {
+				key = tagOf(homeSlot)
+			}
 			return slices.IndexFunc(owners, func(p proc.Peer) bool { return p.Serves(slotOf(key)) })
 		}
 	}

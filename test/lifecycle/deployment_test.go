@@ -34,6 +34,8 @@ type deployment struct {
 	elects  bool         // a failed primary is replaced without an operator
 	traffic *traffic
 
+	unsharded bool // all keys of the workloads are in homeSlot
+
 	published atomic.Pointer[proc.Node] // the home primary, as a DNS name would lead to it
 }
 

@@ -7,6 +7,7 @@ import "testing"
 type event struct {
 	name    string
 	run     func(*deployment)
+	before  func(*deployment) // if set, runs before the workloads start
 	needs   func(layout) bool // nil: any layout
 	onRedis func(layout) bool // where it also runs on Redis; nil: any layout
 	errors  []string          // the beginnings of the errors that clients may get, besides routineErrors
@@ -37,6 +38,11 @@ var events = []event{
 	{name: "eviction", run: evict, onRedis: standalone, errors: []string{"OOM"}, evicts: true},
 	{name: "full-disk", run: repeat(4, fillDisk), errors: []string{"MISCONF"}},
 	{name: "snapshots", run: repeat(3, snapshot)},
+
+	// Databases: databases_test.go.
+	{name: "full-cache-beside-queue", before: useUnshardedDatabase, run: fillCache, onRedis: nowhere},
+	{name: "unshard", before: useDatabase, run: unshardInUse, needs: func(l layout) bool { return l.shards == 1 }, onRedis: nowhere},
+	{name: "move-database", before: useUnshardedDatabase, run: moveLargeDatabase, needs: severalShards, onRedis: nowhere},
 
 	// Administration: changes_test.go.
 	{name: "settings", run: repeat(15, changeSettings), errors: []string{"NOREPLICAS"}},

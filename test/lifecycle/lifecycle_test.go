@@ -16,8 +16,8 @@ var onlyWorkloads = flag.String("workloads", "", "run only the workloads whose n
 
 // sample lists the events that run under -short, by layout.
 var sample = map[string][]string{
-	"standalone":   {"full-memory", "settings", "scripts"},
-	"one-shard":    {"failover"},
+	"standalone":   {"full-memory", "full-cache-beside-queue", "settings", "scripts"},
+	"one-shard":    {"failover", "unshard"},
 	"three-shards": {"kill-other-shard"},
 }
 
@@ -61,6 +61,9 @@ func runEvent(d *deployment, e event) {
 	selected := regexp.MustCompile(*onlyWorkloads)
 	d.traffic.expected, d.traffic.evicts = slices.Concat(e.errors, d.layout.errors), e.evicts
 	defer d.traffic.stop()
+	if e.before != nil {
+		e.before(d)
+	}
 	for i, w := range workloads {
 		if selected.MatchString(w.name) && (w.needs == nil || w.needs(d.layout)) {
 			d.traffic.start(w, tagOf(i))

@@ -1,5 +1,6 @@
-// Package balance estimates the keys, memory or load of each slot (measure.go), and plans the moves
-// that even them out (plan.go). It only reads: the dashboard shows a plan, and
+// Package balance estimates the keys, memory or load of each slot (measure.go, usage.go), plans the moves
+// that even them out (plan.go), and finds targets without room (room.go).
+// It only reads: the dashboard shows a plan, and
 // "skein cluster rebalance" carries one out.
 package balance
 
@@ -8,8 +9,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,7 +25,7 @@ type Metric string
 // The metrics.
 const (
 	Keys   Metric = "keys"
-	Memory Metric = "memory" // bytes
+	Memory Metric = "memory" // bytes of the keys and their entries in search indexes
 	Load   Metric = "load"   // commands per second
 )
 
@@ -99,7 +100,9 @@ type probe struct {
 	node    *health.Node
 	conn    *client.Conn
 	slotOf  func(db int, key []byte) uint16
-	sampled bool // memory is estimated from some keys of each slot
+	sampled bool           // memory is estimated from some keys of each slot
+	ttls    bool           // find out which keys expire
+	usage   map[int]*usage // for Memory, by database
 	slots   []int
 	weights []float64 // in the order of slots
 }
@@ -118,7 +121,8 @@ func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error)
 		return err
 	}
 	p.weights = make([]float64, len(p.slots))
-	selected := 0
+	p.usage = map[int]*usage{}
+	selected, expiring := 0, client.Keyspace(client.Fields(info.Text()), "expires")
 	for db, keys := range client.Keyspace(client.Fields(info.Text()), "keys") {
 		if db != selected {
 			if _, err := p.conn.Ask(replyTime, "SELECT", strconv.Itoa(db)); err != nil {
@@ -126,10 +130,13 @@ func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error)
 			}
 			selected = db
 		}
+		if by == Memory {
+			p.usage[db] = p.newUsage()
+		}
 		if by == Memory && !p.sampled {
-			err = p.scanDatabase(db)
+			err = p.scanDatabase(db, p.ttls && expiring[db] > 0)
 		} else {
-			err = p.addDatabase(by, keys)
+			err = p.addDatabase(p.usage[db], keys)
 		}
 		if err != nil {
 			return err
@@ -138,12 +145,18 @@ func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error)
 	if by == Load {
 		return p.load(ctx)
 	}
+	p.addIndexes()
+	for _, u := range p.usage {
+		for i, slot := range p.slots {
+			p.weights[i] += u.all[slot]
+		}
+	}
 	return nil
 }
 
-// scanDatabase adds the memory of every key of the selected database to the weights.
-func (p *probe) scanDatabase(db int) error {
-	var bytes Weights
+// scanDatabase adds the memory of every key of the selected database to its usage.
+func (p *probe) scanDatabase(db int, ttls bool) error {
+	u := p.usage[db]
 	for cursor, done := "0", false; !done; done = cursor == "0" {
 		page, err := p.conn.Ask(replyTime, "SCAN", cursor, "COUNT", "1000")
 		if err != nil {
@@ -155,24 +168,28 @@ func (p *probe) scanDatabase(db int) error {
 		commands := make([][]string, len(keys))
 		for i, key := range keys {
 			commands[i] = []string{"MEMORY", "USAGE", key.Text()}
+			if ttls {
+				commands = append(commands, []string{"PTTL", key.Text()})
+			}
 		}
-		sizes, err := p.ask(commands)
+		replies, err := p.ask(commands)
 		if err != nil {
 			return err
 		}
 		for i, key := range keys {
-			bytes[p.slotOf(db, key.Str)%health.SlotCount] += float64(sizes[i].Int)
+			slot := int(p.slotOf(db, key.Str))
+			u.add(slot, key.Str, replies[i].Int, 1)
+			if ttls && replies[len(keys)+i].Int >= 0 {
+				u.expiring[slot] += float64(replies[i].Int)
+			}
 		}
 		cursor = page.Elems[0].Text()
-	}
-	for i, slot := range p.slots {
-		p.weights[i] += bytes[slot]
 	}
 	return nil
 }
 
-// addDatabase adds the sampled memory of the selected database to the weights, or else its numbers of keys.
-func (p *probe) addDatabase(by Metric, keys int64) error {
+// addDatabase adds the sampled memory of the selected database to u or, if u is nil, its numbers of keys to the weights.
+func (p *probe) addDatabase(u *usage, keys int64) error {
 	const step = 256 // slots whose samples are held at a time
 	for first := 0; first < len(p.slots); first += step {
 		slots := p.slots[first:min(first+step, len(p.slots))]
@@ -181,22 +198,21 @@ func (p *probe) addDatabase(by Metric, keys int64) error {
 			commands = append(commands, []string{"CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(slot)})
 		}
 		counts, err := p.ask(commands)
-		perKey := slices.Repeat([]float64{1}, len(slots))
-		if err == nil && by == Memory {
-			perKey, err = p.meanSizes(slots, counts, keys)
+		if err == nil && u != nil {
+			err = p.sample(u, slots, counts, keys)
 		}
 		if err != nil {
 			return err
 		}
-		for i, count := range counts {
-			p.weights[first+i] += float64(count.Int) * perKey[i]
+		for i := 0; i < len(counts) && u == nil; i++ {
+			p.weights[first+i] += float64(counts[i].Int)
 		}
 	}
 	return nil
 }
 
-// meanSizes returns the mean bytes of a key in each slot.
-func (p *probe) meanSizes(slots []int, counts []resp.Reply, keys int64) ([]float64, error) {
+// sample estimates the memory of slots from some of their keys.
+func (p *probe) sample(u *usage, slots []int, counts []resp.Reply, keys int64) error {
 	var list, measure [][]string
 	for i, slot := range slots {
 		n := slotSample + sampleKeys*counts[i].Int/max(keys, counts[i].Int, 1)
@@ -204,7 +220,7 @@ func (p *probe) meanSizes(slots []int, counts []resp.Reply, keys int64) ([]float
 	}
 	samples, err := p.ask(list)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, sample := range samples {
 		for _, key := range sample.Elems {
@@ -213,17 +229,16 @@ func (p *probe) meanSizes(slots []int, counts []resp.Reply, keys int64) ([]float
 	}
 	sizes, err := p.ask(measure)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	means := make([]float64, len(slots))
 	for i, sample := range samples {
 		n := len(sample.Elems)
-		for _, size := range sizes[:n] {
-			means[i] += float64(size.Int) / float64(n)
+		for k, size := range sizes[:n] {
+			u.add(slots[i], sample.Elems[k].Str, size.Int, float64(counts[i].Int)/float64(n))
 		}
 		sizes = sizes[n:]
 	}
-	return means, nil
+	return nil
 }
 
 // ask runs commands, and fails if one is refused. A key that has just moved away counts as missing.
@@ -231,7 +246,7 @@ func (p *probe) ask(commands [][]string) ([]resp.Reply, error) {
 	replies, err := p.conn.Pipeline(replyTime, commands)
 	for i, v := range replies {
 		if err := v.Err(); err != nil && !client.HasCode(err, "MOVED", "ASK") { // the whole error may quote a key
-			return nil, fmt.Errorf("%s %s was refused with %s", commands[i][0], commands[i][1], client.Code(err))
+			return nil, fmt.Errorf("%s was refused with %s", strings.Join(commands[i][:min(2, len(commands[i])-1)], " "), client.Code(err))
 		}
 	}
 	return replies, err

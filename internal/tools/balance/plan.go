@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/skeindb/skein/internal/tools/health"
-	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 // Plan says which slots to move, and what that achieves.
@@ -36,6 +35,9 @@ type Move struct {
 const (
 	tolerance  = 0.05 // weights are estimates, so a smaller gain is not worth a migration
 	heavyShare = 0.02 // a slot with more than this part of an even share is placed by itself
+	// leastYield weighs gain against cost: a shard that gives away some part of its slots must lose at least
+	// this many times that part of its weight.
+	leastYield = 0.25
 )
 
 // negligible are the totals below which nothing is moved.
@@ -174,6 +176,9 @@ func (pl *planner) spreadLight() {
 		if from.weight-max(level, from.base) < tolerance*level/float64(len(pl.shards)) {
 			continue
 		}
+		if (from.weight-from.base)/from.weight < leastYield*pl.lightSpan(from) {
+			continue
+		}
 		for _, to := range pl.shards {
 			for i := len(from.light) - 1; i >= 0 && len(from.light)-i < from.count; i-- {
 				weight := pl.weights[from.light[i]]
@@ -191,23 +196,8 @@ func (pl *planner) spreadLight() {
 	}
 }
 
-// CheckRoom returns an error if the moves would take a node past its maxmemory, where it would evict
-// keys or refuse writes. memory is called only if a target has a limit.
-func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) error {
-	if !slices.ContainsFunc(plan.Moves, func(m Move) bool { return p.ByID(m.To).MaxMemory > 0 }) {
-		return nil
-	}
-	bytes, err := memory()
-	if err != nil {
-		return err
-	}
-	added := map[string]int64{}
-	for _, m := range plan.Moves {
-		added[m.To] += int64(bytes.sum(m.Slots))
-		if n := p.ByID(m.To); n.MaxMemory > 0 && n.Memory+added[m.To] > n.MaxMemory {
-			return fmt.Errorf("%s uses %s and would receive about %s, which exceeds its maxmemory of %s. Raise the limit, or add a shard",
-				n.Addr, terminal.Size(n.Memory), terminal.Size(added[m.To]), terminal.Size(n.MaxMemory))
-		}
-	}
-	return nil
+// lightSpan returns the part of its slots that a shard would give away to lose all of its light weight.
+func (pl *planner) lightSpan(s *shard) float64 {
+	first := slices.IndexFunc(s.light, func(slot int) bool { return pl.weights[slot] > 0 })
+	return float64(len(s.light)-first) / float64(s.count)
 }

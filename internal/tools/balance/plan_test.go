@@ -29,6 +29,7 @@ func TestPlan(t *testing.T) {
 		{"nearly idle slots stay", 5, 1e6, 1, 2e6 + 4091, 3},
 		{"a hot slot's neighbours leave", 1, 2001, 1, 4596, 1500},
 		{"a hot slot gets its own shard", 1, 10_000, 1, 10_000, 4095},
+		{"a tenth is not worth all other slots", 1, 37_000, 1, 37_000 + 4095, 0},
 		{"nothing helps a dominant slot", 1, 1e6, 1, 1e6 + 4095, 0},
 	} {
 		var w Weights

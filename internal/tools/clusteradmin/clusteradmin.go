@@ -5,7 +5,8 @@
 //
 // Read cmd.go (flags and help), commands.go (create, add, remove, move), rebalance.go, repair.go
 // (check, fix, replace, abandon), plan.go (which node gets which slots), move.go (slot
-// migration), unowned.go (slots without an owner), erase.go (checks against data loss), fit.go
+// migration), room.go (memory at its target),
+// unowned.go (slots without an owner), erase.go (checks against data loss), fit.go
 // (declarative topology), join.go (its long-running form), password.go.
 package clusteradmin
 
@@ -30,6 +31,7 @@ type tool struct {
 	user, password string
 	yes            bool
 	keepShares     bool // fit --keep-shares
+	spareDatabases bool // move --database: refuse to evict keys of unsharded databases
 	tls            client.TLS
 	dial           client.DialFunc
 	conns          map[string]*client.Conn

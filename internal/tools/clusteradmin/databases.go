@@ -33,3 +33,21 @@ func (t *tool) eachDatabase(addr string, f func(db string) error) error {
 	_, back := t.do(addr, "SELECT", "0")
 	return cmp.Or(err, back)
 }
+
+// addDatabases gives the target of a transfer as many databases as its source has, which may have added some
+// for the proxy port. If that fails and matters, MIGRATE reports it.
+func (t *tool) addDatabases(m transfer) {
+	count := func(addr string) int {
+		v, _ := t.do(addr, "CONFIG", "GET", "cluster-databases")
+		n, _ := strconv.Atoi(field(v, "cluster-databases").Text())
+		return n
+	}
+	info, _ := t.do(m.from.Addr, "INFO", "keyspace")
+	want := count(m.from.Addr)
+	for db := range client.Keyspace(client.Fields(info.Text()), "keys") {
+		want = max(want, db+1)
+	}
+	if want > 1 && want > count(m.to.Addr) {
+		t.do(m.to.Addr, "CONFIG", "SET", "cluster-databases", strconv.Itoa(want))
+	}
+}

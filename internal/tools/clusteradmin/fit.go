@@ -334,6 +334,7 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 			return errors.New(n.Addr + " is down and has slots: " + n.Error)
 		}
 	}
+	keepDatabases(r.Picture, owned)
 	plan := level(owned, shares(heads))
 	if len(plan) == 0 {
 		return nil

@@ -28,6 +28,9 @@ func (t *tool) propose(p *health.Picture, plan []transfer, steps ...string) erro
 		fmt.Fprintf(t.out, "Move %s from %s to %s\n", health.Plural(len(m.slots), "slot"), m.from.Addr, m.to.Addr)
 		t.describeDatabases(p, m)
 	}
+	if err := t.checkRoom(p, plan); err != nil {
+		return err
+	}
 	for _, step := range steps {
 		fmt.Fprintln(t.out, step)
 	}
@@ -94,8 +97,21 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 				return err
 			}
 		}
+		t.awaitTrim(m.from, b)
 	}
 	return nil
+}
+
+// awaitTrim waits while a node deletes the keys that it has given away. Until then they take memory,
+// and a failover of the node has to wait.
+func (t *tool) awaitTrim(n *health.Node, b *progress) {
+	for began := time.Now(); t.ctx.Err() == nil && time.Since(began) < patience; time.Sleep(pollDelay(began)) {
+		info, _ := t.clusterInfo(n.Addr)
+		if running, _ := strconv.Atoi(info["cluster_slot_migration_active_trim_running"]); running == 0 {
+			return
+		}
+		b.draw()
+	}
 }
 
 // copyFunctions gives the source's function libraries to a target that has none, such as a new node.
@@ -206,6 +222,7 @@ const migrateKeys = 100
 // keyByKey moves slots in the way that all nodes support. After an interrupt it first
 // completes the present slot.
 func (t *tool) keyByKey(p *health.Picture, m transfer, done func(slots int)) error {
+	t.addDatabases(m)
 	for _, slot := range m.slots {
 		if t.ctx.Err() != nil {
 			return errInterrupted

@@ -46,6 +46,8 @@ func TestChangesThatCouldLoseKeysAreRefused(t *testing.T) {
 
 	send(t, a, "SET a 1")
 	send(t, b, "CONFIG SET maxmemory 1")
+	wantRefusal(t, "cannot evict enough", "move", "--yes", seed, "--from", seed, "--to", b.Addr(), "15495-15495")
+	send(t, a, "ACL SETUSER default -scan") // the tool cannot measure, so the target has to refuse
 	wantRefusal(t, "ended as failed", "move", "--yes", seed, "--from", seed, "--to", b.Addr(), "15495-15495")
 
 	b.Kill()

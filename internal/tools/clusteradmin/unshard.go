@@ -9,46 +9,56 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/dbrule"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
 func (t *tool) unshardCommand() *cobra.Command {
-	var to string
+	var to, policy string
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "unshard [flags] HOST:PORT DB",
 		Short: "Keep all keys of a database together on one shard",
-		Long: `Declare that all keys of an empty database live together in one slot. Clients of
+		Long: `Declare that all keys of a database live together in one slot. Clients of
 the proxy port can then use any of its keys together, as on a standalone server.
+
+While the cluster has one shard, the database may have keys and clients. With
+several shards it must be empty: use "skein import" to copy another database into it.
 
 DB is 1 or higher. A database up to 15 is added if the cluster lacks it. All nodes
 must be running. Afterwards, Redis, Valkey and older releases of Skein can neither
 hold the cluster's data nor read its files, until the change is undone.`,
 		Example: `  skein cluster unshard 10.0.0.1:6379 1
+  skein cluster unshard --maxmemory-policy noeviction 10.0.0.1:6379 2
   skein cluster unshard --undo 10.0.0.1:6379 1`,
 		Args: cmdline.Args(2, 2),
 		RunE: t.action(func(args []string) error {
 			db, err := strconv.Atoi(args[1])
 			if err != nil || db < 1 {
-				return fmt.Errorf("%q is not a database from 1 on. Database 0 is always sharded", args[1])
+				return fmt.Errorf("%q is not a database from 1 on. Database 0 is always sharded: unshard another one, and copy the keys there with skein import", args[1])
 			}
-			return t.unshard(client.Addr(args[0]), db, to, undo)
+			if _, err := config.ParseEvictionPolicy(policy); err != nil && policy != "" {
+				return fmt.Errorf("--maxmemory-policy %q: %w", policy, err)
+			}
+			return t.unshard(client.Addr(args[0]), db, to, policy, undo)
 		}),
 	}
 	cmd.Flags().StringVar(&to, "to", "", "the primary `NODE` that gets the database (default: the one with the fewest)")
 	cmd.Flags().BoolVar(&undo, "undo", false, "spread the database over all shards again; it must be empty")
+	cmd.Flags().StringVar(&policy, "maxmemory-policy", "", "give the database its own eviction `policy` on all nodes, such as noeviction for a queue")
+	cmd.MarkFlagsMutuallyExclusive("maxmemory-policy", "undo")
 	cmd.MarkFlagsMutuallyExclusive("to", "undo")
 	return cmd
 }
 
-func (t *tool) unshard(seed string, db int, to string, undo bool) error {
+func (t *tool) unshard(seed string, db int, to, policy string, undo bool) error {
 	p, err := t.look(seed)
 	if err != nil {
 		return err
 	}
-	c, done := dbrule.Cluster{Do: t.do}, true
+	c, done := dbrule.Cluster{Do: t.do, Live: !undo && p.SoleOwner() != nil}, true
 	for _, n := range p.Nodes {
 		if !n.Up {
 			return fmt.Errorf("%s does not answer (%s), and may have keys in database %d. Start, replace or remove it first", n.Addr, n.Error, db)
@@ -61,10 +71,13 @@ func (t *tool) unshard(seed string, db int, to string, undo bool) error {
 		return nil
 	} else if done {
 		fmt.Fprintf(t.out, "Database %d is already unsharded. To move it, use skein cluster move --database.\n", db)
-		return nil
+		return t.confirmWithPolicy(p, db, int(p.Pins()[db]), policy, false)
 	}
 	if err := c.Check(); err != nil {
 		return err
+	}
+	if i := slices.IndexFunc(p.Nodes, func(n *health.Node) bool { return !n.Replica && n.KeysIn(db) > 0 }); i >= 0 && !c.Live && !undo {
+		return fmt.Errorf("%s: Database %d has keys, and the cluster has several shards. Unshard an empty database, and copy the keys there with skein import", p.Nodes[i].Addr, db)
 	}
 	slot, result := dbrule.Sharded, "sharded"
 	if undo {
@@ -76,7 +89,7 @@ func (t *tool) unshard(seed string, db int, to string, undo bool) error {
 		fmt.Fprintf(t.out, "Keep all keys of database %d in slot %d, on %s\n", db, slot, p.Owner(slot).Addr)
 		result = "unsharded"
 	}
-	if err := t.confirm(); err != nil {
+	if err := t.confirmWithPolicy(p, db, slot, policy, true); err != nil {
 		return err
 	}
 	if err := c.Set(t.ctx, db, slot); err != nil {
@@ -126,6 +139,7 @@ func (t *tool) moveDatabase(seed string, db int, to string) error {
 		fmt.Fprintf(t.out, "Database %d is already on %s.\n", db, owner.Addr)
 		return nil
 	}
+	t.spareDatabases = true
 	return t.move(seed, owner.ID, to, fmt.Sprintf("%d-%[1]d", slot))
 }
 

@@ -2,6 +2,7 @@ package clusteradmin
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -118,13 +119,22 @@ func (t *tool) warnOfSecondShard(p *health.Picture) {
 	if p.ServesSentinelClients() {
 		fmt.Fprintln(t.out, "Warning: once a second shard has slots, Sentinel clients find no primary. If you have any, switch them to cluster mode first.")
 	}
+	counts := p.CrossSlotCommands()
+	for _, db := range slices.Sorted(maps.Keys(counts)) {
+		advice := fmt.Sprintf("To keep them working, first run: skein cluster unshard %s %d", client.Quote(p.SoleOwner().Addr), db)
+		if db == 0 {
+			advice = "To keep them working, first unshard another database with skein cluster unshard, copy the keys there with skein import, and point the application at it."
+		}
+		fmt.Fprintf(t.out, "Warning: database %d has served %s across slots, counting transactions and scripts. Once a second shard has slots, they get CROSSSLOT, also at the proxy port. %s\n",
+			db, health.Plural(int(counts[db]), "command"), advice)
+	}
 	for _, n := range p.Nodes {
 		if n.CrossSlot > 0 {
 			fmt.Fprintf(t.out, "Warning: %s has served %s with keys in several slots since it started. Once a second shard has slots, such commands get CROSSSLOT, and clients must support clusters.\n",
 				n.Addr, health.Plural(int(n.CrossSlot), "command"))
 		}
 		if keys := n.KeysOutsideDB0(); keys > 0 && !n.Replica {
-			fmt.Fprintf(t.out, "Warning: %s has %s outside database 0. They move with their slots, but clients must then support SELECT in a cluster. Set cluster-databases on all nodes, so that each has the databases that you use.\n",
+			fmt.Fprintf(t.out, "Warning: %s has %s outside database 0. They move with their slots, but clients must then use the proxy port, or support SELECT in a cluster. For those, set cluster-databases on all nodes, so that each has the databases that you use.\n",
 				n.Addr, health.Plural(int(keys), "key"))
 		}
 	}

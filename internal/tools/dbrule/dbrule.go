@@ -22,6 +22,8 @@ const Sharded = -1
 // Cluster is all nodes of a cluster.
 type Cluster struct {
 	Nodes []string
+	// Live says that the cluster has one shard, on which a database can be unsharded while clients use it.
+	Live bool
 	// Do sends a command to a node. An error reply is an error, which names the node.
 	Do func(addr string, args ...string) (resp.Reply, error)
 }
@@ -44,9 +46,19 @@ func (c Cluster) Check() error {
 // stepTime bounds each step. It is half of the time for which a node holds a database.
 const stepTime = 30 * time.Second
 
-// Set puts all keys of an empty database into a slot, and waits until all nodes do so.
+// Set puts all keys of a database into a slot, and waits until all nodes do so. Without Live, it must be empty.
 func (c Cluster) Set(ctx context.Context, db, slot int) error {
-	version, err := c.hold(ctx, strconv.Itoa(db))
+	form := "HOLD"
+	if c.Live {
+		form = "PREPARE"
+	}
+	version, err := c.hold(ctx, form, strconv.Itoa(db))
+	if c.Live && client.Refused(err) { // release 0.4.0 has only HOLD
+		refusal := err
+		if version, err = c.hold(ctx, "HOLD", strconv.Itoa(db)); err != nil {
+			err = fmt.Errorf("%w. To unshard a database with keys, all nodes must be newer than release 0.4.0, and no slots may be moving (%v)", err, refusal)
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("%w. Database %d was not changed", err, db)
 	}
@@ -67,14 +79,14 @@ func (c Cluster) Set(ctx context.Context, db, slot int) error {
 	return err
 }
 
-// hold closes the database on all nodes or on none, and returns the version for its next rule.
-func (c Cluster) hold(ctx context.Context, db string) (version int64, err error) {
+// hold runs HOLD or PREPARE on all nodes or on none, and returns the version for its next rule.
+func (c Cluster) hold(ctx context.Context, form, db string) (version int64, err error) {
 	began := time.Now()
 	for i, addr := range c.Nodes {
-		v, err := c.Do(addr, "CLUSTER", "UNSHARD", "HOLD", db)
+		v, err := c.Do(addr, "CLUSTER", "UNSHARD", form, db)
 		for try := 0; try < 10 && client.Refused(err); try++ { // a replica may not have got FLUSHDB yet
 			time.Sleep(100 * time.Millisecond)
-			v, err = c.Do(addr, "CLUSTER", "UNSHARD", "HOLD", db)
+			v, err = c.Do(addr, "CLUSTER", "UNSHARD", form, db)
 		}
 		if err == nil && time.Since(began) > stepTime {
 			err = errors.New("the nodes answer too slowly")

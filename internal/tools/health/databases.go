@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -16,6 +17,9 @@ type Database struct {
 	Keys   int64  `json:"keys"`
 }
 
+// KeysIn returns the number of the node's keys in a database.
+func (n *Node) KeysIn(db int) int64 { return client.Keyspace(n.info, "keys")[db] }
+
 // Pins returns the node's unsharded databases.
 func (n *Node) Pins() hashslot.Pins { return hashslot.PinsOf(n.info) }
 
@@ -28,6 +32,22 @@ func (p *Picture) Pins() hashslot.Pins {
 		}
 	}
 	return pins
+}
+
+// CrossSlotCommands returns, for each sharded database, how many commands have worked only because the
+// cluster has one shard. A replica counts too, since it may have been the primary.
+func (p *Picture) CrossSlotCommands() map[int]int64 {
+	counts, pins := map[int]int64{}, p.Pins()
+	for _, n := range p.Nodes {
+		for name, value := range n.info {
+			suffix, ok := strings.CutPrefix(name, "cross_slot_commands_db")
+			db := int(number(suffix))
+			if _, pinned := pins[db]; ok && !pinned {
+				counts[db] += number(client.Pairs(value)["count"])
+			}
+		}
+	}
+	return counts
 }
 
 // Owner returns the primary that has a slot, or nil.
@@ -46,7 +66,7 @@ func (p *Picture) databases() (all []Database) {
 	pins := p.Pins()
 	for _, db := range pins.DBs() {
 		if n := p.Owner(int(pins[db])); n != nil {
-			all = append(all, Database{db, int(pins[db]), n.Addr, client.Keyspace(n.info, "keys")[db]})
+			all = append(all, Database{db, int(pins[db]), n.Addr, n.KeysIn(db)})
 		}
 	}
 	return all
@@ -54,6 +74,7 @@ func (p *Picture) databases() (all []Database) {
 
 // databases finds the primaries that do not place the keys of a database as others do.
 func (e *examination) databases() {
+	e.evictableDatabases()
 	pins := e.p.Pins()
 	for _, s := range e.p.Shards {
 		n := e.p.Nodes[s.Primary]

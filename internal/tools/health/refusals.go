@@ -225,17 +225,6 @@ func (s *source) downCode() string {
 
 func (s *source) safe() bool { return s.cluster["cluster_safe_writes"] == "yes" }
 
-// nothingToEvict reports whether the eviction policy in INFO allows no key to be evicted.
-func nothingToEvict(info map[string]string) bool {
-	switch policy := info["maxmemory_policy"]; {
-	case policy == "noeviction":
-		return true
-	case strings.HasPrefix(policy, "volatile"):
-		return client.KeyspaceTotal(info, "expires") == 0
-	}
-	return client.KeyspaceTotal(info, "keys") == 0
-}
-
 // setting returns the value of a directive, or "" if the node does not tell.
 func (s *source) setting(name string) (string, error) {
 	v, err := s.tell("CONFIG", "GET", name)

@@ -1,0 +1,154 @@
+package balance
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+// Shortage is a node that moves would take past its memory limit.
+type Shortage struct {
+	Node          *health.Node
+	Added, Excess int64 // bytes
+	Evictable     int64 // the bytes that it can free
+	Databases     []int // where those are
+}
+
+func (s Shortage) String() string {
+	limit := "maxmemory"
+	if s.Node.MemoryLimit() != s.Node.MaxMemory {
+		limit = "container's memory limit for data"
+	}
+	return fmt.Sprintf("%s uses %s and would receive about %s, which exceeds its %s of %s",
+		s.Node.Addr, terminal.Size(s.Node.CountedMemory()), terminal.Size(s.Added), limit, terminal.Size(s.Node.MemoryLimit()))
+}
+
+// overfilled returns the targets that have no room for moves of the given sizes.
+func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all []Shortage) {
+	added := map[string]int64{}
+	for _, m := range moves {
+		added[m.To] += int64(size(m))
+	}
+	for _, n := range p.Nodes {
+		if excess := n.CountedMemory() + added[n.ID] - n.MemoryLimit(); added[n.ID] > 0 && n.MemoryLimit() > 0 && excess > 0 {
+			all = append(all, Shortage{Node: n, Added: added[n.ID], Excess: excess})
+		}
+	}
+	return all
+}
+
+// SurelyFits reports whether the targets have room even for all that their sources hold.
+func SurelyFits(p *health.Picture, moves []Move) bool {
+	return len(overfilled(p, moves, func(m Move) float64 { return float64(p.ByID(m.From).CountedMemory()) })) == 0
+}
+
+// CheckRoom returns an error if the moves would take a node past its memory limit, where it would evict
+// keys or refuse writes. memory is called only if there is a doubt.
+func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) error {
+	if SurelyFits(p, plan.Moves) {
+		return nil
+	}
+	bytes, err := memory()
+	if err != nil {
+		return err
+	}
+	if all := overfilled(p, plan.Moves, func(m Move) float64 { return bytes.sum(m.Slots) }); len(all) > 0 {
+		return fmt.Errorf("%s. Raise the limit, or add a shard", all[0])
+	}
+	return nil
+}
+
+// Shortages measures every key of the sources. It returns the targets that lack room, with what they could evict.
+func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []Move) ([]Shortage, error) {
+	s := survey{p: p, connect: connect, probes: map[string]*probe{}}
+	var sources, targets []string
+	for _, m := range moves {
+		sources = append(sources, m.From)
+	}
+	if err := s.add(ctx, sources); err != nil {
+		return nil, err
+	}
+	all := overfilled(p, moves, func(m Move) (bytes float64) {
+		for _, u := range s.probes[m.From].usage {
+			bytes += u.all.sum(m.Slots)
+		}
+		return bytes
+	})
+	for _, one := range all {
+		targets = append(targets, one.Node.ID)
+	}
+	if err := s.add(ctx, targets); err != nil {
+		return nil, err
+	}
+	for i := range all {
+		s.findEvictable(&all[i], moves)
+	}
+	return all, nil
+}
+
+// survey is the memory of some nodes.
+type survey struct {
+	p       *health.Picture
+	connect Connect
+	probes  map[string]*probe // by node ID
+}
+
+// add measures those of the nodes that are new to it, all at the same time.
+func (s *survey) add(ctx context.Context, ids []string) error {
+	errs := make([]error, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		if s.probes[id] != nil {
+			continue
+		}
+		pr := &probe{node: s.p.ByID(id), slotOf: s.p.Pins().Slot, ttls: true}
+		s.probes[id] = pr
+		wg.Go(func() {
+			if err := pr.run(ctx, s.connect, Memory); err != nil {
+				errs[i] = fmt.Errorf("cannot measure the keys of %s: %w", pr.node.Addr, err)
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(ctx.Err(), errors.Join(errs...))
+}
+
+// findEvictable adds up what a target may evict of its own keys and of those that it receives. Keys cannot be
+// evicted until their slot has arrived, so an unsharded database must fit as a whole.
+func (s *survey) findEvictable(short *Shortage, moves []Move) {
+	n, pins, byDB := short.Node, s.p.Pins(), map[int]float64{}
+	for db, u := range s.probes[n.ID].usage {
+		byDB[db] = u.evictable(n.Policy(db)).total()
+	}
+	for _, m := range moves {
+		for db, u := range s.probes[m.From].usage {
+			if _, pinned := pins[db]; m.To == n.ID && !pinned {
+				byDB[db] += u.evictable(n.Policy(db)).sum(m.Slots)
+			}
+		}
+	}
+	for _, db := range slices.Sorted(maps.Keys(byDB)) {
+		if byDB[db] > 0 {
+			short.Evictable += int64(byDB[db])
+			short.Databases = append(short.Databases, db)
+		}
+	}
+}
+
+func (u *usage) evictable(policy config.EvictionPolicy) *Weights {
+	switch {
+	case policy == config.NoEviction:
+		return new(Weights)
+	case policy.Volatile():
+		return &u.expiring
+	}
+	return &u.all
+}

@@ -1,0 +1,75 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/config"
+)
+
+// OwnPolicies returns the node's database-maxmemory-policy.
+func (n *Node) OwnPolicies() config.DatabasePolicies { return ownPolicies(n.info) }
+
+// Policy returns the eviction policy of one of the node's databases.
+func (n *Node) Policy(db int) config.EvictionPolicy { return policyOf(n.info, db) }
+
+func ownPolicies(info map[string]string) config.DatabasePolicies {
+	own, _ := config.ParseDatabasePolicies(info["database_maxmemory_policy"])
+	return own
+}
+
+func policyOf(info map[string]string, db int) config.EvictionPolicy {
+	p, own := ownPolicies(info)[db]
+	if !own {
+		p, _ = config.ParseEvictionPolicy(cmp.Or(info["default_maxmemory_policy"], info["maxmemory_policy"]))
+	}
+	return p
+}
+
+// nothingToEvict reports whether the eviction policies in INFO allow no key to be evicted.
+func nothingToEvict(info map[string]string) bool {
+	expiring := client.Keyspace(info, "expires")
+	for db, keys := range client.Keyspace(info, "keys") {
+		if p := policyOf(info, db); p != config.NoEviction && keys > 0 && (!p.Volatile() || expiring[db] > 0) {
+			return false
+		}
+	}
+	return true
+}
+
+// MemoryLimit returns the lower of maxmemory and the room in the node's container, or 0 if there is neither.
+func (n *Node) MemoryLimit() int64 {
+	if room := number(n.info["mem_container_room"]); room > 0 && (n.MaxMemory == 0 || room < n.MaxMemory) {
+		return room
+	}
+	return n.MaxMemory
+}
+
+// CountedMemory returns the part of Memory that MemoryLimit applies to.
+func (n *Node) CountedMemory() int64 { return n.Memory - number(n.info["mem_not_counted_for_evict"]) }
+
+// IndexMemory returns the bytes of the node's search indexes.
+func (n *Node) IndexMemory() int64 { return number(n.info["search_used_memory_indexes"]) }
+
+// EvictionRisk says which node of a primary's shard may evict keys of an unsharded database, or returns "".
+// A policy that was chosen for that database is no risk.
+func (p *Picture) EvictionRisk(primary *Node, db int) string {
+	for _, n := range append([]*Node{primary}, p.Nodes...) {
+		_, chosen := n.OwnPolicies()[db]
+		if (n == primary || n.Primary == primary.ID) && !chosen && n.MemoryLimit() > 0 && n.Policy(db) != config.NoEviction {
+			return fmt.Sprintf("%s can evict keys of the unsharded database %d, such as jobs or their locks, because its maxmemory-policy is %s", n.Addr, db, n.Policy(db))
+		}
+	}
+	return ""
+}
+
+// evictableDatabases finds the unsharded databases that a full cache would damage.
+func (e *examination) evictableDatabases() {
+	for _, db := range e.p.databases() {
+		n := e.p.Owner(db.Slot)
+		if risk := e.p.EvictionRisk(n, db.Number); risk != "" {
+			e.add(layoutRisk, n, risk, "To protect the database", e.cluster("unshard --maxmemory-policy noeviction", n.Addr, fmt.Sprint(db.Number)))
+		}
+	}
+}
