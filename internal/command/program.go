@@ -8,6 +8,8 @@ import "bytes"
 type Program struct {
 	// Undeclared says that it may use keys that its call does not name.
 	Undeclared bool
+	// Publishes is MentionsPublish of its text.
+	Publishes bool
 	// OneSlot says that a cluster of several shards refuses it all slots but that of its declared keys.
 	// AnySlot says that it has asked for other slots, so that cluster-scripts-one-slot does not apply.
 	OneSlot, AnySlot bool

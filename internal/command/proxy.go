@@ -18,6 +18,12 @@ const (
 	NeedsSession // needs one session with both the connection's state and all keys
 	Replicates   // likewise, and what follows its reply need not be RESP
 	Tracks       // turns client-side caching on or off
+	MarksCaching // says whether the next reply is cached
+
+	ListsClients // of all nodes, as do the next two
+	EndsClients  // closes or unblocks them, and counts them
+	PausesClients
+	UsesCursor // runs on the node that has its search cursor
 
 	BeginsMulti
 	CommitsMulti
@@ -65,4 +71,15 @@ const AfterBlock = -1 << 31
 func (s *Spec) Proxied(rule ProxyRule) *Spec {
 	s.Proxy = rule
 	return s
+}
+
+// MentionsPublish reports whether the text or an argument of a script has the word PUBLISH, in any case.
+func MentionsPublish(text []byte) bool {
+	const word = "publish"
+	for ; len(text) >= len(word); text = text[1:] {
+		if text[0]|0x20 == 'p' && Word(text[:len(word)], word) {
+			return true
+		}
+	}
+	return false
 }

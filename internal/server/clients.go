@@ -21,6 +21,7 @@ func (s *Server) netOptions() netio.Options {
 			return netio.Settings{MaxClients: int(c.MaxClients.Get()), LoginTimeout: c.LoginTime(),
 				IdleTimeout: time.Duration(c.Timeout.Get()) * time.Second, KeepAlive: time.Duration(c.TCPKeepalive.Get()) * time.Second}
 		},
+		TakesLinks: s.takesLinks,
 		Multipath:  c.MPTCP.Get(),
 		Protected:  s.protected,
 		QueryLimit: func() int64 { return s.memory.BufferLimit(c.ClientQueryBufferLimit.Get()) },
@@ -46,7 +47,11 @@ func (s *Server) protected() bool {
 
 // open makes the session of a new client connection.
 func (s *Server) open(nc *netio.Conn) netio.Handler {
-	session := s.engine.Open(nc)
+	open := s.engine.Open
+	if s.atProxyPort(nc) {
+		open = s.proxy.Open
+	}
+	session := open(nc)
 	switch {
 	case nc.Inside():
 		session.LogIn(insider{})

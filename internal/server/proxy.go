@@ -31,3 +31,24 @@ func (s *Server) atProxyPort(nc *netio.Conn) bool {
 	port := int64(nc.LocalPort())
 	return s.proxy != nil && port != 0 && (port == s.Config.ProxyPort.Get() || port == s.Config.TLSProxyPort.Get())
 }
+
+// takesLinks is netio.Options.TakesLinks. If this node has a proxy port, the others probably have one too.
+func (s *Server) takesLinks(port int) bool {
+	plain, tls := int(s.Config.ProxyPort.Get()), int(s.Config.TLSProxyPort.Get())
+	return s.proxy != nil && plain+tls != 0 && port != plain && port != tls
+}
+
+// drainProxy closes the proxy port, so that load balancers turn to other nodes, and then its clients.
+func (s *Server) drainProxy() (resume func()) {
+	if s.proxy == nil {
+		return func() {}
+	}
+	s.listeners.CloseProxyPorts()
+	admit := s.proxy.Drain()
+	return func() {
+		admit()
+		if err := s.listeners.ReopenProxyPorts(); err != nil {
+			s.Log.Warn("The proxy port cannot be opened again", "err", err)
+		}
+	}
+}

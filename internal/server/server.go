@@ -275,7 +275,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.defrag = defrag.New(s.engine, cfg)
 	s.defrag.Urgency = s.memory.Holes(s.defrag.Wake)
 	s.shutdown = shutdown.New(shutdown.Options{Config: cfg, Log: log, Engine: s.engine, Scripts: &s.functions, Saver: s.saver, AOF: s.aof,
-		Repl: s.repl, Durability: s.durability, Bus: s.bus, Context: s.ctx, Stop: s.stop, Embedded: env.Guest})
+		Repl: s.repl, Durability: s.durability, Bus: s.bus, Context: s.ctx, Stop: s.stop, Drain: s.drainProxy, Embedded: env.Guest})
 	s.registerStats()
 	table := s.table()
 	s.engine.SetTable(table)
@@ -328,7 +328,10 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 			s.abandon()
 		}
 	}()
-	defer context.AfterFunc(ctx, func() { s.stop(context.Cause(ctx)) })()
+	defer context.AfterFunc(ctx, func() {
+		s.drainProxy()
+		s.stop(context.Cause(ctx))
+	})()
 	ctx = s.ctx
 	defer s.stop(nil)
 	s.wg.Go(func() { s.memory.WatchContainer(ctx) })
@@ -480,7 +483,10 @@ func (s *Server) freeBuffers() {
 func (s *Server) Dial() (net.Conn, error) { return s.net.Dial(false) }
 
 // Stop makes Run return.
-func (s *Server) Stop() { s.stop(nil) }
+func (s *Server) Stop() {
+	s.drainProxy()
+	s.stop(nil)
+}
 
 // noteDBs makes the configuration report the actual number of databases. Tools that move
 // slots key by key ask for it.

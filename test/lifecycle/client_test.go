@@ -48,7 +48,7 @@ func (c *client) multi(key string, commands ...command) result {
 // do sends commands to the owner of key, and returns the last reply.
 func (c *client) do(key string, commands ...command) result {
 	slot, phase := slotOf(key), c.traffic.phase.Load()
-	if c.owners[slot] == "" {
+	if c.owners[slot] == "" || c.traffic.balanced {
 		c.owners[slot] = c.traffic.entry()
 	}
 	r := c.exchange(c.owners[slot], commands)
@@ -104,6 +104,9 @@ func (c *client) exchange(addr string, commands []command) result {
 		conn.Close()
 		delete(c.conns, addr)
 		r.outcome, r.failure = uncertain, disconnected+" "+err.Error()
+		if c.traffic.graceful {
+			r.outcome = refused
+		}
 	case refusal != nil:
 		r.failure = strings.TrimPrefix(refusal.Error(), "EXECABORT Transaction discarded because of: ")
 	default:

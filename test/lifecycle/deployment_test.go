@@ -36,7 +36,8 @@ type deployment struct {
 
 	unsharded bool // all keys of the workloads are in homeSlot
 
-	published atomic.Pointer[proc.Node] // the home primary, as a DNS name would lead to it
+	published atomic.Pointer[proc.Node]    // the home primary, as a DNS name would lead to it
+	backends  atomic.Pointer[[]*proc.Node] // the nodes that a balancer knows
 }
 
 func deploy(t *testing.T, p proc.Program, l layout, args ...string) *deployment {
@@ -164,8 +165,12 @@ func (d *deployment) destroy(n *proc.Node) {
 	}
 	id := n.Myself().ID
 	d.drop(n).Kill()
+	d.forget(id)
+}
+
+func (d *deployment) forget(id string) {
 	for _, other := range d.nodes {
-		proc.Wait(d.t, patience, fmt.Sprintf("%s to forget %s", other, n), func() string {
+		proc.Wait(d.t, patience, fmt.Sprintf("%s to forget %s", other, id), func() string {
 			_, refusal := other.Do("CLUSTER", "FORGET", id) // it may have heard of that from another node
 			if peers, err := other.Peers(); err != nil || slices.ContainsFunc(peers, func(p proc.Peer) bool { return p.ID == id }) {
 				return fmt.Sprint(refusal, err)
@@ -186,6 +191,7 @@ func (d *deployment) settle() {
 		proc.ClusterOf(d.t, slices.DeleteFunc(slices.Clone(d.nodes), empty)).WaitInSyncSets()
 	}
 	d.published.Store(d.home())
+	d.backends.Store(new(slices.Clone(d.nodes)))
 	for _, p := range d.primaries() {
 		offset := p.InfoInt("replication", "master_repl_offset")
 		for _, r := range d.replicas(p) {

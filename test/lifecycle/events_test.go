@@ -13,18 +13,23 @@ type event struct {
 	errors  []string          // the beginnings of the errors that clients may get, besides routineErrors
 	args    []string          // directives that all nodes start with
 	evicts  bool              // keys with a TTL may vanish early
+
+	// Behind a balancer:
+	graceful bool // a request without a reply has had no effect
+	kills    bool // a node is killed, which disconnects its clients
 }
 
 var events = []event{
 	// Processes and roles: roles_test.go.
-	{name: "failover", run: repeat(2, failOver), errors: demotionErrors},
+	{name: "failover", run: repeat(2, failOver), graceful: true, errors: demotionErrors},
 	{name: "replicaof", run: repeat(6, swapByReplicaOf), needs: standalone, errors: demotionErrors},
 	{name: "kill", run: killOwner(homeSlot), errors: outageErrors},
 	{name: "kill-other-shard", run: killOwner(otherSlot), needs: severalShards, errors: outageErrors},
 	{name: "stall", run: stallUntilReplaced, errors: outageErrors},
 	{name: "stall-all", run: stallAll, errors: outageErrors},
-	{name: "rolling-restart", run: rollingRestart, errors: outageErrors},
-	{name: "lost-replica", run: loseReplica, errors: []string{"NOREPLICAS"}},
+	{name: "rolling-restart", run: rollingRestart, graceful: true, errors: outageErrors},
+	{name: "remove-replica", run: removeReplica, needs: balanced, graceful: true, errors: []string{disconnected, "CLUSTERDOWN"}},
+	{name: "lost-replica", run: loseReplica, kills: true, errors: []string{"NOREPLICAS"}},
 
 	// Slots: slots_test.go.
 	{name: "add-remove-shard", run: addAndRemoveShard, needs: clustered, errors: append([]string{disconnected, "UNBLOCKED", "LOADING"}, moveErrors...)},

@@ -7,6 +7,7 @@ type layout struct {
 	replicas   int // of each primary
 	args       []string
 	skeinOnly  bool
+	balanced   bool     // clients use the proxy ports
 	safeWrites bool     // no event may lose an acknowledged write, and replicas serve no reads
 	errors     []string // like event.errors, for every event
 
@@ -19,6 +20,7 @@ var layouts = []layout{
 	{name: "standalone", replicas: 1},
 	{name: "one-shard", shards: 1, replicas: 2, prepare: letReplicasVote},
 	{name: "three-shards", shards: 3, replicas: 1},
+	{name: "balancer", shards: 3, replicas: 1, args: proxyArgs, skeinOnly: true, balanced: true, prepare: balance},
 	{name: "safe-writes", shards: 3, replicas: 1, args: []string{"--cluster-safe-writes", "yes"}, skeinOnly: true, safeWrites: true,
 		// Without enough replicas, a primary refuses writes and closes the clients whose replies wait for them.
 		errors: []string{"NOREPLICAS", disconnected, "CLUSTERDOWN The other primaries have not confirmed"}},

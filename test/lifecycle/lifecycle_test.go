@@ -19,6 +19,7 @@ var sample = map[string][]string{
 	"standalone":   {"full-memory", "full-cache-beside-queue", "settings", "scripts"},
 	"one-shard":    {"failover", "unshard"},
 	"three-shards": {"kill-other-shard"},
+	"balancer":     {"rotate-secret"},
 }
 
 func TestMain(m *testing.M) {
@@ -60,6 +61,9 @@ func runTables(t *testing.T, p proc.Program) {
 func runEvent(d *deployment, e event) {
 	selected := regexp.MustCompile(*onlyWorkloads)
 	d.traffic.expected, d.traffic.evicts = slices.Concat(e.errors, d.layout.errors), e.evicts
+	if d.traffic.graceful = e.graceful && d.layout.balanced; e.kills && d.layout.balanced {
+		d.traffic.expected = append(d.traffic.expected, disconnected)
+	}
 	defer d.traffic.stop()
 	if e.before != nil {
 		e.before(d)

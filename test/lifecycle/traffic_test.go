@@ -31,6 +31,8 @@ type traffic struct {
 	greeting atomic.Pointer[[]command] // sent on each new connection
 	expected []string                  // see event.errors
 	evicts   bool                      // see event.evicts
+	balanced bool                      // each request goes to a new entry
+	graceful bool                      // see event.graceful
 	lossless bool                      // see layout.safeWrites
 	phase    atomic.Int64              // grows when an outage begins or ends, so it is odd during one
 

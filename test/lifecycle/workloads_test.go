@@ -37,6 +37,7 @@ var workloads = []workloadRow{
 	{name: "transaction-plain", clients: 2, create: transfersBy(plainTransaction, declared)},
 	{name: "queue", clients: producers + 3, create: newQueue},
 	{name: "cache", clients: cacheClients, create: newCache},
+	{name: "caching", clients: 1, needs: balanced, create: newCaching},
 }
 
 // Workload i has its tagged keys in slot i. These are the home slots. They stay together in one

@@ -34,12 +34,13 @@ type Node struct {
 	Dir     string
 	Args    []string // directives after --port and --dir
 
-	t      testing.TB
-	procs  string // GOMAXPROCS; "": unset
-	cmd    *exec.Cmd
-	ended  chan struct{} // closed when the process was waited for
-	err    error         // of Wait; after ended
-	client *redis.Client
+	t         testing.TB
+	proxyPort int
+	procs     string // GOMAXPROCS; "": unset
+	cmd       *exec.Cmd
+	ended     chan struct{} // closed when the process was waited for
+	err       error         // of Wait; after ended
+	client    *redis.Client
 }
 
 // quiet drops the log lines of go-redis: that a killed server does not answer
@@ -109,6 +110,12 @@ func (n *Node) PID() int                { return n.cmd.Process.Pid }
 func (n *Node) Log() string             { b, _ := os.ReadFile(n.LogPath()); return string(b) }
 func (n *Node) Path(name string) string { return filepath.Join(n.Dir, name) }
 
+// OwnProxyPort in Args stands for a free port, which the node keeps when it restarts.
+const OwnProxyPort = "own-proxy-port"
+
+// ProxyAddr returns the address of that port.
+func (n *Node) ProxyAddr() string { return "127.0.0.1:" + strconv.Itoa(n.proxyPort) }
+
 // Launch starts the process and does not wait for it to answer.
 func (n *Node) Launch() {
 	n.t.Helper()
@@ -119,6 +126,12 @@ func (n *Node) Launch() {
 	if !n.Program.Bare {
 		args = append(args, "--port", strconv.Itoa(n.Port), "--dir", n.Dir, "--bind", "127.0.0.1", "--save", "", "--enable-debug-command", "yes")
 		args = append(args, n.Args...)
+		if i := slices.Index(args, OwnProxyPort); i >= 0 {
+			if n.proxyPort == 0 {
+				n.proxyPort = testport.Free(n.t)
+			}
+			args[i] = strconv.Itoa(n.proxyPort)
+		}
 	}
 	log, err := os.OpenFile(n.LogPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {

@@ -24,6 +24,8 @@ type Options struct {
 	Log    *slog.Logger
 	Repl   Replication
 	Peers  *peers.Peers // may be nil
+	// Drain closes the clients of the proxy port before the node leaves the cluster. It may be nil.
+	Drain func() (resume func())
 
 	// Moving returns an error reply while whole slots move from or to this node. May be nil.
 	Moving func() (errText string)

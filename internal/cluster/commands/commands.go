@@ -318,6 +318,9 @@ func reset(cl *Cluster, c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
+	if v := cl.bus.View(); cl.opt.Drain != nil && c.MayBlock && len(v.Nodes) > 1 && v.Myself().Slots.Empty() {
+		defer cl.opt.Drain()()
+	}
 	_, err := cl.bus.AdminFor(model.Reset{Hard: hard}, c.MayBlock)
 	if err == nil {
 		engine.SessionOf(c).Later(cl.bus.ForgetIndexes)

@@ -250,7 +250,7 @@ func (l *Logins) Recheck() {
 	}
 	l.mu.Unlock()
 	for _, s := range ended {
-		s.Kill()
+		s.Dismiss()
 	}
 }
 

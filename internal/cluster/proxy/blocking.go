@@ -99,11 +99,17 @@ func (c *Client) Feed(in []byte) (used int) {
 		select {
 		case <-b.done:
 		default:
+			if c.leaving() {
+				b.cancel()
+			}
 			return 0
 		}
 		if c.p.policies[b.spec.ID].pop != nil && c.conn.Gone() && b.took() {
 			c.CloseAfterReply() // and Close puts the elements back
 			return 0
+		}
+		if c.leaving() && b.ctx.Err() != nil && b.reply != nil && b.reply.null() {
+			b.reply = nil // it was withdrawn, and has not timed out
 		}
 		c.blocked.Store(nil)
 		b.cancel()
@@ -114,7 +120,14 @@ func (c *Client) Feed(in []byte) (used int) {
 		b.mu.Unlock()
 		c.answer(b.spec, b.reply)
 	}
-	return c.Session.Feed(in)
+	if c.leaving() && !c.Session.Parked() {
+		c.leave()
+		return 0
+	}
+	if used = c.Session.Feed(in); used == len(in) && c.blocked.Load() == nil {
+		c.gaveUp = time.Time{}
+	}
+	return used
 }
 
 func (b *blocked) took() bool { return b.reply != nil && len(b.reply.elems()) >= 2 }
@@ -145,7 +158,7 @@ func (c *Client) abandonBlocked() {
 	<-b.done
 	if pop := c.p.policies[b.spec.ID].pop; pop != nil && b.took() {
 		c.blocked.Store(&blocked{ctx: c.p.ctx, cancel: func() {}}) // so that pause does not ask for the client
-		c.troubled = time.Time{}
+		c.troubled, c.gaveUp = time.Time{}, time.Time{}
 		c.execute(c.p.request(pop.undo(b.argv, b.reply.elems())...))
 	}
 }

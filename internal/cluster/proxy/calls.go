@@ -27,11 +27,15 @@ type call struct {
 	slot       int
 	repeatable bool // it changes nothing
 	private    bool // it needs a link to itself, which the caller releases after an answer
+	manySlots  bool // it has keys in several, which the only shard may use together
+	from       signature
+	treatment  treatment
 
-	state state
-	reply reply // when answered or declined
-	err   error // when unsent or unknown
-	link  *link // the last that it was given to
+	state  state
+	reply  reply // when answered or declined
+	queued reply // likewise: the replies to before
+	err    error // when unsent or unknown
+	link   *link // the last that it was given to
 }
 
 type state uint8
@@ -63,19 +67,38 @@ func (c *call) result() reply {
 	if c.state == unknown {
 		return nil
 	}
+	if len(c.before) > 0 && c.state == answered && c.reply.failed() && !c.queued.failed() { // the client was told that all commands were queued
+		for line := range bytes.Lines(c.queued) {
+			if reply(line).failed() {
+				return errorReply("EXECABORT Transaction discarded because of: " + string(reply(line).text()))
+			}
+		}
+	}
 	return c.reply
 }
 
 // read takes the call's replies from a link. The owner repeats a refusal for the rest of a transaction,
-// so only the last one matters.
-func (c *call) read(r *bufio.Reader) (err error) {
+// so the last one tells the outcome.
+func (c *call) read(l *link, r *bufio.Reader) (err error) {
+	c.queued, c.reply = c.queued[:0], c.reply[:0]
 	for range len(c.before) + 1 {
+		if err = l.p.readInvalidations(r); err != nil {
+			return err
+		}
+		c.queued = append(c.queued, c.reply...)
 		if c.reply, err = appendReply(c.reply[:0], r); err != nil {
 			return err
 		}
 	}
-	if c.state = answered; c.reply[0] == engine.Declined {
-		c.state = declined
+	if c.state = answered; c.reply[0] != engine.Declined {
+		return nil
+	}
+	c.state = declined
+	if code, _ := c.refusal(); code == engine.CodeTooLong {
+		c.state = unknown // which closes the client
+	} else if code == codeEnded {
+		l.retired.Store(true)
+		l.p.cachesDue.Store(true)
 	}
 	return nil
 }
@@ -121,12 +144,20 @@ func (c *Client) settle(calls []*call) {
 		case code == "CROSSSLOT":
 			head.fail(errCrossSlot)
 			return
+		case code == engine.CodePaused:
+			if !c.sitOutPause() {
+				head.fail("CLUSTERDOWN The command was not run, because its shard is paused")
+				return
+			}
+		case code == "NOSCRIPT" && len(head.before) > 0:
+			head.treatment &^= needsScripts
+			c.inlineScripts(head.before)
 		case code == "NOSCRIPT":
 			if !c.inlineScript(&head.request) {
 				head.fail(code + " " + rest)
 				return
 			}
-		case head.state == unsent && errors.As(head.err, new(refusedError)):
+		case head.state == unsent && errors.As(head.err, new(refusedError)) && (c.troubled.IsZero() || time.Since(c.troubled) > guestPatience):
 			head.fail("ERR The proxy port cannot use " + head.why())
 			return
 		default:
@@ -135,6 +166,7 @@ func (c *Client) settle(calls []*call) {
 				c.redirect(head, id, code == "ASK")
 				continue
 			}
+			c.noteSilence(head)
 			if hops = 0; !c.pause() {
 				head.fail(fmt.Sprintf("CLUSTERDOWN The command was not run, because slot %d was not served within proxy-timeout: %s", head.slot, head.why()))
 				return
@@ -185,10 +217,13 @@ func (c *Client) sendAll(v *model.View, calls []*call) {
 			continue
 		}
 		n := v.Owner(one.slot)
-		if one.spec.Flags&command.MayReplicate != 0 && one != calls[0] && (len(groups) != 1 || n != v.Owner(calls[0].slot)) {
-			break // it may publish, which must not overtake writes on other nodes
+		if one != calls[0] && (len(groups) != 1 || n != v.Owner(calls[0].slot)) && one.mayPublish() {
+			break
 		}
-		if !reachable(n) {
+		if one != calls[0] && (one.manySlots || calls[0].manySlots) && v.SoleOwner() == nil {
+			break // it is about to be split, and nothing may overtake its parts
+		}
+		if !c.reaches(n) {
 			one.state, one.link, one.err = unsent, nil, nil
 			break
 		}
@@ -203,7 +238,8 @@ func (c *Client) sendAll(v *model.View, calls []*call) {
 			groups = groups[:i+1]
 			groups[i] = group{link: c.linkFor(n.ID, one), calls: groups[i].calls[:0], done: &c.replied}
 		}
-		one.state = underWay
+		c.sign(one, c.marked)
+		one.state, one.treatment = underWay, one.treatment|retried
 		groups[i].calls = append(groups[i].calls, one)
 	}
 	for i := range groups {
@@ -250,7 +286,11 @@ func (c *Client) pause() bool {
 		c.troubled = c.paused
 	}
 	waited := c.paused.Sub(c.troubled)
+	if c.outOfPatience() || waited > drainTime/2 && c.leaving() {
+		return false
+	}
 	if waited > c.p.timeout() {
+		c.gaveUp = c.paused
 		return false
 	}
 	time.Sleep(min(time.Millisecond+waited/2, 25*time.Millisecond))
@@ -263,6 +303,22 @@ func (c *Client) pause() bool {
 		return false
 	}
 	return true
+}
+
+// outOfPatience reports whether a command that arrived with the present one has just waited in vain.
+func (c *Client) outOfPatience() bool {
+	return !c.gaveUp.IsZero() && time.Since(c.gaveUp) < c.p.timeout()
+}
+
+// reaches is reachable, except for the node that such a command has waited for.
+func (c *Client) reaches(n *model.NodeView) bool {
+	return reachable(n) && !(c.outOfPatience() && n.ID == c.silent)
+}
+
+func (c *Client) noteSilence(one *call) {
+	if one.state == unsent && one.link != nil {
+		c.silent = one.link.key.node
+	}
 }
 
 // inlineScript turns EVALSHA into EVAL, if any node has the script. A client expects a script to be known

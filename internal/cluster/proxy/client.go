@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/pubsub"
+	"github.com/skeindb/skein/internal/command/tracking"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -21,6 +22,8 @@ type Conn interface {
 	Gone() bool
 	// Resumed says that the replies of a link have arrived, probably for other clients too. It is called during Feed.
 	Resumed()
+	// Exempt takes a link out of the count for maxclients.
+	Exempt()
 }
 
 // Client is a session at the proxy port. The connection calls it in place of the session.
@@ -33,28 +36,44 @@ type Client struct {
 	pin int // the slot of the selected database, or noSlot if that is sharded
 
 	// For the pipeline that is under way.
-	calls    []call
-	remote   []*call
-	groups   []group
-	replied  sync.WaitGroup
-	troubled time.Time // when it first had to wait for a shard
-	paused   time.Time // when it last did
+	forwarded []forwarded
+	remote    []*call
+	groups    []group
+	replied   sync.WaitGroup
+	troubled  time.Time // when it first had to wait for a shard
+	paused    time.Time // when it last did
+	marked    bool      // CLIENT CACHING applies to the command that runs by itself
 
-	tx       transaction
-	written  written
-	feeds    *feeds // nil until needed
-	monitors atomic.Bool
-	blocked  atomic.Pointer[blocked]
-	relay    atomic.Pointer[relay] // nil until needed
-	relayed  bool                  // this is the primary's end of a relay
-	forward  *command.Spec         // CLUSTER FORWARD, at that end
+	// Commands that arrive together wait for proxy-timeout only once.
+	gaveUp time.Time    // when one of them did
+	silent model.NodeID // the last node that one could not be sent to
+
+	signature    signature               // nil after the name may have changed
+	caching      *caching                // nil without CLIENT TRACKING
+	redirectNode atomic.Pointer[linkKey] // set if its REDIRECT names a client of another node
+	dismissed    atomic.Bool
+	heldBack     atomic.Bool // by CLIENT PAUSE
+	watchedKeys  atomic.Int32
+
+	tx         transaction
+	written    written
+	feeds      *feeds // nil until needed
+	monitors   atomic.Bool
+	blocked    atomic.Pointer[blocked]
+	relay      atomic.Pointer[relay] // nil until needed
+	relayed    bool                  // this is the primary's end of a relay
+	forward    *command.Spec         // CLUSTER FORWARD, at that end
+	relayedFor signature             // likewise; nil if the other end is an older node
 }
 
-// Serve makes a new session a client of the proxy port.
+// Open returns a session whose ID is unique in the cluster.
+func (p *Proxy) Open(conn engine.Conn) *engine.Session { return p.o.Engine.OpenAbove(p.idBase, conn) }
+
+// Serve makes a session from Open a client of the proxy port.
 func (p *Proxy) Serve(s *engine.Session, conn Conn) *Client {
 	p.start()
 	c := &Client{Session: s, p: p, conn: conn, lane: int(s.ID) % p.lanes}
-	s.SetDispatcher(c, engine.DispatchOptions{})
+	s.SetDispatcher(c, engine.DispatchOptions{Caching: tracking.Remote{Exists: c.findRedirect}})
 	s.Subscriber().SetRole(pubsub.Proxied)
 	return c
 }
@@ -72,6 +91,7 @@ func (c *Client) Close() {
 		c.endRelay(r)
 	}
 	c.abandonBlocked()
+	c.stopCaching()
 	c.endTransaction()
 	c.closeFeeds()
 	c.Session.Close()
@@ -88,9 +108,22 @@ func (c *Client) OnDatabase(spec *command.Spec) bool { return c.p.policies[spec.
 
 // Dispatch implements engine.Dispatcher.
 func (c *Client) Dispatch(b engine.Batch) (i int) {
+	if c.caching != nil {
+		c.caching.hold(true)
+	}
 	for i < b.Len() && !b.Stopped() {
+		if c.dismissed.Load() {
+			c.CloseAfterReply()
+			break
+		}
+		if i > 0 && b.Full() && is(b, i, command.BeginsMulti) && endOfTransaction(b, i) == b.Len() {
+			break // the next batch may have the whole transaction
+		}
 		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch(), acl.StandingOf(c.Session)}, time.Time{}
 		c.pin = c.p.pinOf(c.db)
+		if c.caching != nil && c.caching.identity != c.identity {
+			c.caching.register(false)
+		}
 		if r := c.relay.Load(); r != nil {
 			i = c.passCommands(r, b, i)
 		} else if c.relayed {
@@ -101,6 +134,9 @@ func (c *Client) Dispatch(b engine.Batch) (i int) {
 		} else if c.single(b, i); c.relay.Load() == nil {
 			i++
 		}
+	}
+	if k := c.caching; k != nil {
+		b.WithReplies(func() { k.hold(false) })
 	}
 	if !c.Parked() {
 		c.noteLocalWrites(b)
@@ -142,95 +178,6 @@ func join(a, b int) int {
 	return manySlot
 }
 
-// plainSlot returns the slot of command i if the command only needs to get there, and otherwise a negative number.
-func (c *Client) plainSlot(b engine.Batch, i int) int {
-	spec, argv := b.Command(i)
-	if spec == nil {
-		return noSlot
-	}
-	if p := &c.p.policies[spec.ID]; p.local || p.run != nil || p.refuse != "" || spec.Flags&command.Blocking != 0 {
-		return noSlot
-	}
-	if slot, ok := b.OnlyKey(i); ok && c.pin == noSlot {
-		return slot
-	}
-	if !spec.ArityOK(len(argv)) {
-		return noSlot
-	}
-	return c.slotOf(request{spec, argv})
-}
-
-// pipeline runs the plain commands from an index on, and returns the index of the next. Those for other
-// nodes are sent together. One view decides which these are, so the commands of a slot all take the same way.
-func (c *Client) pipeline(b engine.Batch, from int) int {
-	if c.tx.open {
-		return from
-	}
-	v := c.p.o.View()
-	var room [128]int32
-	at := room[:0] // the index of each call
-	end, local := from, false
-	for ; end < b.Len(); end++ {
-		slot := c.plainSlot(b, end)
-		if slot < 0 {
-			break
-		}
-		if int(v.Owners[slot]) == v.Me {
-			local = true
-			continue
-		}
-		spec, argv := b.Command(end)
-		if local && spec.Flags&command.MayReplicate != 0 || !b.Valid(end) { // it may publish, so it waits for earlier writes
-			break
-		}
-		if len(at) == len(c.calls) {
-			c.calls = append(c.calls, call{})
-		}
-		one := &c.calls[len(at)]
-		one.request, one.slot, one.state = request{spec, argv}, slot, fresh
-		one.repeatable, at = one.request.repeatable(), append(at, int32(end))
-	}
-	c.remote = c.remote[:0]
-	for n := range at {
-		c.remote = append(c.remote, &c.calls[n])
-	}
-	i := from
-	for n, one := range c.remote {
-		if i = c.runHere(b, i, int(at[n])); i == from && from > 0 {
-			b.Flush()
-		}
-		if b.Stopped() {
-			return i
-		}
-		if !one.settled() {
-			b.BeforeWait()
-		}
-		c.settle(c.remote[n:])
-		c.conn.Resumed()
-		c.answer(one.spec, one.result())
-		if one.argv = nil; cap(one.reply) > keepBuffer/len(c.calls) {
-			one.reply = nil
-		}
-		i++
-	}
-	return c.runHere(b, i, end)
-}
-
-// runHere runs plain commands on this node, and forwards those that it declines.
-func (c *Client) runHere(b engine.Batch, i, end int) int {
-	for why := ""; i < end && !b.Stopped(); c.awaitReader() {
-		if i, why = b.Try(i, end, false); why != "" {
-			if b.Flush(); b.Stopped() {
-				break
-			}
-			spec, argv := b.Command(i)
-			c.answer(spec, c.do(newCall(request{spec, argv}, c.plainSlot(b, i))))
-			i++
-		}
-	}
-	return i
-}
-
 // single runs a command that is not plain. All earlier commands have ended. If it starts a relay, the
 // command has yet to be sent.
 func (c *Client) single(b engine.Batch, i int) {
@@ -248,6 +195,8 @@ func (c *Client) single(b engine.Batch, i int) {
 		}
 	}
 	r, p := request{spec, argv}, &c.p.policies[spec.ID]
+	c.marked = c.Cache().Marked()
+	c.signed() // now, because several goroutines may sign the calls
 	if p.local && !c.tx.open {
 		if failure := c.refusedListener(r); failure != nil {
 			c.answer(spec, failure)
@@ -266,11 +215,15 @@ func (c *Client) single(b engine.Batch, i int) {
 		c.answer(spec, errorReply(p.refuse))
 	case c.tx.open && p.step == queues:
 		c.answer(spec, c.enqueue(r))
+	case spec.Proxy == command.Tracks:
+		c.track(b, i)
 	case p.local && p.run == nil:
 		if p.listens && c.feeds != nil {
 			c.feeds.catchUp()
 		}
+		c.signature = nil
 		if b.Run(i); p.resets {
+			c.stopCaching()
 			c.endTransaction()
 			c.closeFeeds()
 		}
@@ -280,6 +233,11 @@ func (c *Client) single(b engine.Batch, i int) {
 	default:
 		if c.noteLocalWrites(b) {
 			b.Flush()
+		}
+		for b.Show(i); c.pausedHere(r) && !b.Stopped(); {
+			if b.Flush(); !c.sitOutPause() {
+				c.CloseAfterReply()
+			}
 		}
 		if b.Stopped() {
 			return

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,15 +47,18 @@ const keepBuffer = 64 << 10
 
 // link is a connection on which this node forwards commands. Replies come in the order of the groups.
 type link struct {
-	p     *Proxy
-	key   linkKey
-	ctx   context.Context
-	close context.CancelCauseFunc
-	wake  chan struct{} // for the writer
-	peer  atomic.Pointer[peer]
+	p         *Proxy
+	key       linkKey
+	ctx       context.Context
+	close     context.CancelCauseFunc
+	wake      chan struct{} // for the writer
+	peer      atomic.Pointer[peer]
+	connected chan struct{} // closed once peer is set
+	retired   atomic.Bool   // its login has ended
 
 	mu      sync.Mutex
 	out     []byte   // the requests of unsent
+	callers []byte   // and their clients
 	unsent  []*group // the writer has not taken them yet
 	sent    []*group // the reader has not taken them yet
 	stopped bool     // both have ended
@@ -69,6 +73,7 @@ type link struct {
 type peer struct {
 	session string // its client ID
 	runID   string
+	current bool     // it is newer than release 0.4.0
 	raw     net.Conn // without the login's protection of messages
 }
 
@@ -89,12 +94,25 @@ var (
 type refusedError struct{ error }
 
 func newLink(p *Proxy, key linkKey) *link {
-	l := &link{p: p, key: key, wake: make(chan struct{}, 1)}
+	l := &link{p: p, key: key, wake: make(chan struct{}, 1), connected: make(chan struct{})}
 	l.ctx, l.close = context.WithCancelCause(p.ctx)
 	return l
 }
 
 func (l *link) open() bool { return l.ctx.Err() == nil }
+
+func (l *link) usable() bool { return l.open() && !l.retired.Load() }
+
+// current reports whether the other node is known to be newer than release 0.4.0.
+func (l *link) current() bool { return l.peer.Load() != nil && l.peer.Load().current }
+
+func (l *link) awaitCurrent() bool {
+	select {
+	case <-l.connected:
+	case <-l.ctx.Done():
+	}
+	return l.current()
+}
 
 // send queues a group. The link owns it and its calls until g.done is signalled.
 func (l *link) send(g *group) {
@@ -108,7 +126,7 @@ func (l *link) send(g *group) {
 		l.abandon(g, unsent)
 		return
 	}
-	l.out = l.p.appendGroup(l.out, g)
+	l.out, l.callers = l.p.appendGroup(l.out, g), appendCallers(l.callers, g)
 	if l.unsent = append(l.unsent, g); len(l.unsent) == 1 {
 		select {
 		case l.wake <- struct{}{}:
@@ -118,13 +136,15 @@ func (l *link) send(g *group) {
 }
 
 // do sends calls as one group, and waits for their outcome.
-func (l *link) do(flags string, calls ...*call) {
+func (l *link) do(flags string, calls ...*call) { l.start(flags, calls...).done.Wait() }
+
+func (l *link) start(flags string, calls ...*call) *group {
 	for _, c := range calls {
 		c.state = underWay
 	}
 	g := &group{link: l, calls: calls, flags: flags, done: new(sync.WaitGroup)}
 	l.send(g)
-	g.done.Wait()
+	return g
 }
 
 // run is the life of a link.
@@ -133,6 +153,7 @@ func (l *link) run() {
 	conn, peer, err := l.p.connect(l.ctx, l.key, linkName)
 	if err == nil {
 		l.peer.Store(peer)
+		close(l.connected)
 		var writer sync.WaitGroup
 		writer.Go(func() { l.close(l.write(conn)) })
 		unanswered, err = l.read(bufio.NewReaderSize(progress{conn, &l.moved}, 16<<10))
@@ -171,7 +192,7 @@ func (l *link) abandon(g *group, outcome state) {
 }
 
 func (l *link) write(conn net.Conn) error {
-	var buf []byte
+	var buf, head []byte
 	for {
 		select {
 		case <-l.wake:
@@ -185,10 +206,15 @@ func (l *link) write(conn net.Conn) error {
 		}
 		l.mu.Lock()
 		buf, l.out = l.out, buf[:0]
+		if head = head[:0]; l.current() {
+			head = resp.AppendBulk(append(head, "*4\r\n$7\r\nCLUSTER\r\n$7\r\nFORWARD\r\n$7\r\nCALLERS\r\n"...), l.callers)
+		}
+		l.callers = l.callers[:0]
 		l.sent = append(l.sent, l.unsent...)
 		clear(l.unsent)
 		l.unsent = l.unsent[:0]
 		l.mu.Unlock()
+		buf = slices.Insert(buf, 0, head...)
 		if _, err := conn.Write(buf); err != nil {
 			return err
 		}
@@ -201,7 +227,7 @@ func (l *link) write(conn net.Conn) error {
 // read passes replies to their calls until the link fails.
 func (l *link) read(r *bufio.Reader) (unanswered []*group, err error) {
 	for groups := []*group(nil); ; clear(groups) {
-		if _, err := r.Peek(1); err != nil {
+		if err := l.p.readInvalidations(r); err != nil {
 			return nil, err
 		}
 		l.mu.Lock()
@@ -212,7 +238,7 @@ func (l *link) read(r *bufio.Reader) (unanswered []*group, err error) {
 		}
 		for i, g := range groups {
 			for _, c := range g.calls {
-				if err := c.read(r); err != nil {
+				if err := c.read(l, r); err != nil {
 					return groups[i:], err
 				}
 				c.link = l
@@ -249,8 +275,8 @@ func (l *link) check(v *model.View) {
 	}
 }
 
-// connect opens a connection for forwarded commands. It is closed when ctx ends.
-func (p *Proxy) connect(ctx context.Context, key linkKey, name string) (conn net.Conn, _ *peer, err error) {
+// connect opens a connection for forwarded commands. It is closed when ctx ends. name is the end of HELLO.
+func (p *Proxy) connect(ctx context.Context, key linkKey, name ...string) (conn net.Conn, _ *peer, err error) {
 	setup, cancel := context.WithTimeout(ctx, min(p.timeout(), p.o.Config.NodeTimeout()))
 	defer cancel()
 	v := p.o.View()
@@ -279,7 +305,7 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name string) (conn net
 			return nil, nil, err
 		}
 	}
-	reply, err := resp.NewReader(conn).Do(conn, hello(key, name)...)
+	reply, err := resp.NewReader(conn).Do(conn, append(hello(key), name...)...)
 	switch {
 	case err != nil:
 		return nil, nil, err
@@ -288,5 +314,5 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name string) (conn net
 	case len(reply.Elems) < 2:
 		return nil, nil, errMalformed
 	}
-	return conn, &peer{reply.Elems[0].Text(), reply.Elems[1].Text(), raw}, nil
+	return conn, &peer{reply.Elems[0].Text(), reply.Elems[1].Text(), len(reply.Elems) > 2, raw}, nil
 }

@@ -40,6 +40,7 @@ func (c *Client) multi(request) reply {
 		return errorReply("ERR MULTI calls can not be nested")
 	}
 	c.tx.open = true
+	c.ShowQueue(0, 0)
 	return okReply()
 }
 
@@ -68,6 +69,8 @@ func (c *Client) endTransaction() {
 		})
 	}
 	c.tx = transaction{}
+	c.ShowQueue(-1, 0)
+	c.watchedKeys.Store(0)
 }
 
 func (c *Client) enqueue(r request) reply {
@@ -86,6 +89,7 @@ func (c *Client) enqueue(r request) reply {
 		return nil
 	}
 	c.tx.queue = append(c.tx.queue, request{r.spec, cloneArgs(r.argv)})
+	c.ShowQueue(len(c.tx.queue), c.tx.bytes)
 	return reply("+QUEUED\r\n")
 }
 
@@ -104,9 +108,11 @@ func (c *Client) watch(r request) reply {
 		one.private = true
 		if c.do(one); one.state == answered {
 			t.watcher, t.watched = one.link, slot
+			c.watchedKeys.Store(int32(len(r.argv) - 1))
 		}
 		return one.result()
 	}
+	c.watchedKeys.Add(int32(len(r.argv) - 1))
 	if t.watched = slot; !c.onWatcher(one) || one.state != answered {
 		t.changed = true
 		return okReply()
@@ -121,7 +127,7 @@ func (c *Client) onWatcher(one *call) (sent bool) {
 	if c.tx.changed || owner == nil || l.key != (linkKey{owner.ID, c.identity, privateLane}) {
 		return false
 	}
-	l.do("", one)
+	l.do("", c.sign(one, c.marked))
 	return true
 }
 

@@ -27,21 +27,24 @@ func (c *Client) askNodes(r request) []reply {
 func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeView) bool) (replies []reply) {
 	r.argv = cloneArgs(r.argv) // a call may outlast the command
 	nodes, lane := c.p.o.View().Nodes, c.lane
-	if r.spec.Group == command.Scripting && r.spec.Flags&command.AllowBusy != 0 {
-		lane = privateLane // the shared link may be waiting for the script
+	if r.spec.Group == command.Scripting && r.spec.Flags&command.AllowBusy != 0 || r.spec.Group == command.Connection {
+		lane = privateLane // the shared link may be waiting for the script, or for the client
 	}
 	results, asked := make(chan *call, len(nodes)), 0
 	for _, n := range nodes {
 		if !reachable(n) || !which(n) {
 			continue
 		}
-		l, one := c.p.link(linkKey{n.ID, c.identity, lane}), newCall(r, noSlot)
+		l, one := c.p.link(linkKey{n.ID, c.identity, lane}), c.sign(newCall(r, noSlot), false)
 		if l.stalled.Load() && limit == patience && lane >= 0 {
 			continue
 		}
 		asked++
 		c.p.spawn(func() {
-			if l.do("", one); lane == privateLane {
+			if !c.p.policies[r.spec.ID].onClients || l.awaitCurrent() {
+				l.do("", one)
+			}
+			if lane == privateLane {
 				c.p.release(l)
 			}
 			results <- one
@@ -187,12 +190,7 @@ func (c *Client) info(r request) reply {
 			text = append(text, line...)
 		}
 	}
-	w := resp.Writer{Proto: 2}
-	if c.resp3 {
-		w.Proto = 3
-	}
-	w.VerbatimBytes("txt", text)
-	return w.Buf
+	return c.textReply(text)
 }
 
 func (c *Client) appendKeyspace(dst []byte) []byte {

@@ -1,8 +1,10 @@
 package proxy
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -14,8 +16,14 @@ import (
 
 // A link carries ordinary commands, and these forms of CLUSTER FORWARD:
 //
-//	HELLO user db flags name
-//	                      begins the link, after the login. Replies with the client ID and the run ID.
+//	HELLO user db flags name [signature]
+//	                      begins the link, after the login. Replies with the client ID, the run ID and,
+//	                      except in release 0.4.0, a version. That release lacks the next four forms.
+//	CALLERS list          the clients of the next commands (callers.go). No reply.
+//	TRACK id <ON | NOLOOP | OFF> [prefix...]
+//	                      registers or removes a stand-in for a caching client (standins.go)
+//	FIND id               the node's ID if it has that client of the proxy port, otherwise null
+//	TELL id [key...]      likewise, and gives the client a redirected invalidation
 //	GROUP n flags         the next n commands are a group. No reply. Any other command is a group by itself.
 //	DENIED                on a relay: stands for a command that the user may not run at the other end
 //	SLOTS [command...]    the slots that the node serves, and those that move key by key, as bitmaps.
@@ -35,23 +43,25 @@ const (
 	flagRelay   = "r" // HELLO: see relay.go
 	flagRESP3   = "3" // HELLO
 	flagNoTouch = "t" // HELLO
+	flagCurrent = "c" // HELLO: the node knows codeEnded and the codes of engine/forwarded.go
 	flagAsking  = "a" // GROUP: as after ASKING
 	flagWait    = "w" // GROUP: WAIT covers all writes of the node so far
 
 	codeSkipped = "SKIPPED" // an earlier command of the group was declined, or the replies are long
+	codeEnded   = "ENDED"   // the login of the link has ended
 
 	maxGroupReplies = 4 << 20
 	awaitMillis     = 1000
 )
 
-func hello(key linkKey, name string) []string {
+func hello(key linkKey) []string {
 	flags := string(key.standing)
-	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch} {
+	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch, key.lane >= privateLane} {
 		if set {
-			flags += []string{flagShared, flagFeed, flagRelay, flagRESP3, flagNoTouch}[i]
+			flags += []string{flagShared, flagFeed, flagRelay, flagRESP3, flagNoTouch, flagCurrent}[i]
 		}
 	}
-	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags, name}
+	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags}
 }
 
 func (p *Proxy) appendGroup(dst []byte, g *group) []byte {
@@ -89,6 +99,10 @@ type owner struct {
 	user     string
 	standing acl.Standing
 	forward  *command.Spec
+	self     bool // the link comes from this node
+	current  bool // see flagCurrent
+	ended    atomic.Bool
+	callers
 
 	// The present group.
 	left    int
@@ -109,9 +123,14 @@ func (o *owner) Dispatch(b engine.Batch) (i int) {
 	for i < b.Len() && !b.Stopped() {
 		spec, argv := b.Command(i)
 		if o.left == 0 {
-			if o.asking, o.began, o.refusal = false, b.Replied(), nil; o.beginGroup(spec, argv) {
+			if o.asking, o.began, o.refusal = false, b.Replied(), nil; o.takeCallers(spec, argv) || o.beginGroup(spec, argv) {
 				i++
 				continue
+			}
+		}
+		if o.commands == 0 {
+			if o.nextCaller(b); b.Stopped() {
+				break
 			}
 		}
 		if o.refusal == nil && b.Replied()-o.began > maxGroupReplies && !o.s.InMulti() {
@@ -129,7 +148,7 @@ func (o *owner) Dispatch(b engine.Batch) (i int) {
 			}
 			next++
 		}
-		o.left, i = max(0, o.left-(next-i)), next
+		o.left, o.commands, i = max(0, o.left-(next-i)), max(0, o.commands-(next-i)), next
 	}
 	return i
 }
@@ -153,6 +172,9 @@ func (o *owner) run(b engine.Batch, i int) (next int) {
 	end := i + 1
 	switch {
 	case spec == nil:
+	case o.ended.Load():
+		o.decline(b, i, codeEnded+" the login between the nodes has ended")
+		return i
 	case !o.admits(spec, argv):
 		o.decline(b, i, errNoAuth)
 		return i
@@ -162,8 +184,11 @@ func (o *owner) run(b engine.Batch, i int) (next int) {
 	case o.asking && o.p.policies[spec.ID].step == watches: // the transaction's other keys may not be here yet
 		o.decline(b, i, "TRYAGAIN")
 		return i
+	case o.treatment&needsScripts != 0 && spec.Proxy == command.ScriptByHash && spec.ArityOK(len(argv)) && spec.Program(argv) == nil:
+		o.decline(b, i, "NOSCRIPT")
+		return i
 	case spec.HasKeys() && spec.Flags&command.NoMandatoryKeys == 0:
-		for ; end < b.Len() && (o.left == 0 || end < i+o.left); end++ {
+		for ; end < b.Len() && (o.left == 0 || end < i+o.left) && (o.commands == 0 || end < i+o.commands) && o.treatment&needsScripts == 0; end++ {
 			if _, ok := b.OnlyKey(end); !ok {
 				break
 			}
@@ -213,7 +238,7 @@ func (o *owner) withNodeID(why string) string {
 func Spec(p *Proxy) *command.Spec {
 	return &command.Spec{Name: "forward", Group: command.Cluster, Since: "8.0.0", Arity: -3,
 		Flags: command.NoScript | command.NoMulti | command.Loading | command.Stale | command.AllowBusy | command.SkipMonitor | command.SkipSlowlog |
-			command.NoMandatoryKeys | command.Peers | command.Internal | command.OwnRights,
+			command.NoMandatoryKeys | command.Peers | command.Internal | command.OwnRights | command.AllowPaused,
 		Keys: []command.KeySpec{{Flags: command.RO, Unknown: true, Keyword: "AWAIT"}},
 		FindKeys: func(argv [][]byte, visit func(int, command.KeyFlags)) bool {
 			for i := 4; i < len(argv) && command.Word(argv[2], "await"); i++ {
@@ -280,17 +305,24 @@ func (p *Proxy) accept(c *command.Ctx) {
 	if has(flagFeed) {
 		s.Subscriber().SetRole(pubsub.Feed)
 	}
-	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), standing: standing, forward: c.Spec}
+	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), standing: standing, forward: c.Spec, self: self, current: has(flagCurrent)}
 	if has(flagRelay) {
 		s.LogOffset = p.o.LogOffset() // WAIT covers the client's earlier writes
-		d = &Client{Session: s, p: p, conn: s.Conn().(Conn), relayed: true, forward: c.Spec}
+		far := &Client{Session: s, p: p, conn: s.Conn().(Conn), relayed: true, forward: c.Spec}
+		if d = far; len(c.Argv) > 7 {
+			far.relayedFor = bytes.Clone(c.Arg(7))
+		}
+	}
+	if s.Conn().(Conn).Exempt(); has(flagCurrent) {
+		s.Conn().SetClass(engine.ClassLink)
 	}
 	s.SetName(c.Arg(6))
 	s.SetDispatcher(d,
-		engine.DispatchOptions{Forwarded: true, NoBlock: has(flagShared), NoTouch: has(flagNoTouch), RESP3: has(flagRESP3)})
-	c.Array(2)
+		engine.DispatchOptions{Forwarded: true, Link: has(flagCurrent), NoBlock: has(flagShared), NoTouch: has(flagNoTouch), RESP3: has(flagRESP3)})
+	c.Array(3)
 	c.Int(s.ID)
 	c.BulkString(p.o.RunID)
+	c.Int(1)
 }
 
 // serve runs the other forms. Each tells no more than the user could find out with ordinary commands.
@@ -312,6 +344,21 @@ func (o *owner) serve(c *command.Ctx) {
 		o.count(c)
 	case is("await", 2):
 		o.await(c)
+	case is("track", 2) && (len(c.Argv) == 5 || may("client", "tracking", "on")):
+		id, _ := command.ParseInt(c.Arg(3))
+		o.p.standIns.track(o.s, max(id, 1), c.Arg(4), c.Argv[5:])
+		c.OK()
+	case is("find", 1), is("tell", 1):
+		id, _ := command.ParseInt(c.Arg(3))
+		s := e.Client(id)
+		if s == nil || !lists(s, false) {
+			c.Null()
+			return
+		}
+		if is("tell", 1) {
+			s.Cache().Deliver(true, c.Argv[4:])
+		}
+		c.BulkString(o.p.o.View().Myself().ID.String())
 	case is("unblock", 1):
 		id, _ := command.ParseInt(c.Arg(3))
 		if s := e.Client(id); s != nil {

@@ -5,19 +5,20 @@ import "github.com/skeindb/skein/internal/command"
 // policy says how the proxy treats a command. By the zero value, it runs at the owner of its keys or, if it
 // has none, at the primary of this node's shard.
 type policy struct {
-	local   bool                                     // it is about the connection, and runs on this node
-	refuse  string                                   // the error reply
-	run     func(*Client, request) reply             // runs it in another way; a nil reply closes the connection
-	split   func(parts []*call, order []place) reply // merges the replies, if it may be split by slot
-	pop     *pop
-	step    step   // in a transaction
-	inline  string // the command that takes the script itself, not its hash
-	wide    bool   // it is about all shards, so a transaction cannot have it if there are several
-	onDB    bool   // even without keys, it runs where an unsharded database is
-	anyNode bool   // replicas answer it too
-	listens bool   // it changes subscriptions
-	resets  bool
-	logsIn  bool // it may change the user
+	local     bool                                     // it is about the connection, and runs on this node
+	refuse    string                                   // the error reply
+	run       func(*Client, request) reply             // runs it in another way; a nil reply closes the connection
+	split     func(parts []*call, order []place) reply // merges the replies, if it may be split by slot
+	pop       *pop
+	step      step   // in a transaction
+	inline    string // the command that takes the script itself, not its hash
+	wide      bool   // it is about all shards, so a transaction cannot have it if there are several
+	onDB      bool   // even without keys, it runs where an unsharded database is
+	anyNode   bool   // replicas answer it too
+	listens   bool   // it changes subscriptions
+	resets    bool
+	onClients bool // release 0.4.0 would apply it to the wrong connections
+	logsIn    bool // it may change the user
 	// stateless is set for a local command that any node can run as part of a transaction.
 	stateless bool
 	selects   bool
@@ -46,7 +47,13 @@ func newPolicies(t *command.Table) []policy {
 		command.ChangesRole:  {refuse: errNotHere + "this command, because the cluster chooses its primaries. Use skein cluster failover or skein import"},
 		command.NeedsSession: {refuse: errNotHere + "this command with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true},
 		command.Replicates:   {refuse: errNotHere + "replication with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true, streams: true},
-		command.Tracks:       {refuse: errNotHere + "client-side caching with several shards, with REDIRECT, or after SUBSCRIBE or WATCH. Turn it off in the client, or use a cluster client", session: true, clientOption: "redirect"},
+		command.Tracks:       {local: true, session: true, clientOption: "redirect"},
+		command.MarksCaching: {local: true},
+
+		command.ListsClients:  {local: true, anyNode: true, onClients: true, run: (*Client).listClients},
+		command.EndsClients:   {local: true, anyNode: true, onClients: true, run: (*Client).endClients},
+		command.PausesClients: {local: true, anyNode: true, run: (*Client).pauseClients},
+		command.UsesCursor:    {run: (*Client).findCursor},
 
 		command.BeginsMulti:   {step: begins, run: (*Client).multi},
 		command.CommitsMulti:  {step: commits, run: (*Client).exec},

@@ -12,8 +12,9 @@
 //   - A client has at most one group of calls under way to a node. Once the owner declines a call, it
 //     declines the rest of the group, so no later command overtakes the one that is sent again.
 //
-// Read client.go (pipelines), calls.go (sending and resending), link.go, owner.go (the other end of a link,
-// and the protocol), policy.go (how each command is treated). The other files each serve some commands.
+// Read client.go, pipeline.go, calls.go (sending and resending), link.go, owner.go (the other end of a link,
+// and the protocol), callers.go (whose command it is), policy.go (how each command is treated), drain.go.
+// The other files each serve some commands.
 //
 // A Client belongs to its connection's goroutine, which waits for the replies. While a command blocks, it
 // belongs to that command's goroutine (blocking.go). Each link has a reader and a writer. No lock of this
@@ -26,6 +27,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
@@ -71,6 +73,12 @@ type Proxy struct {
 	watches map[watchKey]*keyWatch
 	viewers map[viewer]struct{}
 
+	idBase    int64
+	draining  atomic.Int32 // calls of Drain in force
+	standIns  standIns
+	caches    sync.Map    // client ID → *caching
+	cachesDue atomic.Bool // a registration may have been lost
+
 	replicas sync.Map // the client IDs of relays that may replicate from this node
 }
 
@@ -93,6 +101,7 @@ func (p *Proxy) unwatchView(v viewer) {
 func New(ctx context.Context, o Options) *Proxy {
 	p := &Proxy{o: o, lanes: min(max(1, runtime.GOMAXPROCS(0)/2), 16), links: map[*link]struct{}{}, shared: map[linkKey]*link{},
 		idle: map[linkKey][]*link{}, watches: map[watchKey]*keyWatch{}, viewers: map[viewer]struct{}{}}
+	p.idBase, p.standIns.byID = newIDBase(), map[int64]*standIn{}
 	p.ctx, p.stop = context.WithCancel(ctx)
 	return p
 }
@@ -159,7 +168,7 @@ func (p *Proxy) link(key linkKey) *link {
 	p.mu.RLock()
 	l := p.shared[key]
 	p.mu.RUnlock()
-	if l != nil && l.open() {
+	if l != nil && l.usable() {
 		return l
 	}
 	p.mu.Lock()
@@ -167,7 +176,7 @@ func (p *Proxy) link(key linkKey) *link {
 	if idle := p.idle[key]; len(idle) > 0 {
 		l, p.idle[key] = idle[len(idle)-1], idle[:len(idle)-1]
 	}
-	if l != nil && l.open() {
+	if l != nil && l.usable() {
 		p.mu.Unlock()
 		return l
 	}
@@ -184,7 +193,7 @@ func (p *Proxy) link(key linkKey) *link {
 func (p *Proxy) release(l *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l.open() {
+	if l.usable() {
 		p.idle[l.key] = append(p.idle[l.key], l)
 	}
 }
@@ -195,6 +204,9 @@ func (p *Proxy) forget(l *link) {
 	defer p.mu.Unlock()
 	if delete(p.links, l); p.shared[l.key] == l {
 		delete(p.shared, l.key)
+	}
+	if l.key.lane >= 0 {
+		p.cachesDue.Store(true)
 	}
 	if p.idle[l.key] = slices.DeleteFunc(p.idle[l.key], func(o *link) bool { return o == l }); len(p.idle[l.key]) == 0 {
 		delete(p.idle, l.key)
@@ -210,7 +222,7 @@ const (
 func (p *Proxy) supervise() {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
-	for {
+	for old, ticks := p.o.View(), 0; ; ticks++ {
 		select {
 		case <-p.ctx.Done():
 			return
@@ -230,6 +242,10 @@ func (p *Proxy) supervise() {
 			viewer.check(v)
 		}
 		p.mu.RUnlock()
+		p.checkCaches(old, v)
+		if old = v; ticks%10 == 0 {
+			p.standIns.sweep(p.o.Engine)
+		}
 	}
 }
 

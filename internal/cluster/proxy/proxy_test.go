@@ -131,12 +131,13 @@ func TestCommandsCoverTheCluster(t *testing.T) {
 			{"WATCH a; INCR a; MULTI; INCR a; EXEC", "OK; 5; OK; QUEUED; nil"},
 			{"WATCH a; MULTI; INCR a; PING; EXEC", "OK; OK; QUEUED; QUEUED; [6 PONG]"},
 			{`EVAL "redis.call('INCR', KEYS[1]) return {err='TRYAGAIN x'}" 1 a; GET a`, "TRYAGAIN x; 7"},
-			{`SCRIPT FLUSH; EVALSHA $ 1 a; EVAL "return 1" 1 c; EVALSHA $ 1 b; SCRIPT EXISTS $ 0`, "OK; NOSCRIPT ...; 1; 1; [1 0]"},
+			{"SCRIPT FLUSH; EVALSHA $ 1 a", "OK; NOSCRIPT ..."},
+			{`EVAL "return 1" 1 c; EVALSHA $ 1 b; SCRIPT EXISTS $ 0`, "1; 1; [1 0]"},
 			{"MULTI; EVALSHA $ 1 a; EXEC; SCRIPT KILL", "OK; QUEUED; [1]; NOTBUSY ..."},
 			{`FUNCTION LOAD "#!lua name=l\nredis.register_function('f', function() return 7 end)"; FCALL f 1 a; FCALL f 1 b; FUNCTION DELETE l`, "l; 7; 7; OK"},
 			{"DEL a b c x; BLPOP a b 0.01; BLPOP a 0.01; BLPOP a b x", "3; nil; nil; ERR timeout ..."},
 			{"RPUSH c 1 2; BLMPOP 0 2 a c RIGHT COUNT 2", "2; [c [2 1]]"},
-			{"CLIENT TRACKING ON; PSYNC ? -1; SWAPDB 0 1", "ERR The proxy port does not ...; ERR The proxy port does not ...; ERR The proxy port does not ..."},
+			{"PSYNC ? -1; SWAPDB 0 1", "ERR The proxy port does not ...; ERR The proxy port does not ..."},
 			{"ZADD a 1 m; HELLO 3; ZRANGE a 0 0 WITHSCORES", "1; ...; [[m 1]]"},
 		} {
 			c.want(strings.ReplaceAll(row[0], "$", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"), row[1])
@@ -253,12 +254,13 @@ func TestUnknownOutcomeClosesTheConnection(t *testing.T) {
 	t.Parallel()
 	nodes := skeintest.Cluster(t, 3, 0).Nodes()
 	c, owner := dial(t, nodes[0].ProxyAddr()), dial(t, nodes[2].Addr())
-	owner.want("CLIENT PAUSE 60000 WRITE", "OK")
+	nodes[2].Delay("incr", 10*time.Second, 1)
 	c.send("PING; INCR a")
 	for len(nodes[2].Calls("incr")) == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	owner.want("CLIENT KILL TYPE normal; CLIENT UNPAUSE", "...; OK")
+	owner.want("MULTI; CLIENT KILL TYPE normal; EXEC", "OK; QUEUED; [...]") // which does not wait for the command
+	nodes[2].Advance(10 * time.Second)
 	c.hears("PONG")
 	c.hears("closed")
 }
@@ -340,13 +342,14 @@ func TestBlockingPops(t *testing.T) {
 	for _, keys := range []string{"a", "b a"} {
 		// The pop is under way when its client leaves.
 		c.want("RPUSH a 1 2", "2")
-		owner.want("CONFIG RESETSTAT; CLIENT PAUSE 60000 WRITE", "OK; OK")
+		owner.want("CONFIG RESETSTAT", "OK")
+		nodes[2].Delay("blpop", 10*time.Second, 1)
 		leaver, pops := dial(t, nodes[0].ProxyAddr()), len(nodes[2].Calls("blpop"))
 		for leaver.send("BLPOP " + keys + " 0"); len(nodes[2].Calls("blpop")) == pops; {
 			time.Sleep(time.Millisecond)
 		}
 		leaver.Close()
-		owner.want("CLIENT UNPAUSE", "OK")
+		nodes[2].Advance(10 * time.Second)
 		owner.await("INFO commandstats", "...cmdstat_lpush...")
 		c.want("LPOP a 9", "[1 2]")
 

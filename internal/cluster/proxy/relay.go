@@ -27,6 +27,7 @@ type relay struct {
 	conn, raw net.Conn
 	cancel    context.CancelFunc
 	out       []byte
+	current   bool        // see peer
 	streams   atomic.Bool // the client is a replica
 	ended     atomic.Bool // the last reply has been passed on
 }
@@ -40,7 +41,7 @@ func (c *Client) needsSession(r request) bool {
 // mayRelay reports whether the client has only state that a new session can be given.
 func (c *Client) mayRelay(b engine.Batch, r request) bool {
 	return !c.relayed && c.OneShard() && c.tx.watcher == nil && !c.tx.spoiled && !c.Subscriber().Any() && !c.monitors.Load() &&
-		!b.Quiet() && !c.namesClient(r)
+		c.caching == nil && !b.Quiet() && !c.namesClient(r)
 }
 
 // namesClient reports whether a command has a client ID, which would mean another client at the primary.
@@ -87,12 +88,12 @@ func (c *Client) connectRelay() *relay {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(c.p.ctx)
-	conn, peer, err := c.p.connect(ctx, linkKey{n.ID, c.identity, relayLane}, c.Name())
+	conn, peer, err := c.p.connect(ctx, linkKey{n.ID, c.identity, relayLane}, c.Name(), string(c.signed()))
 	if err != nil {
 		cancel()
 		return nil
 	}
-	return &relay{process: process{node: n.ID, runID: peer.runID}, conn: conn, raw: peer.raw, cancel: cancel}
+	return &relay{process: process{node: n.ID, runID: peer.runID}, conn: conn, raw: peer.raw, cancel: cancel, current: peer.current}
 }
 
 // passCommands sends the rest of a batch to the primary. It returns the index after the last.
@@ -213,8 +214,11 @@ func (c *Client) runRelayed(b engine.Batch, i int) {
 		return
 	}
 	p := &c.p.policies[spec.ID]
+	c.gaveUp = time.Time{}
 	refusal := p.refuse
-	if p.session && !c.namesClient(request{spec, argv}) && (!p.streams || c.mayReplicate()) {
+	if c.signature = nil; c.namesClient(request{spec, argv}) {
+		refusal = errNotHere + "REDIRECT on a connection that is relayed to the primary"
+	} else if p.session && (!p.streams || c.mayReplicate()) {
 		refusal = ""
 	} else if spec == c.forward && len(argv) == 3 && command.Word(argv[2], "denied") {
 		refusal = "NOPERM User " + c.User() + " has no permissions to run this command on the node of the proxy port"

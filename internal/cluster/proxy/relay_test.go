@@ -34,7 +34,7 @@ func TestOneShardServesCommandsThatNeedASession(t *testing.T) {
 		debugger.want(`EVAL "return 7" 0`, "...Stopped at 1...")
 		debugger.want("continue", "...endsession...")
 		debugger.hears("7")
-		dial(t, n.ProxyAddr()).want("WATCH a; CLIENT TRACKING ON", "OK; ERR ...WATCH...")
+		dial(t, n.ProxyAddr()).want("WATCH a; CLIENT TRACKING ON; SCRIPT DEBUG NO", "OK; OK; ERR ...WATCH...")
 	}
 
 	// The new primary knows nothing of the client's cache.

@@ -125,6 +125,15 @@ func (id identity) nullArray() reply {
 	return reply("*-1\r\n")
 }
 
+func (id identity) textReply(text []byte) reply {
+	w := resp.Writer{Proto: 2}
+	if id.resp3 {
+		w.Proto = 3
+	}
+	w.VerbatimBytes("txt", text)
+	return w.Buf
+}
+
 func words(args ...string) (argv [][]byte) {
 	for _, a := range args {
 		argv = append(argv, []byte(a))

@@ -26,7 +26,7 @@ type share struct {
 
 // askShard runs a command on a primary. Several may run at a time.
 func (c *Client) askShard(node model.NodeID, r request) *share {
-	s := &share{call: newCall(r, noSlot), node: node}
+	s := &share{call: c.sign(newCall(r, noSlot), c.marked), node: node}
 	slots := c.p.request("cluster", "forward", "slots")
 	before, after, l := newCall(slots, noSlot), newCall(slots, noSlot), c.sharedLink(node)
 	if l.do("", before, s.call, after); s.state == answered && after.state == declined { // after a long reply
@@ -52,7 +52,7 @@ func (c *Client) askShard(node model.NodeID, r request) *share {
 
 // failure returns the client's reply if one node's call ends the command.
 func (c *Client) failure(s *call) (r reply, ends bool) {
-	if c.lockedOut(s) {
+	if c.noteSilence(s); c.lockedOut(s) {
 		return errorReply(errNoAuth), true
 	}
 	if s.state == unsent && errors.As(s.err, new(refusedError)) {
@@ -65,7 +65,7 @@ func (c *Client) failure(s *call) (r reply, ends bool) {
 func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) []*share {
 	var nodes []model.NodeID
 	for _, n := range c.p.o.View().Nodes {
-		if n.Flags.Has(model.FlagPrimary) && !n.Witness && reachable(n) && which(n) {
+		if n.Flags.Has(model.FlagPrimary) && !n.Witness && c.reaches(n) && which(n) {
 			nodes = append(nodes, n.ID)
 		}
 	}
@@ -223,7 +223,7 @@ func (c *Client) scan(r request) reply {
 	for {
 		at, _ := store.SplitCursor(cursor)
 		slot, s := int(at), &share{call: new(call)}
-		if n := c.p.o.View().Owner(slot); reachable(n) {
+		if n := c.p.o.View().Owner(slot); c.reaches(n) {
 			s = c.askShard(n.ID, withCursor(r, cursor))
 		}
 		if failure, ends := c.failure(s.call); ends {

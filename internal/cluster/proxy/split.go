@@ -10,12 +10,19 @@ type place struct{ part, index int }
 
 // split runs a command whose arguments are all keys, or keys with their values, once for each slot.
 func (c *Client) split(r request) reply {
-	first, _, step, _ := r.spec.KeyRange(len(r.argv))
-	if (len(r.argv)-first)%step != 0 {
+	parts, order := splitBySlot(r)
+	if parts == nil {
 		return errorReply(command.WrongArity(r.spec.Full))
 	}
-	var parts []*call
-	var order []place
+	return c.merge(parts, order)
+}
+
+// splitBySlot returns no parts if a value is missing.
+func splitBySlot(r request) (parts []*call, order []place) {
+	first, _, step, _ := r.spec.KeyRange(len(r.argv))
+	if (len(r.argv)-first)%step != 0 {
+		return nil, nil
+	}
 	partOf := map[uint16]int{}
 	for i := first; i < len(r.argv); i += step {
 		slot := hashslot.Slot(r.argv[i])
@@ -27,10 +34,14 @@ func (c *Client) split(r request) reply {
 		order = append(order, place{n, (len(parts[n].argv) - first) / step})
 		parts[n].argv = append(parts[n].argv, r.argv[i:i+step]...)
 	}
+	return parts, order
+}
+
+func (c *Client) merge(parts []*call, order []place) reply {
 	if failure, ok := c.settleAll(parts); !ok {
 		return failure
 	}
-	return c.p.policies[r.spec.ID].split(parts, order)
+	return c.p.policies[parts[0].spec.ID].split(parts, order)
 }
 
 // settleAll settles the parts of a command, and reports whether all have succeeded. If not, it returns the
@@ -45,7 +56,7 @@ func (c *Client) settleAll(parts []*call) (failure reply, ok bool) {
 				return nil, false
 			}
 		}
-		return part.reply, false
+		return part.result(), false
 	}
 	return nil, true
 }

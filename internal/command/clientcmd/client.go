@@ -37,21 +37,21 @@ func Specs() []*command.Spec {
 	return []*command.Spec{{Name: "client", Group: command.Connection, Since: "2.4.0", Arity: -2, Complexity: "Depends on the subcommand",
 		Summary: "A container for client connection commands.", Flags: command.Session, Categories: []string{"-connection"},
 		Subs: []*command.Spec{
-			sub("caching", "6.0.0", 3, "<mode: YES | NO>", "O(1)", "Sets whether the next command's keys are tracked.", 0, withCache(tracking.Caching)),
+			sub("caching", "6.0.0", 3, "<mode: YES | NO>", "O(1)", "Sets whether the next command's keys are tracked.", 0, withCache(tracking.Caching)).Proxied(command.MarksCaching),
 			sub("capa", "8.0.0", -3, "capability...", "O(1)", "Declares a client capability: REDIRECT, for following a replica's redirects to its primary.", 0, clientCapa),
 			sub("getname", "2.6.9", 2, "", "O(1)", "Returns the connection's name.", 0, clientGetName),
 			sub("getredir", "6.0.0", 2, "", "O(1)", "Returns the client that gets this connection's invalidations.", 0, withCache(tracking.GetRedir)),
 			help,
-			sub("id", "5.0.0", 2, "", "O(1)", "Returns the connection's id.", 0, func(c *command.Ctx) { c.Int(engine.SessionOf(c).ID) }),
+			sub("id", "5.0.0", 2, "", "O(1)", "Returns the connection's id.", 0, func(c *command.Ctx) { c.Int(engine.SessionOf(c).ClientID()) }),
 			sub("import-source", "8.1.0", 3, "<enabled: ON | OFF>", "O(1)", "Marks the connection as the source of an import (import-mode).", 0, clientImportSource).Proxied(command.NeedsSession),
 			sub("info", "6.2.0", 2, "", "O(1)", "Describes this connection.", 0, clientInfo, "nondeterministic_output"),
 			sub("kill", "2.4.0", -3, "<filter: old-format/ip:port | <new-format: "+strings.NewReplacer("] [", "] | [", "TYPES", "NORMAL | MASTER | PRIMARY | SLAVE | REPLICA | PUBSUB").Replace(killed+filters)+">...>",
-				"O(N) with the connections", "Closes connections.", admin|command.OwnLocks|command.AllowPaused, clientKill),
+				"O(N) with the connections", "Closes connections.", admin|command.OwnLocks|command.AllowPaused, clientKill).Proxied(command.EndsClients),
 			sub("list", "2.4.0", -2, listed+strings.Replace(filters, "TYPES", types, 1),
-				"O(N) with the connections", "Describes the connections.", admin|command.AllowPaused, clientList, "nondeterministic_output"),
+				"O(N) with the connections", "Describes the connections.", admin|command.AllowPaused, clientList, "nondeterministic_output").Proxied(command.ListsClients),
 			sub("no-evict", "7.0.0", 3, "<enabled: ON | OFF>", "O(1)", "Exempts the connection from client eviction.", admin, clientNoEvict),
 			sub("no-touch", "7.2.0", 3, "<enabled: ON | OFF>", "O(1)", "Makes the connection's commands leave the access times of keys alone.", 0, clientNoTouch),
-			sub("pause", "3.0.0", -3, "timeout [mode@6.2.0: WRITE | ALL]", "O(1)", "Pauses the commands of clients for a given time.", admin|command.OwnLocks, clientPause),
+			sub("pause", "3.0.0", -3, "timeout [mode@6.2.0: WRITE | ALL]", "O(1)", "Pauses the commands of clients for a given time.", admin|command.OwnLocks, clientPause).Proxied(command.PausesClients),
 			sub("reply", "3.2.0", 3, "<action: ON | OFF | SKIP>", "O(1)", "Turns replies to this connection on or off.", command.NoMultiInValkey, clientReply),
 			sub("setinfo", "7.2.0", 4, "<attr: LIB-NAME libname | LIB-VER libver>", "O(1)", "Sets the name or version of the client's library.", 0, clientSetInfo,
 				"request_policy:all_nodes", "response_policy:all_succeeded"),
@@ -60,8 +60,8 @@ func Specs() []*command.Spec {
 			sub("tracking", "6.0.0", -3, "<status: ON | OFF> [REDIRECT client-id] [PREFIX prefix+...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
 				"O(1). Some options may introduce additional complexity.", "Controls invalidation messages for client-side caching.", 0, withCache(tracking.Tracking)).Proxied(command.Tracks),
 			sub("trackinginfo", "6.2.0", 2, "", "O(1)", "Describes the connection's client-side caching.", 0, withCache(tracking.Info)),
-			sub("unblock", "5.0.0", -3, "client-id [unblock-type: TIMEOUT | ERROR]", "O(1)", "Ends another client's blocking command.", admin, clientUnblock),
-			sub("unpause", "6.2.0", 2, "", "O(N) with the commands held back", "Ends CLIENT PAUSE.", admin|command.AllowPaused, clientUnpause),
+			sub("unblock", "5.0.0", -3, "client-id [unblock-type: TIMEOUT | ERROR]", "O(1)", "Ends another client's blocking command.", admin, clientUnblock).Proxied(command.EndsClients),
+			sub("unpause", "6.2.0", 2, "", "O(N) with the commands held back", "Ends CLIENT PAUSE.", admin|command.AllowPaused, clientUnpause).Proxied(command.PausesClients),
 		}}}
 }
 
@@ -171,7 +171,7 @@ func clientUnblock(c *command.Ctx) {
 		c.Error(command.ErrNotInteger)
 		return
 	}
-	if s := engine.SessionOf(c).Engine().Client(id); s != nil && s.Unblock(text, false) {
+	if s := engine.SessionOf(c).FindClient(id); s != nil && s.Unblock(text, false) {
 		c.Int(1)
 	} else {
 		c.Int(0)

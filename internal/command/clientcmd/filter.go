@@ -27,10 +27,11 @@ type test func(*clientinfo.Info) bool
 
 // matching yields the connections that pass the filter. Killed ones count as gone.
 func (f *filter) matching(me *engine.Session) iter.Seq2[*engine.Session, *clientinfo.Info] {
+	myID := me.ClientID()
 	var from []*engine.Session
 	if f.hasIDs {
 		for _, id := range f.ids {
-			if s := me.Engine().Client(id); s != nil {
+			if s := me.FindClient(id); s != nil {
 				from = append(from, s)
 			}
 		}
@@ -40,7 +41,7 @@ func (f *filter) matching(me *engine.Session) iter.Seq2[*engine.Session, *client
 	return func(yield func(*engine.Session, *clientinfo.Info) bool) {
 		for _, s := range from {
 			info := s.Info(me)
-			fits := !s.Killed() && !(f.skipMe && s == me)
+			fits := !s.Killed() && me.Lists(s) && !(f.skipMe && info.ID == myID)
 			for _, test := range f.tests {
 				fits = fits && test(&info)
 			}

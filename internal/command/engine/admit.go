@@ -183,7 +183,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (ok bool) {
 		switch {
 		case wait:
 			l.unlock(e.Store)
-			if !s.sitOutPause() {
+			if s.declinePaused() || !s.sitOutPause() {
 				return false
 			}
 			evicted = false

@@ -13,13 +13,20 @@ type Caller struct {
 // SetCaller names the client of the session's next command.
 func (s *Session) SetCaller(c Caller) {
 	c.Argv = copyArgs(c.Argv)
-	s.login.caller = &c
+	s.login.internal.caller = &c
+}
+
+func (s *Session) caller() *Caller {
+	if !s.IsInternal() {
+		return nil
+	}
+	return s.login.internal.caller
 }
 
 // AsCaller calls run as if the caller's own command were running here, or returns why that is refused. Older
 // nodes name no caller, and have checked its rights themselves.
 func (s *Session) AsCaller(run func() (errText string)) (errText string) {
-	who, c := s.login.caller, &s.ctx
+	who, c := s.caller(), &s.ctx
 	if who == nil {
 		return run()
 	}
@@ -44,8 +51,13 @@ func (s *Session) AsCaller(run func() (errText string)) (errText string) {
 
 // Origin returns the address and the name of the application whose command is running.
 func (s *Session) Origin() (addr, name string) {
-	if who := s.login.caller; who != nil && s.ctx.Spec != nil && s.ctx.Spec.Flags&command.OwnLocks != 0 {
+	if who := s.caller(); who != nil && s.ctx.Spec != nil && s.ctx.Spec.Flags&command.OwnLocks != 0 {
 		return who.Addr, who.Name
+	}
+	if s.forwarded() {
+		if id, addr, name := s.Dispatcher().Origin(); id != 0 {
+			return addr, name
+		}
 	}
 	return s.conn.RemoteAddr(), s.Name()
 }

@@ -152,6 +152,9 @@ func (s *Session) Info(me *Session) clientinfo.Info {
 		i.HasTraffic = true
 		i.NetIn, i.NetOut = t.Traffic()
 	}
+	if d := s.Dispatcher(); d != nil {
+		d.Describe(&i, me != nil && me.Dispatcher() != nil)
+	}
 	return i
 }
 

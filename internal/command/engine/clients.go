@@ -170,6 +170,8 @@ func (s *Session) KillClients(victims []*Session) {
 	for _, v := range victims {
 		if v == s {
 			s.closing = true
+		} else if v.ID == s.ClientID() {
+			v.Dismiss()
 		} else {
 			v.Kill()
 			v.leave()

@@ -60,6 +60,7 @@ const (
 	ClassNormal Class = iota
 	ClassReplica
 	ClassPubSub
+	ClassLink // has no limits, because those of its clients apply
 )
 
-func (c Class) String() string { return [...]string{"normal", "replica", "pubsub"}[c] }
+func (c Class) String() string { return [...]string{"normal", "replica", "pubsub", "link"}[c] }

@@ -3,14 +3,16 @@ package engine
 import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientinfo"
 	"github.com/skeindb/skein/internal/command/pubsub"
+	"github.com/skeindb/skein/internal/command/tracking"
 )
 
 // Dispatcher decides where a session's commands run. Package proxy has one for the clients of the proxy
 // port, and one for the connections on which other nodes forward commands.
 type Dispatcher interface {
 	// Dispatch runs or answers the commands of a batch in order, and returns how many: all, unless
-	// the batch is Stopped. It may wait.
+	// the batch is Stopped or Full. It may wait.
 	Dispatch(b Batch) (done int)
 	// OneShard reports whether the cluster can act as one server now. It must not block.
 	OneShard() bool
@@ -22,6 +24,14 @@ type Dispatcher interface {
 	OnDatabase(spec *command.Spec) bool
 	// Interrupt runs CLIENT UNBLOCK for a command that waits outside the engine. Any goroutine may call it.
 	Interrupt(errText string) bool
+	// Origin returns the client of a Forwarded command. The ID is 0 if that is unknown.
+	Origin() (id int64, addr, name string)
+	// Lists is Session.Lists.
+	Lists(other *Session) bool
+	// Describe adds the state that the Dispatcher keeps. Any goroutine may call it.
+	Describe(i *clientinfo.Info, atProxyPort bool)
+	// Dismiss is Session.Dismiss.
+	Dismiss()
 }
 
 // Declined takes the place of the dash in the error reply to a command that has had no effect, and may
@@ -35,15 +45,18 @@ type dispatch struct {
 	trying    bool // see Batch.Try
 	declined  int  // the length of the Declined reply that ends the buffer, or 0
 	suspended bool
+	retried   bool  // see Batch.ActFor
 	watchedAt int64 // when the first of the present watches began
 }
 
 // DispatchOptions describe a session that has a Dispatcher.
 type DispatchOptions struct {
 	Forwarded bool // the commands are those of another connection
+	Link      bool // see forwarded.go
 	NoBlock   bool // blocking commands return at once
 	NoTouch   bool // as CLIENT NO-TOUCH
 	RESP3     bool
+	Caching   tracking.Remote
 }
 
 // SetDispatcher makes d dispatch the session's commands, from the next batch on. Call it at most once.
@@ -248,6 +261,9 @@ func (s *Session) Answer(spec *command.Spec, reply []byte) {
 	}
 	if s.special&specialReply != 0 {
 		s.afterSpecial(&planned{spec: spec}, false)
+	}
+	if s.special&specialTracking != 0 && s.shown.queued.Load() < 0 && (spec == nil || spec.Flags&command.KeepsCaching == 0) {
+		s.cache.EndCaching()
 	}
 	if spec != nil && spec != s.shown.lastCmd.Load() {
 		s.shown.lastCmd.Store(spec)

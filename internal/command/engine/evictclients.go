@@ -81,7 +81,14 @@ func (e *Engine) crowded() {
 // more than limit bytes. It ignores replicas and the link from the primary; clients under
 // CLIENT NO-EVICT count but are never closed. It returns the number closed. The caller
 // holds no locks; O(connections).
-func (e *Engine) EvictClients(limit int64) int { return e.evictLargest(limit, (*Session).MemUsed) }
+func (e *Engine) EvictClients(limit int64) int {
+	return e.evictLargest(limit, func(s *Session) int64 {
+		if s.isLink() {
+			return 0 // its clients count on their own nodes
+		}
+		return s.MemUsed()
+	})
+}
 
 // EvictSlowReaders is like EvictClients, but counts only the output that clients have not read yet.
 func (e *Engine) EvictSlowReaders(limit int64) int {
@@ -107,7 +114,7 @@ func (e *Engine) evictLargest(limit int64, size func(*Session) int64) int {
 		}
 		n := size(s)
 		sum += n
-		if s.shown.state.Load()&FlagNoEvict == 0 {
+		if n > 0 && s.shown.state.Load()&FlagNoEvict == 0 {
 			all = append(all, client{s, n})
 		}
 	}

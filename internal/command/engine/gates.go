@@ -206,7 +206,7 @@ func (s *Session) gate(spec *command.Spec, queue bool) (refuse string, wait bool
 		if spec == s.e.exec {
 			may = s.multi.writes
 		}
-		if g&GatePauseAll != 0 && spec.Flags&command.AllowPaused == 0 || g&GatePauseWrite != 0 && may {
+		if g&GatePauseAll != 0 && spec.Flags&command.AllowPaused == 0 && !logsInNode(spec, s.ctx.Argv) || g&GatePauseWrite != 0 && may {
 			return "", true
 		}
 	}

@@ -173,7 +173,7 @@ func helloRun(c *command.Ctx) {
 	c.BulkString("proto")
 	c.Int(int64(proto))
 	c.BulkString("id")
-	c.Int(s.ID)
+	c.Int(s.ClientID())
 	c.BulkString("mode")
 	proxied := s.Dispatcher() != nil
 	if !proxied {

@@ -48,10 +48,18 @@ func (s *Session) logOutPeer() {
 	}
 }
 
+type internalLogin struct {
+	allows func(*command.Spec) bool
+	caller *Caller // may be nil
+}
+
 // LogInInternal makes the session an internal connection, which may run the commands that allows selects.
 func (s *Session) LogInInternal(allows func(*command.Spec) bool) {
 	s.setLogin(InternalUserShown, nil, specialInternal)
-	s.login.allows = allows
+	s.login.internal = &internalLogin{allows: allows}
+	if conn, ok := s.conn.(interface{ Exempt() }); ok { // from maxclients
+		conn.Exempt()
+	}
 }
 
 // RefuseLogin counts a failed login of another node, and records it in ACL LOG.
@@ -68,7 +76,7 @@ func (s *Session) NeverLoggedIn() bool { return s.login.awaited.Load() }
 
 // gateInternal returns the error for a command that an internal connection may not run, or "".
 func (s *Session) gateInternal(spec *command.Spec) string {
-	if spec.Flags&command.NoAuth != 0 || spec.Flags&command.HealthCheck != 0 || s.login.allows(spec) {
+	if spec.Flags&command.NoAuth != 0 || spec.Flags&command.HealthCheck != 0 || s.login.internal.allows(spec) {
 		return ""
 	}
 	s.e.Stats.DeniedCommand.Add(1)

@@ -8,7 +8,7 @@ import (
 
 // showCommand sends a command to MONITOR clients, unless it is an administrative command.
 func (s *Session) showCommand(spec *command.Spec, argv [][]byte, fromScript bool) {
-	if spec != nil && spec.Flags&(command.SkipMonitor|command.Admin) == 0 {
+	if spec != nil && spec.Flags&(command.SkipMonitor|command.Admin) == 0 && !logsInNode(spec, argv) {
 		s.showAny(spec, argv, fromScript)
 	}
 }
@@ -29,7 +29,7 @@ func (s *Session) MonitorCall(spec *command.Spec, argv [][]byte) {
 }
 
 func (s *Session) showAny(spec *command.Spec, argv [][]byte, fromScript bool) {
-	origin := s.conn.RemoteAddr()
+	origin, _ := s.Origin()
 	if fromScript {
 		origin = "lua"
 	} else if s.conn.Unix() {

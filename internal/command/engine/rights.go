@@ -21,11 +21,10 @@ type login struct {
 	rules    uint32  // Engine.rules when the command's rights were checked
 	rightsAt uint32  // rules when rights was set
 
-	awaited atomic.Bool              // the client must log in, and has never done so
-	proved  bool                     // see Session.Proved
-	peer    bool                     // Hooks.Peers may have state for the session
-	allows  func(*command.Spec) bool // the commands of an internal connection
-	caller  *Caller                  // of an internal connection; may be nil
+	awaited  atomic.Bool    // the client must log in, and has never done so
+	proved   bool           // see Session.Proved
+	peer     bool           // Hooks.Peers may have state for the session
+	internal *internalLogin // set while the session is an internal connection
 }
 
 // rulesChanging is set in Engine.rules while a transaction changes users or settings. That

@@ -55,6 +55,9 @@ func (s *Session) runBatch(from, cmds int) int {
 			return i
 		}
 		if s.ctx.TooLong {
+			if s.declineTooLong(mark) {
+				return i
+			}
 			s.dropTooLong()
 			s.closing = true
 			return i + 1
@@ -106,7 +109,8 @@ func (s *Session) runBatch(from, cmds int) int {
 // dropTooLong drops the replies of a client that is over its output limit (Ctx.Overrun). The
 // caller closes the connection.
 func (s *Session) dropTooLong() {
-	s.e.Log.Warn("Client " + s.conn.RemoteAddr() + " scheduled to be closed ASAP for overcoming of output buffer limits.")
+	addr, _ := s.Origin()
+	s.e.Log.Warn("Client " + addr + " scheduled to be closed ASAP for overcoming of output buffer limits.")
 	if s.e.Env.ContainerRoom.Load() != 0 {
 		s.e.Log.Warn("A reply is limited by client-output-buffer-limit, and by the memory that the container has left", "left_mb", s.e.Env.Headroom()>>20)
 	}

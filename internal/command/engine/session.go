@@ -145,7 +145,10 @@ func (p *planned) keyRange() (first, last, step int) {
 }
 
 // Open makes the session of a new connection.
-func (e *Engine) Open(conn Conn) *Session {
+func (e *Engine) Open(conn Conn) *Session { return e.OpenAbove(0, conn) }
+
+// OpenAbove is Open with a number that is added to the session's ID.
+func (e *Engine) OpenAbove(base int64, conn Conn) *Session {
 	s := &Session{e: e, conn: conn}
 	s.out.Proto = 2
 	s.ctx.Writer = &s.out
@@ -165,7 +168,7 @@ func (e *Engine) Open(conn Conn) *Session {
 	s.began = e.nanos()
 	s.shown.active.Store(s.began)
 	s.shown.queued.Store(-1)
-	s.ID = e.lastID.Add(1)
+	s.ID = base + e.lastID.Add(1)
 	s.subscriber.Init(&e.PubSub, subscriberConn{s})
 	s.cache.Init(&e.Tracking, trackingConn{s}, s.ID)
 	e.clients.add(s)

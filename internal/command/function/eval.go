@@ -125,7 +125,7 @@ func (l *Libraries) compile(body []byte, name string) *code {
 		k.err = "ERR Error compiling script (new function): " + oneLine(err.Error())
 		return k
 	}
-	k.proto, k.uses = p, l.keyUseOf(body)
+	k.proto, k.uses, k.Publishes = p, l.keyUseOf(body), command.MentionsPublish(body)
 	return k
 }
 

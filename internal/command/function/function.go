@@ -44,9 +44,10 @@ type Library struct {
 	Source    []byte
 	Functions []Function
 
-	proto *lua.Proto
-	uses  keyUse
-	ran   bool // it has registered its functions within loadTime
+	proto     *lua.Proto
+	uses      keyUse
+	publishes bool
+	ran       bool // it has registered its functions within loadTime
 }
 
 func (lib *Library) bytes() int64 {

@@ -28,7 +28,7 @@ func (l *Libraries) prepare(lib *Library) error {
 		return errors.New("Error compiling function: " + oneLine(err.Error()))
 	}
 	lib.proto = p
-	lib.uses = l.keyUseOf(lib.Source)
+	lib.uses, lib.publishes = l.keyUseOf(lib.Source), command.MentionsPublish(lib.Source)
 	r := l.takeRunner(forFunctions)
 	defer l.putRunner(r)
 	lib.Functions = nil
@@ -158,6 +158,7 @@ func (r *runner) register(t *lua.Thread, args []lua.Value) []lua.Value {
 	if _, ok := f.code.flags(f.Flags); !ok {
 		r.fail("ERR unknown flag given")
 	}
+	f.code.Publishes = r.loading.publishes
 	f.code.describe()
 	if !r.found[f.Name].IsNil() {
 		r.fail("ERR Function already exists in the library")

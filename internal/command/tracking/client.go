@@ -17,6 +17,8 @@ type Conn interface {
 	RESP3() bool
 	Subscribed() bool
 	Kill()
+	// Remote returns nil unless the connection has to do with the proxy port.
+	Remote() *Remote
 	// SetTracking is called by the client's own command when it starts or stops tracking.
 	SetTracking(on bool)
 }
@@ -28,7 +30,7 @@ type Client struct {
 	conn    Conn
 	id      int64
 	options atomic.Pointer[options] // nil: off
-	added   int64                   // pairs that it has put into the table
+	added   atomic.Int64            // pairs that it has put into the table
 	broken  atomic.Bool             // the client that invalidations are redirected to has gone
 	caching bool                    // CLIENT CACHING came before this command
 }
@@ -78,9 +80,9 @@ func (c *Client) MemUsed() int64 {
 // Remember records the keys that a command has read, under their slots' locks. For a script its
 // calls count, not the script itself.
 func (c *Client) Remember(cmd *command.Ctx) {
-	o, spec := c.options.Load(), cmd.Spec
-	if o == nil || o.bcast || spec.Flags&command.ReadOnly == 0 || spec.Flags&command.PubSubFlag != 0 || spec.Program != nil ||
-		o.optin && !c.caching || o.optout && c.caching {
+	marked, spec := c.caching, cmd.Spec
+	c = c.actor()
+	if !c.Remembers(marked) || spec.Flags&command.ReadOnly == 0 || spec.Flags&command.PubSubFlag != 0 || spec.Program != nil {
 		return
 	}
 	for _, k := range cmd.Keys {
@@ -114,13 +116,18 @@ func (c *Client) Invalidate(keys ...[]byte) {
 			return
 		}
 	}
+	to.Deliver(o.redirect != 0, keys)
+}
+
+// Deliver sends an invalidation to the connection of c. Any goroutine may call it.
+func (c *Client) Deliver(redirected bool, keys [][]byte) {
 	w := resp.Writer{Proto: 2}
 	switch {
-	case to.conn.RESP3():
+	case c.conn.RESP3():
 		w.Proto = 3
 		w.Push(2)
 		w.BulkString("invalidate")
-	case o.redirect != 0 && to.conn.Subscribed():
+	case redirected && c.conn.Subscribed():
 		w.Push(3)
 		w.BulkString("message")
 		w.BulkString(invalidateChannel)
@@ -135,7 +142,7 @@ func (c *Client) Invalidate(keys ...[]byte) {
 			w.Bulk(key)
 		}
 	}
-	to.conn.Push(w.Buf)
+	c.conn.Push(w.Buf)
 }
 
 // Disconnect closes the connection that Invalidate would write to. Any goroutine may call it.
@@ -196,14 +203,14 @@ func (c *Client) Stop() {
 	}
 	c.options.Store(nil)
 	delete(t.clients, c.id)
-	t.stale += c.added
+	t.stale += c.added.Swap(0)
 	if len(t.clients) == 0 {
 		t.host.SetActive(false)
 		t.clear() // under mu, or it would drop the keys of the next client
 		t.stale, t.cleaning = 0, 0
 	}
 	t.mu.Unlock()
-	c.added, c.caching = 0, false
+	c.caching = false
 	c.broken.Store(false)
 	c.conn.SetTracking(false)
 }

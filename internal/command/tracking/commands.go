@@ -29,7 +29,7 @@ func Tracking(c *command.Ctx, s *Client) {
 			if !a.Done() {
 				return
 			}
-			if s.table.host.Find(id) == nil {
+			if !s.mayRedirectTo(id) {
 				refuse("The client ID you want redirect to does not exist")
 				return
 			}

@@ -7,7 +7,7 @@
 // missed. The engine makes the message wait for the replies so far, so it never arrives before the
 // value that it is about.
 //
-// Read table.go, client.go, commands.go.
+// Read table.go, client.go, commands.go, remote.go.
 package tracking
 
 import (
@@ -84,7 +84,12 @@ func (t *Table) SetMaxKeys(n int64) {
 func (t *Table) Counts() (clients int, keys, items int64, prefixes int) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return len(t.clients), t.keys.Load(), t.items.Load(), len(t.prefixes)
+	for id := range t.clients {
+		if id > 0 { // not a stand-in
+			clients++
+		}
+	}
+	return clients, t.keys.Load(), t.items.Load(), len(t.prefixes)
 }
 
 // MemUsed returns about how much memory the table takes.
@@ -101,7 +106,7 @@ func (t *Table) remember(c *Client, key []byte) {
 	if i, ok := slices.BinarySearch(ids, c.id); !ok {
 		sh.keys[string(key)] = slices.Insert(ids, i, c.id)
 		t.items.Add(1)
-		c.added++
+		c.added.Add(1)
 	}
 	sh.mu.Unlock()
 	if !known {
@@ -147,11 +152,11 @@ func (t *Table) TellReaders(writer *Client, key []byte) {
 
 func (t *Table) tell(writer *Client, ids []int64, key []byte) {
 	for _, id := range ids {
-		c := t.host.Find(id)
+		c := t.find(id)
 		if c == nil {
 			continue
 		}
-		if o := c.options.Load(); o != nil && !o.bcast && !(o.noloop && c == writer) {
+		if o := c.options.Load(); o != nil && !o.bcast && !(o.noloop && writer.is(c)) {
 			t.host.Tell(writer, c, key)
 		}
 	}
@@ -193,7 +198,7 @@ func (t *Table) Broadcast(writer *Client, keys [][]byte) {
 	t.mu.RUnlock()
 	for _, n := range all {
 		for _, c := range n.to {
-			if o := c.options.Load(); o != nil && o.bcast && !(o.noloop && c == writer) {
+			if o := c.options.Load(); o != nil && o.bcast && !c.proxied() && !(o.noloop && writer.is(c)) {
 				t.host.Tell(writer, c, n.keys...)
 			}
 		}
@@ -209,7 +214,9 @@ func (t *Table) Flush(writer *Client) {
 	t.mu.RUnlock()
 	slices.SortFunc(all, func(a, b *Client) int { return cmp.Compare(a.id, b.id) })
 	for _, c := range all {
-		t.host.Tell(writer, c)
+		if !c.proxied() {
+			t.host.Tell(writer, c)
+		}
 	}
 }
 

@@ -39,6 +39,10 @@ type Conn struct {
 	eof   bool // the client has closed its side
 	first bool // it has its turn among the arrivals
 
+	// See links.go.
+	uncounted, needsGreeting bool
+	onTrial                  atomic.Bool
+
 	// The read deadline of nc, which Kick and the goroutine both set.
 	dl struct {
 		sync.Mutex
@@ -247,6 +251,9 @@ func (c *Conn) step(h Handler, n int) bool {
 	if used := c.w - c.r; used > readAhead && !c.mayHold(used) {
 		return false
 	}
+	if c.needsGreeting && !c.checkGreeting() {
+		return false
+	}
 	c.endBig(n)
 	c.feeding.Store(c.w > c.r)
 	c.r += h.Feed(c.in[c.r:c.w])
@@ -271,6 +278,9 @@ func (c *Conn) step(h Handler, n int) bool {
 }
 
 func (c *Conn) queryLimit() int64 {
+	if c.s.opt.QueryLimit != nil && c.Class() == engine.ClassLink {
+		return 2 * c.s.opt.QueryLimit() // a request that a client may send, and what follows it
+	}
 	if c.s.opt.QueryLimit != nil {
 		return c.s.opt.QueryLimit()
 	}

@@ -30,8 +30,10 @@ func pipeError(op string, err error) error {
 
 // Inside reports whether the connection belongs to the program that has the server in it, and
 // not to one of its clients.
-func (c *Conn) Inside() bool {
-	p, ok := c.raw.(*pipeEnd)
+func (c *Conn) Inside() bool { return isInside(c.raw) }
+
+func isInside(raw net.Conn) bool {
+	p, ok := raw.(*pipeEnd)
 	return ok && p.inside
 }
 

@@ -104,6 +104,9 @@ type Options struct {
 	manualSweep bool // the test calls sweep, with times of its own
 	loops       int  // how many, not one for each processor; negative: none
 	newRing     func(entries int) (*uring.Ring, error)
+
+	// TakesLinks reports whether other nodes forward commands to a port (links.go). It may be nil.
+	TakesLinks func(port int) bool
 }
 
 // Limit is an output limit. A connection is closed when more than Hard bytes are waiting to
@@ -114,7 +117,7 @@ type Limit struct {
 }
 
 // Limits are the output limits by class.
-type Limits [3]Limit
+type Limits [engine.ClassLink + 1]Limit
 
 // DefaultLimits returns the default of client-output-buffer-limit.
 func DefaultLimits() Limits {
@@ -167,6 +170,8 @@ type Server struct {
 	accepted, rejected             atomic.Int64
 	queryLimitCuts, outputCuts     atomic.Int64
 	idleCuts, acceptErrs, tlsFails atomic.Int64
+
+	uncounted, trials atomic.Int64 // connections; see links.go
 }
 
 // Stats are totals since the start.
@@ -261,7 +266,7 @@ func (s *Server) SetLimits(l Limits) { s.limits.Store(&l) }
 // Limits returns the output limits.
 func (s *Server) Limits() Limits { return *s.limits.Load() }
 
-// Connections returns the number of connections, as MaxClients counts them.
+// Connections returns the number of connections.
 func (s *Server) Connections() int { return int(s.live.Load()) }
 
 // Stats returns the totals of all connections. O(connections).
@@ -371,7 +376,9 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 		raw.Close()
 		return
 	}
-	if !s.hasRoom(s.live.Add(1)) && !s.displaceStranger() {
+	n, inside := s.live.Add(1)-s.uncounted.Load(), isInside(raw)
+	full := !inside && !s.hasRoom(n) && !s.displaceStranger()
+	if full && !s.mayTry(raw) {
 		s.refuse(raw, refusedFull, tlsConf)
 		return
 	}
@@ -384,6 +391,11 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 	}
 	s.accepted.Add(1)
 	c := newConn(s, raw, tlsConf)
+	if full {
+		c.beginTrial()
+	} else if inside {
+		c.uncount()
+	}
 	c.tell("Accepted")
 	s.mu.Lock()
 	s.conns[c] = struct{}{}
@@ -412,6 +424,9 @@ func (s *Server) forget(c *Conn) {
 	delete(s.conns, c)
 	s.gone.add(c)
 	s.live.Add(-1)
+	if c.endTrial(); c.uncounted {
+		s.uncounted.Add(-1)
+	}
 	if ended := s.displaced[c]; ended != nil {
 		close(ended)
 		delete(s.displaced, c)

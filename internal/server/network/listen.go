@@ -31,7 +31,7 @@ type Listeners struct {
 
 	mu            sync.Mutex
 	open          bool // between Open and Close
-	groups        []*netio.Group
+	groups, proxy []*netio.Group
 	unix          *netio.Group // nil without unixsocket
 	port, tlsPort int64        // as they were last opened
 	bind          []string
@@ -88,22 +88,53 @@ func giveToGroup(path, name string) error {
 // listenTCP opens the plain port, the TLS port and the proxy ports; 0 means not to open that one. The caller
 // holds l.mu. After an error none is open.
 func (l *Listeners) listenTCP(port, tlsPort int64, bind []string) error {
+	err := l.listenPair(&l.groups, port, tlsPort, bind)
+	if err == nil {
+		err = l.listenPair(&l.proxy, l.cfg.ProxyPort.Get(), l.cfg.TLSProxyPort.Get(), bind)
+	}
+	if err != nil {
+		l.closeTCP()
+		return err
+	}
+	l.port, l.tlsPort, l.bind = port, tlsPort, bind
+	return nil
+}
+
+func (l *Listeners) listenPair(groups *[]*netio.Group, port, tlsPort int64, bind []string) error {
 	for _, p := range []struct {
 		port int64
 		tls  func() *tls.Config
-	}{{port, nil}, {tlsPort, l.certs.ForClients}, {l.cfg.ProxyPort.Get(), nil}, {l.cfg.TLSProxyPort.Get(), l.certs.ForClients}} {
+	}{{port, nil}, {tlsPort, l.certs.ForClients}} {
 		if p.port == 0 || len(bind) == 0 {
 			continue
 		}
 		g, err := l.clients.ListenTCP(bind, int(p.port), int(l.cfg.TCPBacklog.Get()), p.tls)
 		if err != nil {
-			l.closeTCP()
 			return err
 		}
-		l.groups = append(l.groups, g)
+		*groups = append(*groups, g)
 	}
-	l.port, l.tlsPort, l.bind = port, tlsPort, bind
 	return nil
+}
+
+// CloseProxyPorts stops accepting clients at the proxy ports.
+func (l *Listeners) CloseProxyPorts() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, g := range l.proxy {
+		g.Close()
+	}
+	l.proxy = nil
+}
+
+// ReopenProxyPorts undoes CloseProxyPorts.
+func (l *Listeners) ReopenProxyPorts() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.open || l.proxy != nil {
+		return nil
+	}
+	return l.listenPair(&l.proxy, l.cfg.ProxyPort.Get(), l.cfg.TLSProxyPort.Get(), l.bind)
 }
 
 // Reopen applies changes of the ports and of bind. Existing connections stay. It closes
@@ -144,10 +175,10 @@ func (l *Listeners) Close() {
 }
 
 func (l *Listeners) closeTCP() {
-	for _, g := range l.groups {
+	for _, g := range append(l.groups, l.proxy...) {
 		g.Close()
 	}
-	l.groups = nil
+	l.groups, l.proxy = nil, nil
 }
 
 // ListenAll listens on a port at all addresses of the directive bind. For port 0 it opens

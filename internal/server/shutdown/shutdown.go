@@ -1,6 +1,6 @@
 // Package shutdown decides what must happen before a node stops, and whether it may stop.
 //
-// SHUTDOWN or a signal calls Begin, which pauses writes, waits for the replicas, saves the data if
+// SHUTDOWN or a signal calls Begin, which drains the proxy port, pauses writes, waits for the replicas, saves the data if
 // the settings ask for that, and only then stops the node. If something cannot be saved, the node
 // keeps serving, unless the shutdown is forced. However the node was stopped, package server then
 // calls Finish before it closes connections and files.
@@ -43,6 +43,8 @@ type Options struct {
 	Repl       *repl.Repl
 	Durability *ondisk.Tracker
 	Bus        *bus.Bus // nil on a standalone node
+	// Drain closes the clients of the proxy port, once they have the replies to their forwarded commands.
+	Drain func() (resume func())
 
 	// Context ends when the node is to stop, and Stop ends it.
 	Context context.Context
@@ -101,10 +103,12 @@ func (c *Coordinator) Begin(how admin.Shutdown, failed func()) (again bool) {
 	c.late = time.Now().Add(time.Duration(c.o.Config.ShutdownTimeout.Get()) * time.Second)
 	go func() {
 		defer abort()
+		resume := c.o.Drain()
 		if err := c.prepare(ctx, how); err != nil {
 			if err != errAborted {
 				c.o.Log.Warn(err.Error())
 			}
+			resume()
 			c.o.Repl.HoldStream(false)
 			c.o.Engine.Unpause("shutdown")
 			c.mu.Lock()

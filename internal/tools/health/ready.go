@@ -31,6 +31,8 @@ func Ready(ctx context.Context, o Options, addr string, allow Tolerance) error {
 	replica := s.info["role"] == "slave"
 	lostShard := client.StateReason(s.cluster) == reasons.OwnerFailed && !s.recovering
 	switch {
+	case s.info["shutdown_in_milliseconds"] != "":
+		return errors.New("the node is shutting down")
 	case s.loading():
 		return errors.New("the node is loading its data (LOADING)")
 	case s.info["cluster_enabled"] == "1" && s.cluster["cluster_state"] == "":

@@ -1,0 +1,275 @@
+package proxy
+
+import (
+	"bufio"
+	"cmp"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// caching is the forwarding node's part in one client's CLIENT TRACKING. The client has a stand-in at each primary,
+// this node included, and all its commands go over links. Whenever an invalidation may have been missed, because a link
+// has broken or a slot has a new owner, the client is told to drop its whole cache.
+type caching struct {
+	c *Client
+
+	mu       sync.Mutex // taken before Proxy.mu
+	identity identity
+	at       map[model.NodeID]*registration // nil once tracking is off
+
+	// An invalidation must not overtake the reply that it is about, so it waits while the client runs commands.
+	pushMu  sync.Mutex // taken after mu
+	holding bool
+	held    [][][]byte // lists of keys
+}
+
+// registration is a stand-in that has been asked for.
+type registration struct {
+	link      *link
+	confirmed bool
+	seamless  bool // the client has missed nothing if it is confirmed now
+}
+
+// maxHeldInvalidations is the number from which they are replaced by one for all keys.
+const maxHeldInvalidations = 10_000
+
+// track runs CLIENT TRACKING.
+func (c *Client) track(b engine.Batch, i int) {
+	if _, argv := b.Command(i); c.caching == nil && command.Word(argv[2], "on") {
+		if errText := c.refuseTracking(); errText != "" {
+			c.answer(nil, errorReply(errText))
+			return
+		}
+	}
+	if b.Run(i); !c.Cache().Status().On {
+		c.stopCaching()
+		return
+	}
+	if c.caching == nil {
+		c.caching = &caching{c: c, identity: c.identity, at: map[model.NodeID]*registration{}, holding: true}
+	}
+	c.caching.register(true)
+}
+
+// refuseTracking returns an error if a primary is known to have no stand-ins, or "".
+func (c *Client) refuseTracking() string {
+	for _, one := range c.askSome(c.p.request("cluster", "forward", "find", "0"), patience, hasSlots) {
+		if one.failed() {
+			return errNotHere + "client-side caching while a primary runs Skein 0.4.0"
+		}
+	}
+	return ""
+}
+
+// findRedirect reports whether some node has a client, and notes which.
+func (c *Client) findRedirect(id int64) bool {
+	if c.p.o.Engine.Client(id) != nil {
+		c.redirectNode.Store(nil)
+		return true
+	}
+	for _, one := range c.askSome(c.p.request("cluster", "forward", "find", strconv.FormatInt(id, 10)), clientsPatience, reachable) {
+		if node, ok := model.ParseID(string(one.text())); ok {
+			c.redirectNode.Store(&linkKey{node, c.identity, c.lane})
+			return true
+		}
+	}
+	return false
+}
+
+// register gives the stand-ins new options, or moves them to the links of the client's new identity. The invalidations
+// for its own writes then arrive before their replies. It waits briefly for the primaries.
+func (k *caching) register(newOptions bool) {
+	_, known := k.c.p.caches.Swap(k.c.ID, k)
+	k.mu.Lock()
+	k.identity = k.c.identity
+	confirmations := k.update(newOptions, !known)
+	k.mu.Unlock()
+	late := time.After(patience)
+	for _, done := range confirmations {
+		select {
+		case <-done:
+		case <-late:
+			late = time.After(0)
+		}
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, r := range k.at {
+		r.seamless = false
+	}
+}
+
+// update makes the registrations match the primaries, and does not wait for them. The caller holds mu.
+func (k *caching) update(newOptions, cacheEmpty bool) (confirmations []chan struct{}) {
+	p, v := k.c.p, k.c.p.o.View()
+	needed := func(n *model.NodeView) bool { return reachable(n) && n.Flags.Has(model.FlagPrimary) && !n.Witness }
+	for node, r := range k.at {
+		if !r.link.usable() || !needed(v.Node(node)) {
+			if k.withdraw(node); r.confirmed {
+				k.invalidate(nil)
+			}
+		}
+	}
+	for _, n := range v.Nodes {
+		old := k.at[n.ID]
+		if k.at == nil || !needed(n) || old != nil && old.link.key.identity == k.identity && !newOptions {
+			continue
+		}
+		r := &registration{link: p.link(linkKey{n.ID, k.identity, k.c.lane}), seamless: cacheEmpty || old != nil && old.confirmed}
+		mode := "on"
+		noloop, prefixes := k.c.Cache().Options()
+		if noloop {
+			mode = "noloop"
+		}
+		g, done := r.link.start("", k.trackCall(mode, prefixes...)), make(chan struct{})
+		k.at[n.ID], confirmations = r, append(confirmations, done)
+		p.spawn(func() {
+			defer close(done)
+			g.done.Wait()
+			k.confirm(n, r, old, g.calls[0])
+		})
+	}
+	return confirmations
+}
+
+func (k *caching) confirm(n *model.NodeView, r, old *registration, one *call) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.at[n.ID] != r {
+		return
+	}
+	r.confirmed = one.state == answered && !one.reply.failed()
+	if r.confirmed && !r.seamless || old != nil && !(r.confirmed && old.link.usable()) {
+		k.invalidate(nil)
+	}
+	if r.confirmed {
+		return
+	}
+	if delete(k.at, n.ID); one.state != answered {
+		k.c.p.cachesDue.Store(true)
+	} else if hasSlots(n) { // it serves reads, and tracks none
+		k.c.Cache().Disconnect()
+		k.c.Kill()
+	}
+}
+
+func (k *caching) trackCall(mode string, prefixes ...string) *call {
+	return newCall(k.c.p.request(append([]string{"cluster", "forward", "track", strconv.FormatInt(k.c.ID, 10), mode}, prefixes...)...), noSlot)
+}
+
+func (k *caching) withdraw(node model.NodeID) {
+	k.at[node].link.start("", k.trackCall("off"))
+	delete(k.at, node)
+}
+
+func (c *Client) stopCaching() {
+	k := c.caching
+	if k == nil {
+		return
+	}
+	c.p.caches.Delete(c.ID)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for node := range k.at {
+		k.withdraw(node)
+	}
+	k.at, c.caching = nil, nil
+}
+
+// checkCaches repairs the registrations after a link has closed, or the view has changed from old to v.
+func (p *Proxy) checkCaches(old, v *model.View) {
+	moved := old != v && slices.ContainsFunc(v.Nodes, func(n *model.NodeView) bool {
+		was := old.Node(n.ID)
+		return hasSlots(n) && (was == nil || !hasSlots(was) || *was.Slots != *n.Slots || was.ConfigEpoch != n.ConfigEpoch)
+	})
+	if !p.cachesDue.Swap(false) && old == v {
+		return
+	}
+	for _, value := range p.caches.Range {
+		k := value.(*caching)
+		k.mu.Lock()
+		if k.update(false, false); moved {
+			k.invalidate(nil)
+		}
+		k.mu.Unlock()
+	}
+}
+
+// readInvalidations passes on the pushes at the front of a link's input. It returns once a reply has begun to arrive.
+func (p *Proxy) readInvalidations(in *bufio.Reader) error {
+	for {
+		if next, err := in.Peek(1); err != nil || next[0] != byte(resp.Push) {
+			return err
+		}
+		push, err := appendReply(nil, in)
+		if err != nil || len(push.elems()) != 2 {
+			return cmp.Or(err, errMalformed)
+		}
+		parts := push.elems()
+		value, ok := p.caches.Load(parts[0].int())
+		if !ok {
+			continue
+		}
+		k, message := value.(*caching), parts[1].elems()
+		if len(message) != 2 {
+			k.invalidate(nil)
+			k.c.Cache().Disconnect()
+			continue
+		}
+		var keys [][]byte
+		for _, key := range message[1].elems() {
+			keys = append(keys, key.text())
+		}
+		k.invalidate(keys)
+	}
+}
+
+// invalidate tells the client that keys have changed; none mean all. Any goroutine may call it.
+func (k *caching) invalidate(keys [][]byte) {
+	k.pushMu.Lock()
+	defer k.pushMu.Unlock()
+	switch {
+	case !k.holding:
+		k.deliver(keys)
+	case len(k.held) < maxHeldInvalidations:
+		k.held = append(k.held, keys)
+	default:
+		k.held = [][][]byte{nil}
+	}
+}
+
+// hold starts or stops holding invalidations back.
+func (k *caching) hold(on bool) {
+	k.pushMu.Lock()
+	defer k.pushMu.Unlock()
+	for _, keys := range k.held {
+		k.deliver(keys)
+	}
+	k.holding, k.held = on, nil
+}
+
+func (k *caching) deliver(keys [][]byte) {
+	c := k.c
+	to, id := c.redirectNode.Load(), c.Cache().Status().Redirect
+	if to == nil || id <= 0 {
+		c.Cache().Invalidate(keys...)
+		return
+	}
+	tell := newCall(c.p.request("cluster", "forward", "tell", strconv.FormatInt(id, 10)), noSlot)
+	tell.argv = append(tell.argv, keys...)
+	g := c.p.link(*to).start("", tell)
+	c.p.spawn(func() {
+		if g.done.Wait(); tell.state != answered {
+			c.Kill()
+		} else if tell.reply.null() {
+			c.Cache().Invalidate(keys...) // which reports that the other client has gone
+		}
+	})
+}

@@ -1,0 +1,120 @@
+package proxy
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/tracking"
+)
+
+// The owner learns whose commands it runs from CLUSTER FORWARD CALLERS, which precedes each write on a link.
+// It keeps no state for a client, so any link can carry any client's command. Its argument is a list of:
+//
+//	| commands u32 | treatment u8 | length u32 | client ID u64 | address | ' ' | name |
+//
+// Numbers are little endian. The length counts the rest, the signature, and is 0 for the proxy's own commands.
+
+const callerHead = 9
+
+// treatment is what a call asks of the owner.
+type treatment uint8
+
+const (
+	retried      treatment = 1 << iota // it is sent again if it is declined
+	tracked                            // the client has a stand-in (caching.go)
+	remembered                         // and may cache the reply
+	needsScripts                       // a transaction is declined if the owner lacks one of its scripts
+)
+
+// signature names a client. It is immutable.
+type signature []byte
+
+func (s signature) id() int64 {
+	if len(s) < 8 {
+		return 0
+	}
+	return int64(binary.LittleEndian.Uint64(s))
+}
+
+func (s signature) origin() (id int64, addr, name string) {
+	addr, name, _ = strings.Cut(string(s[min(8, len(s)):]), " ")
+	return s.id(), addr, name
+}
+
+// sign makes a call the client's, unless it is already. marked says that CLIENT CACHING applies to it.
+func (c *Client) sign(one *call, marked bool) *call {
+	if one.from != nil {
+		return one
+	}
+	if one.from = c.signed(); c.caching != nil {
+		if one.treatment |= tracked; c.Cache().Remembers(marked) {
+			one.treatment |= remembered
+		}
+	}
+	return one
+}
+
+func (c *Client) signed() signature {
+	if c.signature == nil {
+		addr, name := c.Session.Origin()
+		c.signature = append(binary.LittleEndian.AppendUint64(nil, uint64(c.ClientID())), addr+" "+name...)
+	}
+	return c.signature
+}
+
+// appendCallers adds the entries for a group.
+func appendCallers(dst []byte, g *group) []byte {
+	n := 0
+	for i, c := range g.calls {
+		n += len(c.before) + 1
+		if rest := g.calls[i+1:]; len(rest) == 0 || rest[0].treatment != c.treatment || len(rest[0].from) != len(c.from) {
+			dst = append(binary.LittleEndian.AppendUint32(dst, uint32(n)), byte(c.treatment))
+			dst, n = append(binary.LittleEndian.AppendUint32(dst, uint32(len(c.from))), c.from...), 0
+		}
+	}
+	return dst
+}
+
+// callers is the owner's place in that list.
+type callers struct {
+	list, unread []byte
+	commands     int // that the present entry has left
+	treatment    treatment
+	from         signature
+}
+
+// takeCallers reports whether a command is CLUSTER FORWARD CALLERS, and runs it.
+func (o *owner) takeCallers(spec *command.Spec, argv [][]byte) bool {
+	if spec != o.forward || len(argv) != 4 || string(argv[2]) != "CALLERS" {
+		return false
+	}
+	list := append(o.list[:0], argv[3]...)
+	o.callers = callers{list: list, unread: list}
+	return true
+}
+
+// nextCaller turns to the next entry. An older node sends none.
+func (o *owner) nextCaller(b engine.Batch) {
+	if len(o.unread) < callerHead {
+		return
+	}
+	head, rest := o.unread, o.unread[callerHead:]
+	n := min(int(binary.LittleEndian.Uint32(head[5:])), len(rest))
+	o.commands, o.treatment, o.from, o.unread = int(binary.LittleEndian.Uint32(head)), treatment(head[4]), rest[:n], rest[n:]
+	var cache *tracking.Client
+	if o.treatment&tracked != 0 {
+		cache = o.p.standIns.find(o.from.id())
+	}
+	b.ActFor(cache, o.treatment&remembered != 0, o.treatment&retried != 0)
+}
+
+// Origin implements engine.Dispatcher.
+func (o *owner) Origin() (id int64, addr, name string) { return o.from.origin() }
+
+// Origin implements engine.Dispatcher, for the primary's end of a relay.
+func (c *Client) Origin() (id int64, addr, name string) {
+	id, addr, _ = c.relayedFor.origin()
+	return id, addr, c.Name()
+}

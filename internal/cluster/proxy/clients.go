@@ -1,0 +1,144 @@
+package proxy
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientinfo"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// CLIENT LIST, KILL and UNBLOCK cover the proxy clients of all nodes, and the other clients of this one. Each
+// node runs the command itself, on a link.
+
+// clientsPatience is how long they wait for a node that hangs, and is not suspected yet.
+const clientsPatience = 5 * time.Second
+
+// newIDBase returns what is added to the IDs of a process's proxy clients. It is random, so that nodes need not
+// agree on ranges, and leaves the IDs exact in JavaScript and Lua.
+func newIDBase() int64 { return 1<<40 + rand.Int64N(1<<52) }
+
+// lists reports whether a session stands for an application. ordinary includes those of the ordinary port.
+func lists(s *engine.Session, ordinary bool) bool {
+	switch d := s.Dispatcher().(type) {
+	case nil:
+		return ordinary
+	case *Client:
+		r := d.relay.Load()
+		return r == nil || !r.current // otherwise the primary lists it
+	}
+	return false
+}
+
+// Lists implements engine.Dispatcher.
+func (o *owner) Lists(s *engine.Session) bool { return lists(s, o.self) }
+
+// Lists implements engine.Dispatcher.
+func (c *Client) Lists(s *engine.Session) bool { return lists(s, true) }
+
+// Describe implements engine.Dispatcher.
+func (o *owner) Describe(*clientinfo.Info, bool) {}
+
+// Describe implements engine.Dispatcher.
+func (c *Client) Describe(i *clientinfo.Info, atProxyPort bool) {
+	if c.blocked.Load() != nil || c.heldBack.Load() {
+		i.Flags = strings.TrimPrefix(i.Flags, "N") + "b"
+	}
+	if c.monitors.Load() {
+		i.Flags = "O" + strings.TrimPrefix(i.Flags, "N")
+	}
+	if i.Watched += int(c.watchedKeys.Load()); atProxyPort && c.relayedFor != nil {
+		i.ID, i.Addr, _ = c.relayedFor.origin()
+	}
+}
+
+// askAboutClients returns the replies of the nodes at which a command succeeds. If there are none, or the user
+// may not run it everywhere, failure is the client's reply.
+func (c *Client) askAboutClients(r request) (replies []reply, failure reply) {
+	failure = errorReply("CLUSTERDOWN No node has answered")
+	for _, one := range c.askSome(r, clientsPatience, func(*model.NodeView) bool { return true }) {
+		if !one.failed() {
+			replies = append(replies, one)
+		} else if failure = one; resp.ReplyError(one.text()).Code() == "NOPERM" {
+			return nil, failure
+		}
+	}
+	return replies, failure
+}
+
+func (c *Client) listClients(r request) reply {
+	replies, failure := c.askAboutClients(r)
+	if replies == nil {
+		return failure
+	}
+	var lists [][]byte
+	for _, one := range replies {
+		lists = append(lists, bytes.TrimPrefix(one.text(), []byte("txt:")))
+	}
+	slices.SortFunc(lists, bytes.Compare)
+	return c.textReply(slices.Concat(lists...))
+}
+
+func (c *Client) endClients(r request) reply {
+	replies, failure := c.askAboutClients(r)
+	if replies == nil || replies[0][0] != byte(resp.Integer) {
+		return pick(replies, false, failure)
+	}
+	var sum int64
+	for _, one := range replies {
+		sum += one.int()
+	}
+	return intReply(sum)
+}
+
+// pauseClients runs CLIENT PAUSE or UNPAUSE on all nodes. Every primary with slots that has not failed must confirm it.
+func (c *Client) pauseClients(r request) reply {
+	asked := map[model.NodeID]bool{}
+	replies := c.askSome(r, c.p.timeout(), func(n *model.NodeView) bool {
+		if hasSlots(n) {
+			asked[n.ID] = true
+		}
+		return hasSlots(n)
+	})
+	c.askSome(r, clientsPatience, func(n *model.NodeView) bool { return !asked[n.ID] })
+	if len(replies) < len(asked) {
+		return errorReply("ERR The command has run on some nodes only, because a primary has not answered")
+	}
+	return pick(replies, true, okReply())
+}
+
+// pausedHere reports whether CLIENT PAUSE holds a command back. It then waits on this node, and not on a link.
+func (c *Client) pausedHere(r request) bool {
+	if !c.p.o.Engine.PausedFor("client") {
+		return false
+	}
+	writes := func(r request) bool {
+		return r.spec.Flags&(command.Write|command.MayReplicate|command.WritesCache) != 0
+	}
+	_, all := c.p.o.Engine.Paused()
+	return all && r.spec.Flags&command.AllowPaused == 0 || writes(r) || r.spec.Proxy == command.CommitsMulti && slices.ContainsFunc(c.tx.queue, writes)
+}
+
+// sitOutPause is pause without a limit, because proxy-timeout does not apply to CLIENT PAUSE.
+func (c *Client) sitOutPause() bool {
+	c.heldBack.Store(true)
+	defer c.heldBack.Store(false)
+	time.Sleep(20 * time.Millisecond)
+	c.troubled, c.gaveUp = time.Time{}, time.Time{}
+	return c.pause() && !c.leaving()
+}
+
+// findCursor runs a command where its search cursor is. That may have been opened through another node.
+func (c *Client) findCursor(r request) reply {
+	home := c.atHome(r)
+	if home == nil || !home.failed() {
+		return home
+	}
+	return pick(append(c.askSome(r, c.p.timeout(), func(n *model.NodeView) bool { return n.Flags.Has(model.FlagPrimary) }), home), false, nil)
+}

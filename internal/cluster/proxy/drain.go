@@ -1,0 +1,75 @@
+package proxy
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+)
+
+// A forwarded command has its effect on another node, which outlives this one. So before a node stops or leaves
+// the cluster, its clients get the replies that are on their way.
+
+const (
+	drainTime  = 5 * time.Second        // after which the remaining clients are cut off
+	lingerTime = 100 * time.Millisecond // for a client to read its last replies
+	endedTime  = time.Second            // for which a link stays open after its login has ended
+)
+
+// Drain closes the clients of the proxy port, and new ones until resume is called. Each first gets the replies to
+// its commands that have begun. A blocked command is withdrawn, and has a reply only if it has taken something.
+func (p *Proxy) Drain() (resume func()) {
+	p.draining.Add(1)
+	found := false
+	for end, left := time.Now().Add(drainTime), true; left && time.Now().Before(end); {
+		left = false
+		for _, s := range p.o.Engine.Clients() {
+			if c, ok := s.Dispatcher().(*Client); ok && !c.relayed && !s.Parked() { // a parked one has sent SHUTDOWN
+				found, left = true, true
+				c.conn.Kick()
+			}
+		}
+		if found {
+			time.Sleep(lingerTime)
+		}
+	}
+	return func() { p.draining.Add(-1) }
+}
+
+// leaving reports whether the client is to be closed once its running commands have their replies.
+func (c *Client) leaving() bool { return c.dismissed.Load() || c.p.draining.Load() > 0 }
+
+// leave closes a client that runs no command.
+func (c *Client) leave() {
+	if r := c.relay.Load(); r != nil {
+		c.endRelay(r)
+	}
+	c.Session.Feed(nil) // sends the reply of a blocking command
+	c.CloseAfterReply()
+}
+
+// Linger keeps unread commands from resetting the connection before the last replies have arrived.
+func (c *Client) Linger() time.Duration {
+	if c.leaving() {
+		return lingerTime
+	}
+	return 0
+}
+
+// Dismiss implements engine.Dispatcher.
+func (c *Client) Dismiss() {
+	if c.dismissed.Store(true); c.relayed {
+		c.Kill()
+	}
+	c.conn.Kick()
+}
+
+// Dismiss implements engine.Dispatcher. The link declines all commands for a while, so that the other node
+// learns exactly which have run.
+func (o *owner) Dismiss() {
+	if o.ended.Store(true); !o.current {
+		o.s.Kill()
+		return
+	}
+	go o.s.Unblock(command.ErrUnblockedRole, false)
+	time.AfterFunc(endedTime, o.s.Kill)
+}

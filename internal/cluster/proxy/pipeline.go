@@ -1,0 +1,253 @@
+package proxy
+
+import (
+	"slices"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// A pipeline is a run of commands and whole transactions that only need to reach the owners of their keys. Those for
+// other nodes are sent together. One view decides which these are, so the commands of a slot all take the same way.
+
+// forwarded is a command or a transaction of a pipeline that goes over links.
+type forwarded struct {
+	from, to int     // its commands in the batch
+	calls    int     // how many it has in Client.remote
+	order    []place // of its keys, if it is split
+}
+
+// pipeline runs the pipeline from an index on, and returns the index after it.
+func (c *Client) pipeline(b engine.Batch, from int) int {
+	if c.tx.open || c.p.o.Engine.PausedFor("client") {
+		return from
+	}
+	end := c.plan(b, from)
+	i, calls := from, c.remote
+	for _, f := range c.forwarded {
+		if i = c.runHere(b, i, f.from); i == from && from > 0 {
+			b.Flush()
+		}
+		if b.Stopped() {
+			return i
+		}
+		if !calls[0].settled() {
+			b.BeforeWait()
+		}
+		c.finish(b, f, calls)
+		for _, one := range calls[:f.calls] {
+			if clear(one.before); cap(one.reply)+cap(one.queued) > keepBuffer/len(c.remote) {
+				one.reply, one.queued = nil, nil
+			}
+			one.argv = nil
+		}
+		i, calls = f.to, calls[f.calls:]
+	}
+	if cap(c.remote) > maxCalls {
+		c.remote, c.forwarded = nil, nil
+	}
+	return c.runHere(b, i, end)
+}
+
+// plan finds the end of a pipeline, and fills c.forwarded and c.remote.
+func (c *Client) plan(b engine.Batch, i int) (end int) {
+	c.forwarded, c.remote = c.forwarded[:0], c.remote[:0]
+	v, marked := c.p.o.View(), c.Cache().Marked()
+	local, overLinks := false, c.caching != nil // whether a command runs in the session itself, and whether none may
+	for next := 0; i < b.Len(); i = next {
+		spec, argv := b.Command(i)
+		slot := c.plainSlot(b, i)
+		switch next = i + 1; {
+		case slot != noSlot || spec == nil:
+		case spec.Proxy == command.MarksCaching && b.Valid(i):
+			marked = marked || c.Cache().Marks(argv[2])
+			continue
+		case spec.Proxy == command.BeginsMulti:
+			slot, next = c.plainTransaction(b, i, v)
+		}
+		switch split := slot == manySlot && !c.OneShard(); {
+		case slot == noSlot:
+			return i
+		case !split && !overLinks && int(v.Owners[max(slot, 0)]) == v.Me:
+			local = true
+		case !b.Valid(i) || split && (local || c.p.policies[spec.ID].split == nil):
+			return i
+		case split:
+			parts, order := splitBySlot(request{spec, argv})
+			if parts == nil {
+				return i
+			}
+			for _, one := range parts {
+				c.remote = append(c.remote, c.sign(one, marked))
+			}
+			c.forwarded, overLinks = append(c.forwarded, forwarded{i, next, len(parts), order}), true
+		default:
+			one := c.plannedCall(b, i, next, slot)
+			if local && one.mayPublish() { // it waits for the earlier writes
+				return i
+			}
+			c.remote, c.forwarded = append(c.remote, c.sign(one, marked)), append(c.forwarded, forwarded{i, next, 1, nil})
+		}
+		marked = false
+	}
+	return i
+}
+
+// plannedCall returns the call for some commands of a batch. It reuses one of an earlier pipeline.
+func (c *Client) plannedCall(b engine.Batch, from, to, slot int) (one *call) {
+	if n := len(c.remote); n < cap(c.remote) {
+		one = c.remote[:n+1][n]
+	}
+	if one == nil {
+		one = new(call)
+	}
+	one.spec, one.argv = b.Command(to - 1)
+	one.slot, one.manySlots, one.state, one.from, one.treatment = max(slot, 0), slot == manySlot, fresh, nil, 0
+	one.repeatable, one.before = one.request.repeatable(), one.before[:0]
+	for i := from; i < to-1; i++ {
+		spec, argv := b.Command(i)
+		if one.before = append(one.before, request{spec, argv}); spec.Proxy == command.ScriptByHash {
+			one.treatment = needsScripts
+		}
+		one.repeatable = one.repeatable && request{spec, argv}.repeatable()
+	}
+	return one
+}
+
+// plainSlot returns the slot of command i if the command only needs to get there, and otherwise noSlot.
+func (c *Client) plainSlot(b engine.Batch, i int) int {
+	spec, argv := b.Command(i)
+	if spec == nil {
+		return noSlot
+	}
+	if p := &c.p.policies[spec.ID]; p.local || p.run != nil || p.refuse != "" || spec.Flags&command.Blocking != 0 {
+		return noSlot
+	}
+	if slot, ok := b.OnlyKey(i); ok && c.pin == noSlot {
+		return slot
+	}
+	if !spec.ArityOK(len(argv)) {
+		return noSlot
+	}
+	return c.slotOf(request{spec, argv})
+}
+
+// plainTransaction is plainSlot for the transaction that begins at an index. It also returns the index after its EXEC.
+func (c *Client) plainTransaction(b engine.Batch, from int, v *model.View) (slot, next int) {
+	exec := endOfTransaction(b, from)
+	if exec == b.Len() || c.tx.watcher != nil || b.Quiet() || !b.Valid(from) || !b.Valid(exec) {
+		return noSlot, 0
+	}
+	slot = noSlot
+	byHash, knownHere := false, true
+	for i := from + 1; i < exec; i++ {
+		spec, argv := b.Command(i)
+		one := c.plainSlot(b, i)
+		if !b.Valid(i) || spec.Flags&command.NoMulti != 0 || one == noSlot && spec.Proxy != command.Publishes {
+			return noSlot, 0
+		}
+		if slot = join(slot, one); spec.Proxy == command.ScriptByHash {
+			byHash, knownHere = true, knownHere && spec.Program(argv) != nil
+		}
+	}
+	if n := v.Owner(max(slot, 0)); byHash && (n == nil || n == v.Myself() && !knownHere || n != v.Myself() && !c.sharedLink(n.ID).current()) {
+		return noSlot, 0 // exec looks for the scripts first
+	}
+	return slot, exec + 1
+}
+
+// endOfTransaction returns the index of the next EXEC, or the length of the batch.
+func endOfTransaction(b engine.Batch, i int) int {
+	for i < b.Len() && !is(b, i, command.CommitsMulti) {
+		i++
+	}
+	return i
+}
+
+func is(b engine.Batch, i int, rule command.ProxyRule) bool {
+	spec, _ := b.Command(i)
+	return spec != nil && spec.Proxy == rule
+}
+
+// finish answers a forwarded command. calls begins with its own, and has all later ones.
+func (c *Client) finish(b engine.Batch, f forwarded, calls []*call) {
+	for n := range f.calls {
+		if c.settle(calls[n:]); calls[n].state != answered || calls[n].reply.failed() {
+			break
+		}
+	}
+	c.conn.Resumed()
+	switch one := calls[0]; {
+	case f.order != nil:
+		c.answer(one.spec, c.merge(calls[:f.calls], f.order))
+	case one.manySlots && one.crossed(): // the cluster has just got a second shard
+		c.runAlone(b, f.from, f.from, f.to)
+	case len(one.before) == 0:
+		c.answer(one.spec, one.result())
+	case one.state == answered && !one.queued.failed():
+		one.queued = append(one.queued, one.reply...)
+		c.answer(one.spec, one.queued)
+	default:
+		c.answerQueued(b, f.from, f.to-1)
+		c.answer(one.spec, one.result())
+	}
+}
+
+// runHere runs a part of a pipeline on this node, and forwards what it declines.
+func (c *Client) runHere(b engine.Batch, i, end int) int {
+	for why, start := "", i; i < end && !b.Stopped(); c.awaitReader() {
+		if i, why = b.Try(i, end, false); why == "" {
+			continue
+		}
+		from, to := i, i+1
+		if c.InMulti() || is(b, i, command.BeginsMulti) || is(b, i, command.CommitsMulti) {
+			for to = endOfTransaction(b, i) + 1; from > start && !is(b, from, command.BeginsMulti); {
+				from--
+			}
+			b.Discard()
+		}
+		if b.Flush(); b.Stopped() {
+			break
+		}
+		c.runAlone(b, from, i, to)
+		i = to
+	}
+	return i
+}
+
+// runAlone runs a command or a transaction that has left its pipeline. The commands before unanswered have their replies.
+func (c *Client) runAlone(b engine.Batch, from, unanswered, to int) {
+	c.signed()
+	c.tx.open, c.marked = to-from > 1, c.Cache().Marked()
+	for i := from + 1; i < to-1; i++ {
+		spec, argv := b.Command(i)
+		c.tx.queue = append(c.tx.queue, request{spec, argv})
+	}
+	c.answerQueued(b, unanswered, to-1)
+	spec, argv := b.Command(to - 1)
+	c.answer(spec, c.execute(request{spec, argv}))
+}
+
+func (c *Client) answerQueued(b engine.Batch, from, to int) {
+	for i := from; i < to; i++ {
+		if is(b, i, command.BeginsMulti) {
+			c.answer(nil, okReply())
+		} else {
+			c.answer(nil, reply("+QUEUED\r\n"))
+		}
+	}
+}
+
+// mayPublish reports whether a call may send a message, which must not overtake the client's writes on other nodes.
+func (c *call) mayPublish() bool {
+	return c.request.mayPublish() || slices.ContainsFunc(c.before, request.mayPublish)
+}
+
+func (r request) mayPublish() bool {
+	if r.spec.Flags&command.MayReplicate == 0 || r.spec.Program == nil {
+		return r.spec.Flags&command.MayReplicate != 0
+	}
+	program := r.spec.Program(r.argv)
+	return program == nil || program.Publishes || slices.ContainsFunc(r.argv[2:], command.MentionsPublish)
+}

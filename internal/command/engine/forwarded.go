@@ -1,0 +1,145 @@
+package engine
+
+import (
+	"bytes"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/tracking"
+)
+
+// A link is a session that runs the commands of many clients of another node. Nothing that concerns one of
+// them may close the link or make it wait, so such a command is Declined with one of these codes.
+const (
+	CodePaused  = "PAUSED"  // by CLIENT PAUSE
+	CodeTooLong = "TOOLONG" // the command has run, but its reply is over the output limit
+)
+
+// ActFor says how a link treats the next commands. cache is the client's stand-in for client-side caching, or
+// nil, and remembers whether their keys are tracked. retried says that a declined command is sent again.
+func (b Batch) ActFor(cache *tracking.Client, remembers, retried bool) {
+	s := b.s
+	b.d.Caching.StandIn = cache
+	if b.d.retried, s.special = retried, s.special&^specialTracking; remembers && cache != nil {
+		s.special |= specialTracking
+	}
+	if limit := s.e.Env.ReplyLimit.Load(); limit > 0 && int64(len(s.out.Buf)) > limit/16 {
+		s.endBatch() // the limit counts the whole buffer
+	}
+}
+
+func (s trackingConn) Remote() *tracking.Remote {
+	if d := s.dispatch.Load(); d != nil {
+		return &d.Caching
+	}
+	return nil
+}
+
+func (s *Session) isLink() bool {
+	d := s.dispatch.Load()
+	return d != nil && d.Link
+}
+
+func (s *Session) declineWith(text string) {
+	s.out.Buf = append(append(append(s.out.Buf, Declined), text...), "\r\n"...)
+	s.dispatch.Load().declined = len("?\r\n") + len(text)
+}
+
+// declinePaused declines a command that would hold up a shared link for a whole pause, and reports whether it has.
+func (s *Session) declinePaused() bool {
+	switch d := s.dispatch.Load(); {
+	case d == nil || !d.retried || !d.NoBlock || !d.trying:
+		return false
+	case s.e.PausedFor("shutdown"):
+		s.declineWith("CLUSTERDOWN its node is shutting down")
+	case s.e.PausedFor("client"):
+		s.declineWith(CodePaused)
+	default:
+		return false
+	}
+	s.tally.idle = true
+	return true
+}
+
+// declineTooLong replaces what a link has replied since mark, and reports whether it could.
+func (s *Session) declineTooLong(mark int64) bool {
+	if !s.isLink() || !s.dispatch.Load().trying || mark < s.flushed || mark > s.replied() {
+		return false
+	}
+	earlier := bytes.Clone(s.out.Buf[:mark-s.flushed])
+	s.dropTooLong()
+	s.out.Buf, s.ctx.TooLong = earlier, false
+	s.declineWith(CodeTooLong)
+	return true
+}
+
+// logsInNode reports whether a command is a step of another node's login. No pause holds that back, or
+// CLIENT UNPAUSE at a proxy port could not reach this node.
+func logsInNode(spec *command.Spec, argv [][]byte) bool {
+	return spec.Proxy == command.LogsIn && len(argv) == 3 && string(argv[1]) == NodeUser
+}
+
+// Show makes command i the last one in CLIENT LIST, before the session waits for it elsewhere.
+func (b Batch) Show(i int) {
+	b.s.shown.lastCmd.Store(b.s.batch[i].spec)
+	b.s.shown.active.Store(b.s.e.nanos())
+}
+
+// ShowQueue counts a transaction that the Dispatcher keeps as the session's own. commands is -1 if none is open.
+func (s *Session) ShowQueue(commands int, bytes int64) {
+	s.shown.queued.Store(int32(commands))
+	s.shown.queuedSize.Store(bytes)
+}
+
+// Full reports whether more commands may have arrived than the batch has. Dispatch may then leave some for the next.
+func (b Batch) Full() bool { return b.n == maxBatch }
+
+// WithReplies sends what push pushes to the session in one write with the replies so far.
+func (b Batch) WithReplies(push func()) {
+	if b.s.blocked.left {
+		push()
+		return
+	}
+	b.s.holdPushesNow()
+	push()
+	b.s.mergePushes()
+}
+
+// ClientID returns the ID by which the application of the running command knows its connection.
+func (s *Session) ClientID() int64 {
+	if s.forwarded() {
+		if id, _, _ := s.Dispatcher().Origin(); id != 0 {
+			return id
+		}
+	}
+	return s.ID
+}
+
+// Lists reports whether the session's CLIENT commands cover another session.
+func (s *Session) Lists(other *Session) bool {
+	return s.Dispatcher() == nil || other.shown.state.Load()>>16&specialInternal == 0 && s.Dispatcher().Lists(other)
+}
+
+// FindClient returns the session that has an ID in this session's CLIENT LIST, or nil.
+func (s *Session) FindClient(id int64) *Session {
+	if other := s.e.Client(id); other != nil && s.Lists(other) {
+		return other
+	}
+	if s.Dispatcher() != nil {
+		for _, other := range s.e.Clients() { // a relayed client keeps the ID from its first node
+			if other.forwarded() && s.Lists(other) && other.ClientID() == id {
+				return other
+			}
+		}
+	}
+	return nil
+}
+
+// Dismiss closes the connection without running further commands. One that has a Dispatcher first gets the
+// replies to those that have run. Any goroutine may call it, and it does not block.
+func (s *Session) Dismiss() {
+	if d := s.Dispatcher(); d != nil {
+		d.Dismiss()
+	} else {
+		s.Kill()
+	}
+}
