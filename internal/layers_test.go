@@ -15,7 +15,7 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: resp reasons client bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
+	base: resp reasons client replclient bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
@@ -66,6 +66,7 @@ const layers = `
 	compat: stats
 	config: compat disk glob
 	client: hashslot resp reasons
+	replclient: client resp
 
 	# the cluster protocol is a pure machine and stands alone; so does its counterpart on the
 	# side of the data
@@ -124,7 +125,7 @@ const layers = `
 	snapshot: changelog engine rdb store
 	persist: command config disk engine rdb snapshot stats store
 	aof: changelog command config disk engine clock persist rdb resp snapshot stats store
-	repl: changelog command engine insync clock rdb resp snapshot stats store
+	repl: client replclient changelog command engine insync clock rdb resp snapshot stats store
 	aside: aof changelog config disk clock rdb snapshot stats store
 	ack: aof engine repl
 
@@ -157,14 +158,14 @@ const layers = `
 	kube: client cmdline health terminal
 	clusteradmin: config balance dbrule resp client cmdline health terminal
 	indexcopy: client resp search/*
-	importer: indexcopy search/* hashslot resp client cmdline terminal
+	importer: replclient indexcopy search/* hashslot resp client cmdline terminal
 	archive: hashslot resp
 	s3store: archive
 	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
-	backup: indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
+	backup: replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
 	restorer: indexcopy search/* dbrule hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
-	cli: prompt config hashslot resp client clusteradmin cmdline terminal
+	cli: replclient prompt config hashslot resp client clusteradmin cmdline terminal
 
 	# the parts of a server process
 	tlsconf: config stats

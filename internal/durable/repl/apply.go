@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 	"sync"
 
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -21,46 +22,31 @@ import (
 // was received to disk first and cannot be read, the data stays as it is. After any other
 // error the data set is empty, is not Complete, and is not written to any file. The next
 // link asks for everything again (see refused).
-func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
+func (l *link) fullSync(next *replclient.Sync, s *Settings) error {
 	f, r := l.f, l.r
 	f.setState(linkSync)
 	f.syncRead.Store(0)
 	f.syncTotal.Store(0)
 	f.loadedKeys.Store(0)
 	f.syncIO.Set(l.r.clock.Now())
-	text, err := l.line()
-	if err != nil {
+	snapshot, err := replclient.OpenSnapshot(l)
+	if client.Refused(err) {
+		return fmt.Errorf("%w: MASTER aborted replication with an error: %s", errRefused, printable(err.Error()))
+	} else if err != nil {
 		return fmt.Errorf("repl: waiting for the snapshot: %w", err)
 	}
-	var body io.Reader
-	var limited *io.LimitedReader // for a snapshot whose size is known
-	mark, isEOF := strings.CutPrefix(text, "$EOF:")
 	kind := "streamed RDB from master with EOF"
-	switch {
-	case text[0] == '-':
-		return fmt.Errorf("%w: MASTER aborted replication with an error: %s", errRefused, printable(text[1:]))
-	case isEOF && len(mark) == 40:
-		body = l.br
-	case text[0] == '$':
-		n, err := strconv.ParseInt(text[1:], 10, 64)
-		if err != nil || n < 0 {
-			return fmt.Errorf("%w: a snapshot of size %q", errRefused, printable(text))
-		}
-		f.syncTotal.Store(n)
-		limited = &io.LimitedReader{R: l.br, N: n}
-		body, mark = limited, ""
-		kind = strconv.FormatInt(n, 10) + " bytes from master"
-	default:
-		return fmt.Errorf("%w: Bad protocol from MASTER, the first byte is not '$' (we received '%s'), are you sure the host and port are right?", errRefused, printable(text))
+	if f.syncTotal.Store(snapshot.Size); snapshot.Size > 0 {
+		kind = strconv.FormatInt(snapshot.Size, 10) + " bytes from master"
 	}
-	body = counted{body, f}
+	var body io.Reader = counted{snapshot, f}
 	endSwap, endKeep := func() {}, func(bool) {}
 	var ancestors changelog.Ancestry // of the snapshot, in case it records none
-	if r.log.History().ID == next.id {
+	if r.log.History().ID == next.ID {
 		ancestors = r.log.Ancestors()
 	}
-	with := Replacement{Ancestry: ancestors.With(changelog.Point{ID: next.id, Offset: next.off}), Keys: -1}
-	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || s.Swap && r.newTo(next.id) || r.o.NewSpool == nil {
+	with := Replacement{Ancestry: ancestors.With(changelog.Point{ID: next.ID, Offset: next.Offset}), Keys: -1}
+	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || s.Swap && r.newTo(next.ID) || r.o.NewSpool == nil {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to parser")
 		if err := l.protect(with); err != nil {
 			return err
@@ -73,24 +59,21 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		}
 		defer spool.Close()
 		if s.Swap {
-			endSwap = l.beginSwap(next.id)
+			endSwap = l.beginSwap(next.ID)
 			defer endSwap()
 		}
-		size, err := receive(spool, body, mark)
+		size, err := io.CopyBuffer(struct{ io.Writer }{spool}, body, make([]byte, streamBuffer))
 		if err != nil {
 			return fmt.Errorf("repl: receiving a snapshot: %w", err)
 		}
 		r.ahead.catchingUp.Store(l.streamOnDisk) // the sync can now end without the primary
-		// From here on, proceed as if the primary had given the size.
-		isEOF = false
 		if err := l.survey(io.NewSectionReader(spool, 0, size), &with); err != nil {
 			return fmt.Errorf("repl: the primary's snapshot can't be read, so the old data is kept: %w", err)
 		}
 		if err := l.protect(with); err != nil {
 			return err
 		}
-		limited = &io.LimitedReader{R: io.NewSectionReader(spool, 0, size), N: size}
-		body = limited
+		body = io.NewSectionReader(spool, 0, size)
 		if r.o.Storage != nil {
 			endKeep = r.o.Storage.KeepSnapshot(io.NewSectionReader(spool, 0, size))
 		}
@@ -108,23 +91,17 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 	endSwap()
 	r.slog.Info("MASTER <-> REPLICA sync: Loading DB in memory")
 	stats, rest, err := l.load(body)
-	if err == nil && isEOF {
-		var got [40]byte
-		body = io.MultiReader(bytes.NewReader(rest), l.br)
-		if _, err = io.ReadFull(body, got[:]); err == nil && string(got[:]) != mark {
-			err = errors.New("repl: Replication stream EOF marker is broken")
+	if err == nil {
+		if n, end := io.MultiReader(bytes.NewReader(rest), body).Read(make([]byte, 1)); n > 0 || end != io.EOF {
+			err = errors.New("repl: the snapshot ends before its size, or the Replication stream EOF marker is broken")
 		}
-		rest = rest[min(len(rest), 40):]
-	}
-	if err == nil && limited != nil && limited.N+int64(len(rest)) > 0 {
-		err = fmt.Errorf("repl: the snapshot ends %d bytes before its size", limited.N+int64(len(rest)))
 	}
 	if err == nil {
 		err = errors.Join(r.data.SlotStates.Load(stats.Info.SlotStates), r.data.SlotImports.Load(stats.Imports), r.data.SlotTask.Load(stats.Info.SlotTask))
 	}
 	ok := err == nil
 	if ok {
-		id, off, db := next.id, next.off, 0
+		id, off, db := next.ID, next.Offset, 0
 		if id == "" { // SYNC: nobody else can continue this history
 			id = changelog.NewID()
 		}
@@ -137,9 +114,6 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		r.log.Adopt(id, off, min(db, r.e.Store.DBs()-1), s.BacklogSize)
 		r.e.AddDirty(int64(max(stats.Keys, 1))) // none of this is on disk
 		f.full = false
-		if len(rest) > 0 { // from a primary that does not wait for the acknowledgement
-			l.br = newStreamReader(rest, heard{l})
-		}
 	} else {
 		if f.ctx.Err() == nil {
 			r.slog.Warn("Internal error in RDB reading", "offset", stats.Bytes)
@@ -222,34 +196,6 @@ func (r *Repl) newTo(id string) bool {
 		return false
 	}
 	return r.empty() && len(r.data.Functions.Save()) == 0 && len(r.data.Indexes.Save()) == 0
-}
-
-// receive copies a snapshot into spool and returns its size. The snapshot ends where src
-// ends or, if mark is not empty, just before mark; the primary sends nothing after mark
-// for now.
-func receive(spool Spool, src io.Reader, mark string) (size int64, err error) {
-	buf := make([]byte, 40+streamBuffer) // the first 40 are the last ones read before
-	for {
-		n, err := src.Read(buf[40:])
-		if n > 0 {
-			if _, err := spool.Write(buf[40 : 40+n]); err != nil {
-				return 0, err
-			}
-			size += int64(n)
-			copy(buf, buf[n:n+40])
-			if mark != "" && size >= 40 && string(buf[:40]) == mark {
-				return size - 40, nil
-			}
-		}
-		switch {
-		case err == io.EOF && mark == "":
-			return size, nil
-		case err == io.EOF:
-			return 0, io.ErrUnexpectedEOF
-		case err != nil:
-			return 0, err
-		}
-	}
 }
 
 // dropData empties the data set and forgets the history it belonged to.

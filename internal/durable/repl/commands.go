@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -20,9 +21,6 @@ const (
 	errUnsharded     = "NOMASTERLINK This cluster has unsharded databases. Only current Skein cluster nodes and tools can replicate it" // after ERR, Redis would try SYNC
 	errPort          = "ERR Invalid master port"
 )
-
-// unshardedCapa is the word of REPLCONF capa by which a replica says that it knows unsharded databases.
-const unshardedCapa = "skein-unsharded"
 
 // Specs returns the commands of replication.
 func (r *Repl) Specs() []*command.Spec {
@@ -231,9 +229,9 @@ func (r *Repl) replconf(c *command.Ctx) {
 				p.eof = true
 			case "psync2":
 				p.psync2 = true
-			case unshardedCapa:
+			case replclient.Unsharded:
 				p.unsharded = true
-			case "skein-observer":
+			case replclient.Observer:
 				p.observer = true
 			case overflowCapa:
 				p.overflows = true

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -233,12 +234,12 @@ func (f *follower) once() (wasUp bool) {
 
 	next, err := l.handshake(&s)
 	if err == nil && next != nil {
-		if next.way != 0 {
+		if next.Kind != replclient.Full {
 			err = l.syncBeside(next, &s)
 		} else {
 			err = l.fullSync(next, &s)
 		}
-		f.overflowFailed = err != nil && (f.overflowFailed || next.way != 0)
+		f.overflowFailed = err != nil && (f.overflowFailed || next.Kind != replclient.Full)
 		f.refused(err)
 	}
 	if err == nil {
@@ -358,7 +359,7 @@ func (l *link) ack(off int64) {
 	if l.r.safe.silent.Load() {
 		return
 	}
-	b := resp.AppendBulkInt(append(l.word[:0], "*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n"...), off)
+	b := replclient.AppendAck(l.word[:0], off)
 	option := func(name string) {
 		b[1] += 2 // the count has one digit
 		b = resp.AppendBulk(b, []byte(name))

@@ -9,56 +9,29 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
 // streamBuffer is how many bytes are read from a primary at once.
 const streamBuffer = 64 << 10
 
-// fullResyncReply is what the primary said about the full sync that follows.
-type fullResyncReply struct {
-	id  string // "" after SYNC: the stream has no name
-	off int64
-
-	way    sideWay // not 0: it comes over a second connection, and id and off are told there
-	client string  // the primary's id of this connection, which the other one has to name
-}
-
-// parseCut reads the name of a history and an offset in it. It returns nil if they are none.
-func parseCut(id, offset string) *fullResyncReply {
-	n, err := strconv.ParseInt(offset, 10, 64)
-	if len(id) != 40 || err != nil || n < 0 {
-		return nil
-	}
-	return &fullResyncReply{id: strings.ToLower(id), off: n}
-}
-
 // errRefused ends the handshake after a refusal; the link is tried again.
 var errRefused = errors.New("repl: the primary refused")
 
-// line reads a line. It skips empty ones, which only show that the primary is alive. The
-// line is valid until the next read.
-func (l *link) line() (string, error) {
-	for {
-		b, err := l.br.ReadSlice('\n')
-		if err != nil {
-			return "", err
-		}
-		if b = bytes.TrimRight(b, "\r\n"); len(b) > 0 {
-			return string(b), nil
-		}
-	}
-}
+// A link is a replclient.Conn.
+func (l *link) Read(b []byte) (int, error)  { return l.br.Read(b) }
+func (l *link) Peek(n int) ([]byte, error)  { return l.br.Peek(n) }
+func (l *link) Buffered() int               { return l.br.Buffered() }
+func (l *link) Write(b []byte) (int, error) { return len(b), l.write(b) }
 
 // handshake introduces us and asks for the stream. It returns nil if the stream
 // continues, else the full sync that follows.
-func (l *link) handshake(s *Settings) (*fullResyncReply, error) {
-	if l.send("PING") != nil {
-		return nil, errClosed
-	}
+func (l *link) handshake(s *Settings) (*replclient.Sync, error) {
 	l.r.slog.Info("MASTER <-> REPLICA sync started")
-	text, err := l.line()
-	if err != nil {
+	text, err := replclient.Ask(l, "PING")
+	if text == "" {
 		return nil, fmt.Errorf("repl: answer to PING: %w", err)
 	}
 	if text[0] != '+' && !strings.HasPrefix(text, "-NOAUTH") && !strings.HasPrefix(text, "-NOPERM") && !strings.HasPrefix(text, "-ERR operation not permitted") {
@@ -66,18 +39,18 @@ func (l *link) handshake(s *Settings) (*fullResyncReply, error) {
 	}
 	l.r.slog.Info("Master replied to PING, replication can continue...")
 
-	capa := []string{"REPLCONF", "capa", "eof", "capa", "psync2"}
+	var capa []string
 	if l.r.o.Cluster != nil {
-		capa = append(capa, "capa", unshardedCapa)
+		capa = append(capa, replclient.Unsharded)
 	}
 	if s.RDBChannel {
-		capa = append(capa, "capa", redisCapa)
+		capa = append(capa, redisCapa)
 	}
 	if s.DualChannel {
-		capa = append(capa, "capa", valkeyCapa)
+		capa = append(capa, valkeyCapa)
 	}
 	if l.f.offersOverflow(s) {
-		capa = append(capa, "capa", overflowCapa)
+		capa = append(capa, overflowCapa)
 	}
 	var node []step
 	if id := l.r.nodeID(); id != "" {
@@ -89,7 +62,7 @@ func (l *link) handshake(s *Settings) (*fullResyncReply, error) {
 			node = append(node, optional("skein-primary-id", id))
 		}
 	}
-	if err := l.introduce(s, step{args: capa}, node...); err != nil {
+	if err := l.introduce(s, step{args: replclient.Capabilities(capa...)}, node...); err != nil {
 		return nil, err
 	}
 	return l.psync()
@@ -122,8 +95,8 @@ func (l *link) introduce(s *Settings, capa step, more ...step) error {
 		return err
 	}
 	for _, st := range steps {
-		switch text, err := l.line(); {
-		case err != nil:
+		switch text, err := replclient.Line(l); {
+		case text == "":
 			return fmt.Errorf("repl: answer to %s: %w", st.args[0], err)
 		case text[0] != '-':
 		case strings.HasPrefix(text, "-WRONGNODE"):
@@ -138,62 +111,37 @@ func (l *link) introduce(s *Settings, capa step, more ...step) error {
 	return nil
 }
 
-// ask sends a command and returns the first line of its answer.
-func (l *link) ask(args ...string) (string, error) {
-	if err := l.send(args...); err != nil {
-		return "", err
-	}
-	text, err := l.line()
-	if err != nil {
-		return "", fmt.Errorf("repl: answer to %s: %w", args[0], err)
-	}
-	return text, nil
-}
-
-func (l *link) send(args ...string) error {
-	return l.write(resp.AppendCommandStrings(nil, args...))
-}
-
 // psync asks the primary to continue where our history ends.
-func (l *link) psync() (*fullResyncReply, error) {
+func (l *link) psync() (*replclient.Sync, error) {
 	f, log := l.f, l.r.log
 	id, off, _, whole := log.State()
-	args := []string{"PSYNC", "?", "-1"}
+	var from replclient.Position
 	if whole && !f.full {
-		args = []string{"PSYNC", id, strconv.FormatInt(off+1, 10)}
+		from = replclient.Position{ID: id, Offset: off}
 		l.r.slog.Info(fmt.Sprintf("Trying a partial resynchronization (request %s:%d).", id, off+1))
 	}
+	var options []string
 	if f.handed {
-		args = append(args, "FAILOVER")
+		options = []string{"FAILOVER"}
 	}
-	text, err := l.ask(args...)
-	if err != nil {
-		return nil, err
-	}
-	word, rest, _ := strings.Cut(text, " ")
-	switch word {
-	case "+RDBCHANNELSYNC":
-		l.r.failoverDone(f)
-		return &fullResyncReply{way: redisWay, client: rest}, nil
-	case "+DUALCHANNELSYNC":
-		l.r.failoverDone(f)
-		return &fullResyncReply{way: valkeyWay}, nil
-	case "+FULLRESYNC":
-		idText, offText, _ := strings.Cut(rest, " ")
-		next := parseCut(idText, offText)
-		if next == nil {
-			return nil, fmt.Errorf("%w: PSYNC answered %q", errRefused, printable(text))
-		}
-		l.r.slog.Info(fmt.Sprintf("Full resync from master: %s:%d", next.id, next.off))
-		l.r.failoverDone(f)
-		return next, nil
-	case "+CONTINUE":
-		if args[1] == "?" {
-			return nil, fmt.Errorf("%w: PSYNC ? answered %q", errRefused, printable(text))
-		}
+	next, err := replclient.PSync(l, from, options...)
+	switch {
+	case client.HasCode(err, "NOMASTERLINK", "LOADING", "MASTERDOWN", "BUSY"):
+		return nil, fmt.Errorf("%w: Master is currently unable to PSYNC but should be in the future: -%s", errRefused, printable(err.Error()))
+	case f.handed && (client.Refused(err) || errors.Is(err, resp.ErrReply)):
+		l.r.failoverRejected(f)
+		return nil, fmt.Errorf("%w: PSYNC FAILOVER answered -%s", errRefused, printable(err.Error()))
+	case client.Refused(err):
+		l.r.slog.Info("Master does not support PSYNC or is in error state (reply: -" + printable(err.Error()) + ")")
+		return &replclient.Sync{Kind: replclient.Full}, l.write([]byte("SYNC\r\n"))
+	case err != nil:
+		return nil, fmt.Errorf("repl: answer to PSYNC: %w", err)
+	case next.Kind == replclient.Full:
+		l.r.slog.Info(fmt.Sprintf("Full resync from master: %s:%d", next.ID, next.Offset))
+	case next.Kind == replclient.Continue:
 		l.r.slog.Info("Successful partial resynchronization with master.")
-		if newID := strings.ToLower(rest); len(newID) == 40 && log.Rename(newID) {
-			l.r.slog.Info("Master replication ID changed to " + newID)
+		if log.Rename(next.ID) {
+			l.r.slog.Info("Master replication ID changed to " + next.ID)
 			l.r.dropPeers()
 		}
 		log.SetComplete(true)
@@ -201,20 +149,8 @@ func (l *link) psync() (*fullResyncReply, error) {
 		l.r.slog.Info("MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
 		return nil, nil
 	}
-	switch {
-	case strings.HasPrefix(text, "-NOMASTERLINK"), strings.HasPrefix(text, "-LOADING"), strings.HasPrefix(text, "-MASTERDOWN"), strings.HasPrefix(text, "-BUSY"):
-		return nil, fmt.Errorf("%w: Master is currently unable to PSYNC but should be in the future: %s", errRefused, printable(text))
-	case f.handed:
-		l.r.failoverRejected(f)
-		return nil, fmt.Errorf("%w: PSYNC FAILOVER answered %s", errRefused, printable(text))
-	case strings.HasPrefix(text, "-"):
-		l.r.slog.Info("Master does not support PSYNC or is in error state (reply: " + printable(text) + ")")
-		if err := l.write([]byte("SYNC\r\n")); err != nil {
-			return nil, err
-		}
-		return &fullResyncReply{}, nil
-	}
-	return nil, fmt.Errorf("%w: PSYNC answered %q", errRefused, printable(text))
+	l.r.failoverDone(f)
+	return &next, nil
 }
 
 // newStreamReader returns a reader of head, which was read ahead, and then of rest.

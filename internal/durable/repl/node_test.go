@@ -166,27 +166,27 @@ func (n *node) change(f func(*Settings)) {
 	n.repl.Refresh()
 }
 
-// client is a connection of a test to any server.
-type client struct {
+// testClient is a connection of a test to any server.
+type testClient struct {
 	t testing.TB
 	c net.Conn
 	r *resp.Reader
 }
 
-func dialPort(t testing.TB, port int) *client {
+func dialPort(t testing.TB, port int) *testClient {
 	t.Helper()
 	c, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return &client{t, c, resp.NewReader(c)}
+	return &testClient{t, c, resp.NewReader(c)}
 }
 
-func (n *node) client() *client { return dialPort(n.t, n.port) }
+func (n *node) client() *testClient { return dialPort(n.t, n.port) }
 
 // do sends a command, words split at blanks, and returns the reply as text.
-func (c *client) do(line string) string {
+func (c *testClient) do(line string) string {
 	c.t.Helper()
 	c.c.SetDeadline(time.Now().Add(patience))
 	v, err := c.r.Do(c.c, strings.Fields(line)...)
@@ -197,7 +197,7 @@ func (c *client) do(line string) string {
 }
 
 // want does a command and checks the reply.
-func (c *client) want(line, reply string) {
+func (c *testClient) want(line, reply string) {
 	c.t.Helper()
 	if got := c.do(line); got != reply {
 		c.t.Fatalf("%s = %s, want %s", line, got, reply)

@@ -4,16 +4,16 @@ import (
 	"bufio"
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // syncBeside is a full sync whose snapshot comes over a second connection (see side.go). When it
 // returns without an error, l.br begins with the stream that has come meanwhile.
-func (l *link) syncBeside(call *fullResyncReply, s *Settings) error {
+func (l *link) syncBeside(call *replclient.Sync, s *Settings) error {
 	r := l.r
 	r.reach(StopBeforeSide)
 	side, err := l.f.dial(s)
@@ -65,7 +65,7 @@ func (l *link) syncBeside(call *fullResyncReply, s *Settings) error {
 	joined := make(chan error, 1)
 	l.helpers.Go(func() {
 		var err error
-		if call.way == valkeyWay {
+		if call.Kind == replclient.DualChannel {
 			err = l.askRest(next)
 		}
 		joined <- err
@@ -80,7 +80,7 @@ func (l *link) syncBeside(call *fullResyncReply, s *Settings) error {
 	if err := <-joined; err != nil {
 		return err
 	}
-	if late && call.way == valkeyWay {
+	if late && call.Kind == replclient.DualChannel {
 		r.slog.Info("Dual channel replication: Psync established after rdb load")
 	}
 	select {
@@ -117,44 +117,37 @@ func (p *replay) Read(b []byte) (int, error) {
 }
 
 // askSnapshot is the handshake of a side. It returns when the primary has made its cut.
-func (l *link) askSnapshot(call *fullResyncReply, s *Settings) (*fullResyncReply, error) {
+func (l *link) askSnapshot(call *replclient.Sync, s *Settings) (next *replclient.Sync, err error) {
 	role := []string{"REPLCONF", "capa", "eof", "rdb-only", "1", "rdb-channel", "1"}
-	ask := []string{"SYNC"}
-	if call.way == redisWay {
-		role, ask = append(role, "main-ch-client-id", call.client), []string{"PSYNC", "?", "-1"}
+	if call.Kind == replclient.RDBChannel {
+		role = append(role, "main-ch-client-id", call.Client)
 	}
 	if err := l.introduce(s, step{role, true}); err != nil {
 		return nil, err
 	}
-	text, err := l.ask(ask...)
-	if err != nil {
-		return nil, err
+	var text string
+	if next = new(replclient.Sync); call.Kind == replclient.RDBChannel {
+		*next, err = replclient.PSync(l, replclient.Position{})
+	} else {
+		text, err = replclient.Ask(l, "SYNC")
 	}
-	var next *fullResyncReply
-	switch w := strings.Fields(text); {
-	case len(w) == 3 && w[0] == "+FULLRESYNC" && call.way == redisWay:
-		next = parseCut(w[1], w[2])
-	case len(w) == 4 && strings.HasPrefix(w[0], endOff) && call.way == valkeyWay:
-		if next = parseCut(w[1], w[0][len(endOff):]); next != nil {
-			next.client = w[3]
-		}
+	if w := strings.Fields(text); len(w) == 4 && strings.HasPrefix(w[0], endOff) {
+		next.Position, next.Client = replclient.ParsePosition(w[1], w[0][len(endOff):]), w[3]
 	}
-	if next == nil {
-		return nil, fmt.Errorf("%w: %s for the snapshot answered %q", errRefused, ask[0], printable(text))
+	if next.ID == "" {
+		return nil, cmp.Or(err, fmt.Errorf("%w: the request for the snapshot was answered with %.100q", errRefused, text+next.Kind))
 	}
-	l.r.slog.Info(fmt.Sprintf("Full resync from master: %s:%d, over a second connection", next.id, next.off))
+	l.r.slog.Info(fmt.Sprintf("Full resync from master: %s:%d, over a second connection", next.ID, next.Offset))
 	return next, nil
 }
 
 // askRest asks for the stream behind a snapshot, in Valkey's way.
-func (l *link) askRest(next *fullResyncReply) error {
+func (l *link) askRest(next *replclient.Sync) error {
 	// If the primary has given the place up, its backlog may still do.
-	if _, err := l.ask("REPLCONF", "set-rdb-client-id", next.client); err != nil {
-		return err
-	}
-	text, err := l.ask("PSYNC", next.id, strconv.FormatInt(next.off+1, 10))
-	if err == nil && !strings.EqualFold(text, "+CONTINUE "+next.id) {
-		err = fmt.Errorf("%w: PSYNC behind the snapshot answered %q", errRefused, printable(text))
+	replclient.Ask(l, "REPLCONF", "set-rdb-client-id", next.Client)
+	rest, err := replclient.PSync(l, next.Position)
+	if err == nil && (rest.Kind != replclient.Continue || rest.ID != next.ID) {
+		err = fmt.Errorf("%w: PSYNC behind the snapshot answered %s %s", errRefused, rest.Kind, rest.ID)
 	}
 	return err
 }

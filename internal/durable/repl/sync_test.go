@@ -45,7 +45,7 @@ func writeLoad(t testing.TB, port int, seconds func() bool) (wait func()) {
 	return wg.Wait
 }
 
-func fill(c *client, n int) {
+func fill(c *testClient, n int) {
 	c.t.Helper()
 	for i := range n {
 		c.do(fmt.Sprintf("SET key:%d %s", i, strings.Repeat(strconv.Itoa(i), 20)))

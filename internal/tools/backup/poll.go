@@ -206,7 +206,7 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 	if len(a.self.Importing)+len(a.self.Migrating) > 0 {
 		for name, value := range client.Fields(ask("INFO", "commandstats")) {
 			if strings.HasPrefix(name, "cmdstat_restore") {
-				calls, _ := strconv.ParseInt(fields(value)["calls"], 10, 64)
+				calls, _ := strconv.ParseInt(client.Pairs(value)["calls"], 10, 64)
 				a.restores += calls
 			}
 		}
@@ -248,16 +248,6 @@ func (p *poller) queryData(a *answer, c *contact) (err error) {
 	return nil
 }
 
-// fields splits "a=1,b=2".
-func fields(text string) map[string]string {
-	m := map[string]string{}
-	for pair := range strings.SplitSeq(text, ",") {
-		name, value, _ := strings.Cut(pair, "=")
-		m[name] = value
-	}
-	return m
-}
-
 // replicas returns the addresses of the node's replicas.
 func (a *answer) replicas() (addrs []string) {
 	for _, n := range a.nodes {
@@ -266,7 +256,7 @@ func (a *answer) replicas() (addrs []string) {
 		}
 	}
 	for i := 0; a.nodes == nil && a.info["slave"+strconv.Itoa(i)] != ""; i++ {
-		if f := fields(a.info["slave"+strconv.Itoa(i)]); f["port"] != "0" && f["state"] == "online" {
+		if f := client.Pairs(a.info["slave"+strconv.Itoa(i)]); f["port"] != "0" && f["state"] == "online" {
 			addrs = append(addrs, net.JoinHostPort(f["ip"], f["port"]))
 		}
 	}

@@ -1,17 +1,18 @@
 package backup
 
 import (
-	"bytes"
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
@@ -153,7 +154,7 @@ func (r *recorder) inSync(ctx context.Context, addr, id string, offset int64) bo
 
 // requestSnapshot returns the bytes of a new snapshot, and fills in its time, offset and dialect.
 func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive.Snapshot, id string, least int64) (io.Reader, error) {
-	c, err := r.handshake(ctx, snap.Node)
+	c, err := replclient.Observe(ctx, r.login, snap.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -167,23 +168,6 @@ func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive
 	if snap.Dialect = archive.DialectOf(info); info["valkey_version"] != "" && info["skein_version"] == "" {
 		c.Ask(askTime, "REPLCONF", "version", "9.1.0")
 	}
-	if _, err := io.WriteString(c, "*3\r\n$5\r\nPSYNC\r\n$1\r\n?\r\n$2\r\n-1\r\n"); err != nil {
-		return nil, err
-	}
-	line, err := nextLine(c)
-	if err != nil {
-		return nil, err
-	}
-	var got string
-	if _, err := fmt.Sscanf(line, "+FULLRESYNC %s %d", &got, &snap.Offset); err != nil || got != id || snap.Offset < least {
-		return nil, fmt.Errorf("the reply to PSYNC does not fit the replication stream: %.100q", line)
-	}
-	r.mu.Lock()
-	snap.Time = r.now()
-	r.mu.Unlock()
-	if line, err = nextLine(c); err != nil {
-		return nil, err
-	}
 	var core yield.Core
 	src := readerFunc(func(p []byte) (int, error) {
 		core.Offer()
@@ -194,24 +178,16 @@ func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive
 		r.mu.Unlock()
 		return n, err
 	})
-	if mark, ok := strings.CutPrefix(line, "$EOF:"); ok && len(mark) == markLen {
-		return &markedReader{src: src, mark: []byte(mark), buf: make([]byte, 2*readSize)}, nil
+	link := struct {
+		*bufio.Reader
+		io.Writer
+	}{bufio.NewReaderSize(src, 2*readSize), c}
+	granted, err := replclient.PSync(link, replclient.Position{})
+	if err != nil || granted.ID != id || granted.Offset < least {
+		return nil, cmp.Or(err, fmt.Errorf("the reply to PSYNC does not fit the replication stream: %v", granted.Position))
 	}
-	size, err := strconv.ParseInt(line[1:], 10, 64)
-	return io.LimitReader(src, size), err
-}
-
-// nextLine skips the empty lines that a server sends while it prepares a snapshot.
-func nextLine(c *client.Conn) (string, error) {
-	for {
-		c.SetDeadline(time.Now().Add(client.ReplyTime))
-		line, err := c.Line()
-		if text := strings.TrimSpace(string(line)); strings.HasPrefix(text, "-") {
-			return "", replyError(text[1:])
-		} else if err != nil || text != "" {
-			return text, err
-		}
-	}
+	snap.Offset, snap.Time = granted.Offset, r.time()
+	return replclient.OpenSnapshot(link)
 }
 
 // survey reads a snapshot to its end, which verifies its checksum, and counts its keys.
@@ -238,31 +214,3 @@ func survey(src io.Reader, snap *archive.Snapshot) error {
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
-
-const markLen = 40
-
-// markedReader reads up to a mark, after which the server sends nothing.
-type markedReader struct {
-	src      io.Reader
-	mark     []byte
-	buf      []byte
-	from, to int
-}
-
-func (m *markedReader) Read(p []byte) (int, error) {
-	for m.to-m.from <= markLen {
-		if bytes.Equal(m.buf[m.from:m.to], m.mark) {
-			return 0, io.EOF
-		}
-		m.to, m.from = copy(m.buf, m.buf[m.from:m.to]), 0
-		n, err := m.src.Read(m.buf[m.to:])
-		if m.to += n; n == 0 && err == io.EOF {
-			return 0, io.ErrUnexpectedEOF
-		} else if n == 0 && err != nil {
-			return 0, err
-		}
-	}
-	n := copy(p, m.buf[m.from:m.to-markLen])
-	m.from += n
-	return n, nil
-}

@@ -66,15 +66,6 @@ func TestPartialBackupIsAnErrorUnlessAllowed(t *testing.T) {
 	wantText(t, r.finish(t.Context(), &archive.Backup{MissingSlots: "7"}), "only a partial backup")
 }
 
-func TestSnapshotWithoutItsEndMarkIsAnError(t *testing.T) {
-	mark := strings.Repeat("m", markLen)
-	for sent, want := range map[string]error{"data" + mark: nil, "data" + mark[1:]: io.ErrUnexpectedEOF} {
-		if _, err := io.ReadAll(&markedReader{src: strings.NewReader(sent), mark: []byte(mark), buf: make([]byte, 99)}); err != want {
-			t.Errorf("%s: %v, want %v", sent, err, want)
-		}
-	}
-}
-
 // spoiling is a folder in which one step of uploading a snapshot fails.
 type spoiling struct {
 	archive.Folder

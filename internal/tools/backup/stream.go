@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/tools/archive"
 )
 
@@ -239,25 +236,23 @@ func (r *recorder) receive(ctx context.Context, s *stream) error {
 	defer hangUp()
 	r.mu.Lock()
 	s.hangUp = hangUp
-	addr, id, offset, version := s.addr, s.id, s.offset, s.version
+	addr, from, version := s.addr, replclient.Position{ID: s.id, Offset: s.offset}, s.version
 	r.mu.Unlock()
-	c, id, offset, err := r.connect(ctx, addr, id, offset)
+	c, from, err := replclient.Follow(ctx, r.login, addr, from)
 	r.mu.Lock()
-	if errors.Is(err, errNoBacklog) && s.id != "" && s.version == version {
+	if errors.Is(err, replclient.ErrNoBacklog) && s.id != "" && s.version == version {
 		s.lost, s.retired = true, true
 		s.stop()
 		r.streams = slices.DeleteFunc(r.streams, func(other *stream) bool { return other == s })
 	} else if err == nil && s.id == "" {
-		s.id, s.offset, s.opened, s.seen = id, offset, time.Now(), r.now()
+		s.id, s.offset, s.opened, s.seen = from.ID, from.Offset, time.Now(), r.now()
 	}
 	r.mu.Unlock()
 	if err != nil {
 		return fmt.Errorf("%s: cannot follow the replication stream: %w", addr, err)
 	}
 	r.workers.Go(func() {
-		// Offset 0 keeps WAIT from counting this process as a copy of the data.
-		for ack := resp.AppendCommandStrings(nil, "REPLCONF", "ACK", "0"); ctx.Err() == nil; sleep(ctx, time.Second) {
-			c.Write(ack) // a broken connection fails the reads too
+		for ; ctx.Err() == nil; sleep(ctx, time.Second) {
 			r.mu.Lock()
 			if len(s.marks) > 0 && len(r.buffer) < maxBuffer && r.now().Sub(max(s.marks[0].time, s.time)) > patience {
 				c.SetReadDeadline(time.Now().Add(time.Second / 2)) // the node has sent nothing that it should have
@@ -353,72 +348,4 @@ func (r *recorder) commitSoon() {
 	case r.full <- struct{}{}:
 	default:
 	}
-}
-
-var errNoBacklog = errors.New("the replication backlog no longer has the changes; raise repl-backlog-size")
-
-// connect asks for a stream from an offset on, or from the present if id is "".
-func (r *recorder) connect(ctx context.Context, addr, id string, offset int64) (*client.Conn, string, int64, error) {
-	c, err := r.handshake(ctx, addr)
-	if err != nil {
-		return nil, "", 0, err
-	}
-	a := &answer{}
-	if a.info, err = c.Info("replication"); err == nil && id == "" && a.info["repl_backlog_active"] != "1" {
-		a.info, err = r.createBacklog(ctx, addr, c)
-	}
-	if id == "" {
-		id, offset = a.info["master_replid"], a.number("master_repl_offset")
-	}
-	switch {
-	case err != nil:
-		return nil, "", 0, err
-	case a.info["master_replid"] != id: // the next poll decides what that means
-		return nil, "", 0, errors.New("the node has another replication ID now")
-	case a.info["repl_backlog_active"] != "1" || a.number("repl_backlog_first_byte_offset") > offset+1 || a.number("master_repl_offset") < offset:
-		return nil, "", 0, errNoBacklog
-	}
-	v, err := c.Ask(askTime, "PSYNC", id, strconv.FormatInt(offset+1, 10))
-	if err == nil && !strings.HasPrefix(v.Text(), "CONTINUE") {
-		err = errNoBacklog
-	} else if now, ok := strings.CutPrefix(v.Text(), "CONTINUE "); ok && now != id {
-		err = errors.New("the node has another replication ID now")
-	}
-	return c, id, offset, errors.Join(err, c.SetDeadline(time.Time{}))
-}
-
-// handshake opens a connection that is ready for PSYNC. It is closed when ctx ends.
-func (r *recorder) handshake(ctx context.Context, addr string) (*client.Conn, error) {
-	c, err := r.login.Open(ctx, addr)
-	if err == nil {
-		_, err = c.Ask(askTime, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", "skein-observer", "capa", "skein-unsharded")
-	}
-	return c, err
-}
-
-// createBacklog makes a server that has had no replica keep its stream. Only a request for a full
-// sync does that. The request asks for an empty snapshot, and is withdrawn at once.
-func (r *recorder) createBacklog(ctx context.Context, addr string, side *client.Conn) (map[string]string, error) {
-	ctx, hangUp := context.WithTimeout(ctx, askTime)
-	defer hangUp()
-	c, err := r.handshake(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
-	c.Ask(askTime, "REPLCONF", "rdb-filter-only", "") // servers before Redis 7 refuse it
-	refused := make(chan error, 1)
-	r.workers.Go(func() {
-		if _, err := c.Ask(askTime, "PSYNC", "?", "-1"); client.Refused(err) {
-			refused <- err
-		}
-	})
-	for ; ctx.Err() == nil && len(refused) == 0; sleep(ctx, 5*time.Millisecond) {
-		if info, err := side.Info("replication"); err != nil || info["repl_backlog_active"] == "1" {
-			return info, err
-		}
-	}
-	if len(refused) > 0 {
-		return nil, <-refused
-	}
-	return nil, errors.New("the node has not created a replication backlog")
 }

@@ -1,16 +1,14 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strconv"
-	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
@@ -56,7 +54,7 @@ func (t *tool) download(w io.Writer, path string) error {
 			fmt.Fprintf(t.errOut, "The cluster has %d shards. This snapshot holds only the shard of %s.\n", len(l.primaries), t.addr)
 		}
 	}
-	t.query("REPLCONF", "capa", "eof") // old servers refuse these two, and work without them
+	t.query(replclient.Capabilities(replclient.Unsharded)...) // old servers refuse these two, and work without them
 	t.query("REPLCONF", "rdb-only", "1")
 	if t.functionsFile != "" {
 		if _, err := t.query("REPLCONF", "rdb-filter-only", "functions"); err != nil {
@@ -71,52 +69,15 @@ func (t *tool) download(w io.Writer, path string) error {
 			return err
 		}
 		fmt.Fprintf(t.errOut, "SYNC sent to master, writing the snapshot to '%s'\n", path)
-		n, err := copySnapshot(w, c.Reader)
+		snapshot, err := replclient.OpenSnapshot(c)
+		if err != nil {
+			return fmt.Errorf("snapshot of %s: SYNC failed: %w", t.addr, err)
+		}
+		n, err := io.Copy(w, snapshot)
 		if err != nil {
 			return fmt.Errorf("snapshot of %s: %w", t.addr, err)
 		}
 		fmt.Fprintf(t.errOut, "Transfer finished with success after %d bytes\n", n)
 		return nil
 	})
-}
-
-// copySnapshot copies the reply to SYNC: "$length" and that many bytes, or "$EOF:mark" and
-// everything before the mark. Empty lines precede it while the server prepares the snapshot.
-func copySnapshot(w io.Writer, r *resp.Reader) (int64, error) {
-	header := ""
-	for header == "" {
-		line, err := r.Line()
-		if err != nil {
-			return 0, err
-		}
-		header = string(line)
-	}
-	if mark, ok := strings.CutPrefix(header, "$EOF:"); ok && mark != "" {
-		return copyUntil(w, r, []byte(mark))
-	}
-	size, err := strconv.ParseInt(header[1:], 10, 64)
-	if header[0] != '$' || err != nil || size < 0 {
-		return 0, fmt.Errorf("SYNC failed: %s", header[1:])
-	}
-	return io.CopyN(w, r, size)
-}
-
-func copyUntil(w io.Writer, r io.Reader, mark []byte) (written int64, err error) {
-	buf := make([]byte, 0, 64<<10+len(mark))
-	for {
-		n, readErr := r.Read(buf[len(buf):cap(buf)])
-		buf = buf[:len(buf)+n]
-		end := bytes.Index(buf, mark)
-		found := end >= 0
-		if !found {
-			end = max(len(buf)-len(mark), 0) // the rest may be the beginning of the mark
-		}
-		n, err := w.Write(buf[:end])
-		if written += int64(n); err != nil || found {
-			return written, err
-		} else if readErr != nil {
-			return written, readErr
-		}
-		buf = buf[:copy(buf, buf[end:])]
-	}
 }

@@ -82,30 +82,25 @@ const (
 // link is a connection on which many commands are sent in one piece. One goroutine uses it.
 type link struct {
 	*client.Conn
-	db    int  // selected, by the server's number
-	first int  // the server's number for database 0
-	oneDB bool // the other databases are ignored
+	login client.Login // that the server has accepted
+	db    int          // selected, by the server's number
+	first int          // the server's number for database 0
+	oneDB bool         // the other databases are ignored
 }
 
 // open connects to a server that belongs to this place. The connection ends with ctx.
 func (p place) open(ctx context.Context, addr string) (*link, error) {
-	for {
-		conn, err := p.dial(ctx, addr)
-		if err != nil {
-			return nil, err
-		}
-		c, err := client.On(conn, p.user, p.password, replyTime)
-		if err == nil {
-			c.MaxBytes = maxReply
-			context.AfterFunc(ctx, func() { c.Close() })
-			return &link{Conn: c, first: p.db, oneDB: p.oneDB}, nil
-		}
-		// A sentinel often has no password where its servers have one.
-		if p.password == "" || !client.Is(err, client.NoPassword) {
-			return nil, fmt.Errorf("%s: %w", addr, err)
-		}
-		p.user, p.password = "", ""
+	login := client.Login{User: p.user, Password: p.password, Dial: p.dial}
+	c, err := login.Open(ctx, addr)
+	if client.Is(err, client.NoPassword) { // a sentinel often has no password where its servers have one
+		login.User, login.Password = "", ""
+		c, err = login.Open(ctx, addr)
 	}
+	if err != nil {
+		return nil, err
+	}
+	c.MaxBytes = maxReply
+	return &link{Conn: c, login: login, first: p.db, oneDB: p.oneDB}, nil
 }
 
 // info returns the fields of INFO from a server that belongs to this place.

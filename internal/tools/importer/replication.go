@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -18,7 +19,7 @@ import (
 // offset, so the primary sends no snapshot.
 type replicationFeed struct {
 	s      *shard
-	link   *link
+	link   *client.Conn
 	keys   *keyFinder
 	id     string       // the replication ID
 	offset atomic.Int64 // the commands up to here are marked
@@ -29,7 +30,6 @@ var errNoPartialSync = errors.New("the server grants no partial sync")
 
 const (
 	syncAttempts = 3
-	ackEvery     = time.Second
 	pollEvery    = 5 * time.Millisecond
 )
 
@@ -40,125 +40,25 @@ func openReplication(ctx context.Context, s *shard) (*replicationFeed, error) {
 		return nil, err
 	}
 	f := &replicationFeed{s: s}
-	if f.keys, err = newKeyFinder(side, func() (*link, error) { return s.o.open(ctx, s.addr) }); err == nil {
-		err = errNoPartialSync
-	}
-	for n := 0; n < syncAttempts && errors.Is(err, errNoPartialSync); n++ {
-		err = f.sync(ctx, side)
-	}
-	if err != nil {
+	if f.keys, err = newKeyFinder(side, func() (*link, error) { return s.o.open(ctx, s.addr) }); err != nil {
 		side.Close()
 		return nil, err
 	}
-	return f, nil
-}
-
-// position is what INFO says about a server's replication stream.
-type position struct {
-	id      string
-	offset  int64
-	backlog bool
-}
-
-func readPosition(l *link) (position, error) {
-	v, err := l.one("INFO", "replication")
-	if err != nil {
-		return position{}, err
-	}
-	info := client.Fields(v.Text())
-	offset, err := strconv.ParseInt(info["master_repl_offset"], 10, 64)
-	if err != nil || info["master_replid"] == "" {
-		return position{}, fmt.Errorf("%w: INFO shows no replication ID and offset", errNoPartialSync)
-	}
-	return position{info["master_replid"], offset, info["repl_backlog_active"] == "1"}, nil
-}
-
-// sync makes one attempt at a partial sync.
-func (f *replicationFeed) sync(ctx context.Context, side *link) error {
-	at, err := readPosition(side)
-	if err == nil && !at.backlog {
-		err = f.createBacklog(ctx, side)
-	}
-	if err != nil {
-		return err
-	}
-	l, err := f.handshake(ctx)
-	if err != nil {
-		return err
-	}
-	var v resp.Reply
-	if at, err = readPosition(side); err == nil { // as late as possible, since the backlog may be small
-		v, err = l.Ask(syncTime, "PSYNC", at.id, strconv.FormatInt(at.offset+1, 10))
-	}
-	if err == nil && strings.HasPrefix(v.Text(), "CONTINUE") {
-		f.link, f.id = l, at.id
-		f.offset.Store(at.offset)
-		return l.SetDeadline(time.Time{})
-	}
-	l.Close()
-	if client.Refused(err) {
-		return fmt.Errorf("PSYNC: %w", err)
-	}
-	return errNoPartialSync // also after silence: a server that prepares a full sync may answer late
-}
-
-// syncTime is how long a server may take to grant a partial sync, or to create its backlog.
-const syncTime = 3 * time.Second
-
-// handshake opens a connection that is ready for PSYNC.
-func (f *replicationFeed) handshake(ctx context.Context) (*link, error) {
-	l, err := f.s.o.open(ctx, f.s.addr)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := l.one("REPLCONF", "capa", "eof", "capa", "psync2", "capa", "skein-unsharded"); err != nil {
-		l.Close()
-		return nil, err
-	}
-	return l, nil
-}
-
-// createBacklog makes a server that has had no replica keep its stream. Only a request for a full
-// sync does that. The request asks for an empty snapshot, and is withdrawn at once.
-func (f *replicationFeed) createBacklog(ctx context.Context, side *link) error {
-	l, err := f.handshake(ctx)
-	if err != nil {
-		return err
-	}
-	defer l.Close()
-	if _, err := l.one("REPLCONF", "rdb-filter-only", ""); err != nil && !client.Refused(err) { // since Redis 7
-		return err
-	}
-	if _, err := l.Write(resp.AppendCommandStrings(nil, "PSYNC", "?", "-1")); err != nil {
-		return err
-	}
-	answer := make(chan error, 1)
-	go func() { // ends when l is closed
-		v, _ := l.Next()
-		answer <- v.Err()
-	}()
-	for late := time.After(syncTime); ; {
-		if at, err := readPosition(side); err != nil || at.backlog {
-			return err
-		}
-		select {
-		case err := <-answer:
-			if err != nil {
-				return fmt.Errorf("PSYNC: %w", err)
-			}
-		case <-late:
-			return errNoPartialSync
-		case <-time.After(pollEvery):
+	for n := 0; n < syncAttempts && !client.Refused(err); n++ { // a small backlog may move on during the request
+		var at replclient.Position
+		if f.link, at, err = replclient.Follow(ctx, side.login, s.addr, at); err == nil {
+			f.id, f.link.MaxBytes = at.ID, maxReply
+			f.offset.Store(at.Offset)
+			return f, nil
 		}
 	}
+	side.Close()
+	return nil, fmt.Errorf("%w: PSYNC: %w", errNoPartialSync, err)
 }
 
-func (f *replicationFeed) run(ctx context.Context) error {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
+func (f *replicationFeed) run(context.Context) error {
 	defer f.keys.close()
 	defer f.link.Close()
-	go f.keepAlive(ctx)
 	for {
 		v, err := f.link.Next()
 		if err != nil {
@@ -175,23 +75,6 @@ func (f *replicationFeed) run(ctx context.Context) error {
 			return err
 		}
 		f.offset.Add(wireSize(args))
-	}
-}
-
-// keepAlive keeps the primary from closing the link. It acknowledges offset 0, so that WAIT does
-// not count this process as a copy of the data, and FAILOVER does not choose it.
-func (f *replicationFeed) keepAlive(ctx context.Context) {
-	t := time.NewTicker(ackEvery)
-	defer t.Stop()
-	for ack := resp.AppendCommandStrings(nil, "REPLCONF", "ACK", "0"); ; {
-		if _, err := f.link.Write(ack); err != nil {
-			return // run finds the connection broken too
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
 	}
 }
 
@@ -226,21 +109,17 @@ func wireSize(args []string) int64 {
 
 // catchUp waits for the offset that the server reports now.
 func (f *replicationFeed) catchUp(ctx context.Context) error {
-	l, err := f.s.o.open(ctx, f.s.addr)
+	info, err := f.s.o.info(ctx, f.s.addr, "replication")
 	if err != nil {
 		return err
 	}
-	at, err := readPosition(l)
-	l.Close()
-	if err != nil {
-		return err
-	}
-	if at.id != f.id {
+	at := replclient.PositionOf(info)
+	if at.ID != f.id {
 		return errors.New(f.s.addr + " has begun another replication stream")
 	}
 	for last, since := int64(-1), time.Now(); ; {
 		switch now := f.offset.Load(); {
-		case now >= at.offset:
+		case now >= at.Offset:
 			return nil
 		case now != last:
 			last, since = now, time.Now()
