@@ -38,7 +38,10 @@ spec:
             - backup
             - metrics
             - --listen=:9122
+            {{- /* Without the flag, the limit follows the backup's intervals. */}}
+            {{- if or $backup.maxAge $backup.schedule (not (or $backup.idleInterval $backup.commitInterval)) }}
             - --max-age={{ $backup.maxAge | default (ternary "1m" "26h" (empty $backup.schedule)) }}
+            {{- end }}
             - {{ include "skein.backupDestination" . }}
           env:
             {{- include "skein.backupEnv" . | nindent 12 }}

@@ -8,6 +8,7 @@
 {{- $rules := list
   (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "verbs" (list "list"))
   (dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "list"))
+  (dict "apiGroups" (list "") "resources" (list "pods/eviction") "verbs" (list "create") "resourceNames" $pods)
   (dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "delete") "resourceNames" $pods) }}
 {{ include "skein.account" (dict "top" . "account" "roll" "rules" $rules) }}
 ---

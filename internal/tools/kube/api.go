@@ -26,9 +26,12 @@ const (
 // errConflict says that an object already exists, or has changed since it was read.
 var errConflict = errors.New("conflict")
 
+var errNotNow = errors.New("a disruption budget or a rate limit does not allow that now")
+
 // api is the Kubernetes API, within the namespace of this pod.
 type api struct {
 	server, namespace string
+	tokenFile         string
 	client            http.Client
 }
 
@@ -47,14 +50,14 @@ func connect() (*api, error) {
 		return nil, errors.New(accountDir + "ca.crt has no certificate")
 	}
 	return &api{
-		server: "https://" + net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT")), namespace: string(namespace),
+		server: "https://" + net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT")), namespace: string(namespace), tokenFile: accountDir + "token",
 		client: http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}},
 	}, nil
 }
 
 // call sends in as JSON and decodes the reply into out. Either may be nil.
 func (a *api) call(ctx context.Context, method, group, resource string, in, out any) error {
-	token, err := os.ReadFile(accountDir + "token") // Kubernetes renews it
+	token, err := os.ReadFile(a.tokenFile) // Kubernetes renews it
 	if err != nil {
 		return err
 	}
@@ -81,6 +84,8 @@ func (a *api) call(ctx context.Context, method, group, resource string, in, out 
 	switch {
 	case reply.StatusCode == http.StatusConflict:
 		return fmt.Errorf("%s %s: %w", method, resource, errConflict)
+	case reply.StatusCode == http.StatusTooManyRequests:
+		return fmt.Errorf("%s %s: %w", method, resource, errNotNow)
 	case reply.StatusCode >= http.StatusMultipleChoices:
 		var status struct{ Message string }
 		json.NewDecoder(reply.Body).Decode(&status) // the message is optional

@@ -38,7 +38,7 @@ func rollCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "roll [flags] SELECTOR",
 		Short: "Replace outdated pods while the cluster can spare them",
-		Long: `Keep running, and delete the outdated pods of the StatefulSets that match the label
+		Long: `Keep running, and evict the outdated pods of the StatefulSets that match the label
 SELECTOR, one at a time. A pod stays while it is the last serving copy of a shard
 with replicas, or is needed for the majority of the voters.`,
 		Example: "  skein kubernetes roll app.kubernetes.io/instance=shop",
@@ -61,8 +61,10 @@ with replicas, or is needed for the majority of the voters.`,
 				if p == nil {
 					return false, err
 				}
-				fmt.Fprintln(cmd.OutOrStdout(), "Replacing pod", p.name)
-				return false, a.delete(ctx, *p)
+				if err = a.evict(ctx, *p); err == nil {
+					fmt.Fprintln(cmd.OutOrStdout(), "Replacing pod", p.name)
+				}
+				return false, err
 			})
 			if errors.Is(err, context.Canceled) {
 				return nil

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -94,8 +95,14 @@ func (a *api) pods(ctx context.Context, selector string) ([]pod, error) {
 	return pods, nil
 }
 
-// delete deletes a pod, unless it has changed since it was read. Its volume stays.
-func (a *api) delete(ctx context.Context, p pod) error {
+// evict removes a pod, unless it has changed since it was read. Its volume stays. Kubernetes counts an
+// eviction against the disruption budget, so a drain cannot take another pod of the shard at the same time.
+func (a *api) evict(ctx context.Context, p pod) error {
 	options := map[string]any{"preconditions": map[string]string{"resourceVersion": p.version}}
-	return a.call(ctx, http.MethodDelete, core, "pods/"+p.name, options, nil)
+	eviction := map[string]any{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": map[string]string{"name": p.name, "namespace": a.namespace}, "deleteOptions": options}
+	err := a.call(ctx, http.MethodPost, core, "pods/"+p.name+"/eviction", eviction, nil)
+	if errors.Is(err, errNotNow) && !p.ready { // the budget counts it as down already, and would never let two broken pods be repaired
+		return a.call(ctx, http.MethodDelete, core, "pods/"+p.name, options, nil)
+	}
+	return err
 }

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -10,17 +11,14 @@ import (
 // nextPod returns the outdated pod to replace now, or why none may be replaced. It returns nil and no
 // error if no pod is outdated. look inspects the cluster through the node at an address.
 //
-// Broken pods go first, because the new template may repair them. A ready pod goes only while all
-// are ready, so a template that does not work costs one pod.
+// No pod goes while an updated one is unhealthy, so a template that does not work costs one pod. Otherwise
+// broken pods go first, because the new template may repair them, and a ready pod only while all are ready.
 func nextPod(pods []pod, look func(addr string) *health.Picture) (*pod, error) {
 	find := func(match func(pod) bool) *pod {
 		if i := slices.IndexFunc(pods, match); i >= 0 {
 			return &pods[i]
 		}
 		return nil
-	}
-	if p := find(func(p pod) bool { return p.outdated && !p.running }); p != nil {
-		return p, nil
 	}
 	next := find(func(p pod) bool { return p.outdated })
 	if next == nil {
@@ -29,11 +27,15 @@ func nextPod(pods []pod, look func(addr string) *health.Picture) (*pod, error) {
 	if p := find(func(p pod) bool { return p.version == "" }); p != nil { // its node may still look healthy
 		return nil, fmt.Errorf("pod %s is terminating or missing", p.name)
 	}
-	if p := find(func(p pod) bool { return p.outdated && !p.ready }); p != nil {
-		next = p
-	} else if p := find(func(p pod) bool { return !p.ready }); p != nil {
-		return nil, fmt.Errorf("pod %s is not ready", p.name)
+	// If no old pod can start, the updated ones cannot become ready before those are replaced. They only have to answer then.
+	allBroken := find(func(p pod) bool { return p.ready || p.outdated && p.running }) == nil
+	if p := find(func(p pod) bool { return !p.outdated && !p.ready && !(allBroken && p.running && look(p.addr).Cluster) }); p != nil {
+		return nil, fmt.Errorf("pod %s is not ready with the new template, so no other pod is replaced. Correct the template or, if that pod waits for a broken one, delete the broken pod", p.name)
 	}
+	if p := find(func(p pod) bool { return p.outdated && !p.running }); p != nil {
+		return p, nil
+	}
+	next = cmp.Or(find(func(p pod) bool { return p.outdated && !p.ready }), next)
 	seed := find(func(p pod) bool { return p.ready })
 	if seed == nil {
 		seed = next

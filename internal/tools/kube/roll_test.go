@@ -1,6 +1,12 @@
 package kube
 
 import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
 	"testing"
 
 	"github.com/skeindb/skein/internal/tools/health"
@@ -17,6 +23,18 @@ func TestNextPod(t *testing.T) {
 		{"an old pod does not start", "witness", func(p []pod, _ *health.Picture) { p[witness].running, p[witness].ready = false, false }},
 		{"an old pod is not ready", "witness", func(p []pod, _ *health.Picture) { p[witness].ready = false }},
 		{"a new pod is not ready", "", func(p []pod, _ *health.Picture) { p[witness].outdated, p[witness].ready = false, false }},
+		{"a new pod does not start, and an old one is building an index", "", func(p []pod, _ *health.Picture) { p[witness], p[replica].ready = pod{version: "2"}, false }},
+		{"a new pod does not start, and an old one is restarting", "", func(p []pod, _ *health.Picture) {
+			p[witness], p[primary].running, p[primary].ready = pod{version: "2"}, false, false
+		}},
+		{"a pod is being replaced, and an old one is restarting", "", func(p []pod, _ *health.Picture) {
+			p[witness], p[primary].running, p[primary].ready = pod{}, false, false
+		}},
+		{"only the new template starts", "primary", func(p []pod, _ *health.Picture) {
+			for i := range p {
+				p[i].ready, p[i].running, p[i].outdated = false, i == witness, i != witness
+			}
+		}},
 		{"a pod is terminating", "", func(p []pod, _ *health.Picture) { p[witness], p[replica].ready = pod{name: "witness"}, false }},
 		{"a dead pod still counts as ready", "", func(_ []pod, c *health.Picture) { c.Nodes[witness].Up = false }},
 		{"the last copy is not ready", "", func(p []pod, c *health.Picture) { p[primary].ready, c.Nodes[replica].LinkUp = false, false }},
@@ -35,6 +53,24 @@ func TestNextPod(t *testing.T) {
 		got, err := nextPod(pods, func(string) *health.Picture { return cluster })
 		if (err != nil) != (tt.want == "") || err == nil && got.name != tt.want {
 			t.Errorf("%s: got %v, %v; want %q", tt.name, got, err, tt.want)
+		}
+	}
+}
+
+func TestExhaustedBudgetProtectsReadyPods(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); !bytes.Contains(body, []byte(`{"preconditions":{"resourceVersion":"7"}}`)) {
+			t.Errorf("%s %s has the body %s", r.Method, r.URL, body)
+		}
+		if r.Method == http.MethodPost && r.URL.Path == "/api/v1/namespaces/shop/pods/a/eviction" {
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}))
+	defer server.Close()
+	a := &api{server: server.URL, namespace: "shop", tokenFile: os.DevNull}
+	for ready, want := range map[bool]error{true: errNotNow, false: nil} {
+		if err := a.evict(t.Context(), pod{name: "a", version: "7", ready: ready}); !errors.Is(err, want) {
+			t.Errorf("ready %t: got %v, want %v", ready, err, want)
 		}
 	}
 }
