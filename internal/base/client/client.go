@@ -1,7 +1,7 @@
 // Package client calls a Skein, Redis or Valkey server. The tools use it, and so does a node that
 // has a question for another node. Pools and retries are left to the caller.
 //
-// Read client.go (Conn), login.go and tls.go (connecting), errors.go (error codes and redirects),
+// Read client.go (Conn), login.go, proxyport.go and tls.go (connecting), errors.go (error codes and redirects),
 // and the parsers in nodes.go (CLUSTER NODES) and info.go (INFO). texts.go recognizes the messages
 // that have no code.
 package client

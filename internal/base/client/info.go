@@ -16,6 +16,12 @@ func Fields(text string) map[string]string {
 	return m
 }
 
+// Number returns a field as an integer, or 0.
+func Number(info map[string]string, field string) int64 {
+	n, _ := strconv.ParseInt(info[field], 10, 64)
+	return n
+}
+
 // Pairs reads the value of an INFO field of the form "a=1,b=2".
 func Pairs(value string) map[string]string {
 	m := map[string]string{}

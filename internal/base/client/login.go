@@ -1,9 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -22,7 +27,7 @@ func (l Login) Open(ctx context.Context, addr string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := On(&boundConn{conn, context.AfterFunc(ctx, func() { conn.Close() })}, l.User, l.Password, dialTimeout)
+	c, err := On(&boundConn{Conn: conn, unbind: context.AfterFunc(ctx, func() { conn.Close() })}, l.User, l.Password, dialTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
@@ -36,7 +41,12 @@ func (c *Conn) Info(sections ...string) (map[string]string, error) {
 }
 
 // Nodes returns what the node at addr knows of its cluster, or nil if it is a standalone server.
+// A proxy port leads to the cluster behind it.
 func (l Login) Nodes(ctx context.Context, addr string) ([]Node, error) {
+	addr, err := l.Resolve(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
 	c, err := l.Open(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -63,6 +73,27 @@ func (l Login) Nodes(ctx context.Context, addr string) ([]Node, error) {
 type boundConn struct {
 	net.Conn
 	unbind func() bool
+	heard  bool // the server has sent something
+}
+
+func (c *boundConn) secure() bool {
+	_, ok := c.Conn.(*tls.Conn)
+	return ok
+}
+
+// Read explains a connection that ends before its first reply, as TLS and its absence make it do.
+func (c *boundConn) Read(p []byte) (int, error) {
+	const tlsAlert = 21 // the type of a record; no reply begins with it
+	n, err := c.Conn.Read(p)
+	switch {
+	case c.heard:
+	case HandshakeRefused(err):
+		return 0, TLSError{err, "the server requires a client certificate that it trusts; give one with --cert and --key"}
+	case !c.secure() && (n > 0 && p[0] == tlsAlert || err == io.EOF || errors.Is(err, syscall.ECONNRESET)):
+		return 0, TLSError{cmp.Or(err, io.EOF), "the server closed the connection without a reply. If it requires TLS, add --tls or write its address with rediss://"}
+	}
+	c.heard = c.heard || n > 0
+	return n, err
 }
 
 func (c *boundConn) Close() error {

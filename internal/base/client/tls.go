@@ -50,9 +50,32 @@ func (t TLS) Dialer() (DialFunc, error) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout) // the handshake too
 		defer cancel()
-		return (&tls.Dialer{Config: last.Load()}).DialContext(ctx, "tcp", addr)
+		plain, err := Dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		conf := last.Load().Clone()
+		if conf.ServerName == "" {
+			conf.ServerName, _, _ = net.SplitHostPort(addr)
+		}
+		conn := tls.Client(plain, conf)
+		if err = conn.HandshakeContext(ctx); err == nil {
+			return conn, nil
+		} else if plain.Close(); BadServerCertificate(err) || HandshakeRefused(err) {
+			return nil, TLSError{err, "the TLS handshake with " + addr + " failed"}
+		}
+		return nil, TLSError{err, addr + " does not answer the TLS handshake; check that it uses TLS on that port"}
 	}, nil
 }
+
+// TLSError is a failure to connect whose likely cause is that the two sides disagree about TLS.
+type TLSError struct {
+	Err         error
+	Explanation string
+}
+
+func (e TLSError) Error() string { return e.Err.Error() + ": " + e.Explanation }
+func (e TLSError) Unwrap() error { return e.Err }
 
 // config reads the certificate files.
 func (t TLS) config() (*tls.Config, error) {

@@ -167,6 +167,9 @@ func (c *Client) numSub(r request) reply {
 
 // info returns the INFO of the primary of this node's shard, in standalone mode, with the keys of all shards.
 func (c *Client) info(r request) reply {
+	if len(r.argv) == 2 && bytes.EqualFold(r.argv[1], []byte("proxy")) {
+		return c.entrance()
+	}
 	home := c.atHome(r)
 	if home.failed() {
 		return home

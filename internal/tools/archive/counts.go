@@ -12,26 +12,32 @@ type count struct {
 	total   int64
 	bySlots map[string]int64 // of each shard; nil if only the total is known
 	atLeast bool             // the source may have had more keys
+	moved   bool             // slots have moved since some of the snapshots, so total may miss keys or count them twice
 }
 
 // counts returns what is known about the number of keys, oldest first: at each snapshot, and at the
 // end of each restorable period. Keys that have expired or are being moved make it approximate.
 func (b *Backup) counts() (counts []count) {
 	snapshots := slices.SortedFunc(slices.Values(b.Snapshots), func(x, y Snapshot) int { return cmp.Compare(x.Time, y.Time) })
-	byShard := map[int]int64{}
+	byShard, counted := map[int]int64{}, map[int]string{} // the keys and the slots at the last snapshot
 	for i, r := range b.Ranges() {
 		for len(snapshots) > 0 && snapshots[0].Time <= r.To {
 			t := max(snapshots[0].Time, r.From)
+			shards := b.shardsAt(t)
 			for ; len(snapshots) > 0 && snapshots[0].Time <= t; snapshots = snapshots[1:] {
 				s := snapshots[0]
-				byShard[s.Shard] = 0
+				byShard[s.Shard], counted[s.Shard] = 0, shards[s.Shard]
 				for _, n := range s.Keys {
 					byShard[s.Shard] += n
 				}
 			}
 			c := count{time: t, bySlots: map[string]int64{}}
-			for shard, slots := range b.shardsAt(t) {
-				c.total, c.bySlots[slots] = c.total+byShard[shard], byShard[shard]
+			for shard, slots := range shards {
+				if c.total += byShard[shard]; slots == counted[shard] {
+					c.bySlots[slots] = byShard[shard]
+				} else {
+					c.moved = true
+				}
 			}
 			counts = append(counts, c)
 		}

@@ -75,7 +75,10 @@ func (p Policy) drops(backups []*Backup) (drops []Drop) {
 			}
 			continue
 		}
-		if total = next(total, c.total, 1, ""); c.bySlots == nil {
+		if !c.moved {
+			total = next(total, c.total, 1, "")
+		}
+		if c.bySlots == nil {
 			continue
 		}
 		before := shards

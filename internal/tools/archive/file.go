@@ -87,6 +87,9 @@ func (a *Archive) write(ctx context.Context, at Place, stem, extension string, r
 	if err != nil {
 		return f, WriteError{err}
 	}
+	if sized, ok := up.(SizedUpload); ok {
+		sized.Expect(at.MaxBytes)
+	}
 	sent, stored := &countingWriter{w: up}, &digest{Hash: sha256.New()}
 	if f.RawSize, err = encode(io.MultiWriter(sent, stored), recipients, src); err != nil {
 		if up.Abort(); sent.err != nil {

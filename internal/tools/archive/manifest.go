@@ -125,7 +125,14 @@ type Snapshot struct {
 	// Revision is the command.Revision of the changes that follow. It is 0 for the first.
 	Revision uint8 `json:"revision,omitempty"`
 	// Missing is set if the file was not found. The snapshot before it is then kept in its place.
-	Missing bool `json:"missing,omitempty"`
+	Missing bool   `json:"missing,omitempty"`
+	Memory  Memory `json:"memory,omitzero"`
+}
+
+// Memory is what a node reported when its snapshot began, in bytes.
+type Memory struct {
+	Used    int64 `json:"used"`
+	Indexes int64 `json:"indexes,omitempty"` // of Skein's search indexes
 }
 
 // The dialects. The same command can have different effects in them.

@@ -30,10 +30,12 @@ const (
 type Place struct {
 	ID  string
 	Seq int64
+	// MaxBytes is set for a file that may be very large. See SizedUpload.
+	MaxBytes int64
 }
 
 // Place returns the place for a file that the next manifest will list.
-func (b *Backup) Place() Place { return Place{b.ID, b.Seq} }
+func (b *Backup) Place() Place { return Place{ID: b.ID, Seq: b.Seq} }
 
 // fileName is what the name of a file says.
 type fileName struct {

@@ -35,17 +35,30 @@ func (c Conflict) Error() string { return "another process has changed backup " 
 // ErrDeleted is the error of a Save that finds neither manifests nor snapshots.
 var ErrDeleted = errors.New("the backup was deleted while it was running; run the command again to begin a new one")
 
-// Mark writes the file that names a backup's format. It is also a cheap test of the destination.
+// Mark writes the file that names a backup's format, unless it is there. Some buckets forbid overwriting.
 func (a *Archive) Mark(ctx context.Context, id string) error {
+	text := fmt.Appendf(nil, "{\"format\":%d}\n", Format)
+	if found, _ := a.readRaw(ctx, id, manifestName, maxManifestBytes); bytes.Equal(found, text) {
+		return nil
+	}
 	up, err := a.storage.Create(ctx, id+"/"+manifestName)
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(up, "{\"format\":%d}\n", Format); err != nil {
+	if _, err := up.Write(text); err != nil {
 		up.Abort()
 		return err
 	}
 	return up.Commit()
+}
+
+// Probe is a cheap test of whether files can be added to a backup.
+func (a *Archive) Probe(ctx context.Context, id string) error {
+	f, err := a.WriteBytes(ctx, Place{ID: id}, kindNodes, ".txt", nil)
+	if err == nil {
+		a.Remove(ctx, id, f.Name) // or else it is swept as garbage
+	}
+	return err
 }
 
 // Save writes the next manifest, unless another process has. After any error it may be called again.
@@ -141,8 +154,11 @@ func (a *Archive) writeParts(ctx context.Context, b *Backup) (*Backup, error) {
 
 // Shape returns a digest that changes when a manifest changes in more than the end of its log and its last time.
 func (b *Backup) Shape() string {
-	h := sha256.New()
-	json.NewEncoder(h).Encode([]any{b.From, b.Gaps, b.Snapshots, b.Topology, b.Users, b.Runs, b.Layouts[max(len(b.Layouts)-1, 0):]}) // cannot fail
+	h, snapshots := sha256.New(), slices.Clone(b.Snapshots)
+	for i := range snapshots {
+		snapshots[i].Memory = Memory{} // releases that do not know it must get the same digest
+	}
+	json.NewEncoder(h).Encode([]any{b.From, b.Gaps, snapshots, b.Topology, b.Users, b.Runs, b.Layouts[max(len(b.Layouts)-1, 0):]}) // cannot fail
 	return hex.EncodeToString(h.Sum(nil)[:6])
 }
 

@@ -31,6 +31,9 @@ type Upload interface {
 	Abort()
 }
 
+// SizedUpload is an Upload that must know, before the first write, if the file may be very large.
+type SizedUpload interface{ Expect(maxBytes int64) }
+
 // Remote opens the storage at "bucket/prefix". The program passes it in, so that this package and
 // its users can be compiled without the AWS SDK.
 type Remote func(location, endpoint string) (Storage, error)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/terminal"
@@ -61,7 +60,7 @@ With --follow the command keeps running and archives every change, so that
 		r.Retain.Period, errs[1] = archive.ParsePeriod(*retain)
 		r.CommitEvery, errs[2] = parseInterval("--commit-interval", *commit)
 		r.IdleEvery, errs[3] = parseInterval("--idle-interval", *idle)
-		l, loginErr := login(args[0])
+		l, node, loginErr := login(args[0])
 		a, openErr := archive.Open(args[1], o)
 		if err := cmp.Or(cmp.Or(errs[:]...), loginErr, openErr); err != nil {
 			return err
@@ -75,9 +74,10 @@ With --follow the command keeps running and archives every change, so that
 		}
 		ctx, stop := cmdline.Interruptible(cmd.Context())
 		defer stop()
-		return Run(ctx, *r, l, client.Addr(args[0]), a, cmd.OutOrStdout())
+		return Run(ctx, *r, l, node.Addr, a, cmd.OutOrStdout())
 	}
 	cmd.AddCommand(listCommand(o), verifyCommand(o), logCommand(o), pruneCommand(o), repairCommand(o), metricsCommand(o))
+	cmdline.SuggestSubcommands(cmd)
 	return cmd
 }
 
@@ -113,8 +113,9 @@ const listedLog = 1 << 30
 
 func listCommand(o archive.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "list [flags] DEST",
-		Short: "Show the times that can be restored",
+		Use:        "list [flags] DEST",
+		SuggestFor: []string{"show", "status", "info"},
+		Short:      "Show the times that can be restored",
 		Long: `Show each backup in DEST with the times that it can restore, its gaps, and the number
 of keys at the end of each period. Only "skein backup verify" reads the data.`,
 		Example: `  skein backup list /var/backups/skein`,

@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/indexcopy"
 	"github.com/skeindb/skein/internal/types"
 )
@@ -65,7 +66,7 @@ func (r *recorder) copyReplica(ctx context.Context, place archive.Place, addr st
 		return snap, at, fmt.Errorf("%s is a replica that has no keys and no link to its primary", addr)
 	}
 	at = archive.Stream{Shard: shard, Node: addr, ReplID: info["master_replid"], Offset: (&answer{info: info}).number("master_repl_offset")}
-	snap = archive.Snapshot{Shard: shard, Node: addr, Time: r.time(), Dialect: archive.DialectOf(info), Keys: map[int]int64{}}
+	snap = archive.Snapshot{Shard: shard, Node: addr, Time: r.time(), Dialect: archive.DialectOf(info), Memory: dataset.MemoryOf(info), Keys: map[int]int64{}}
 	body, err := r.requestSnapshot(ctx, &stream{}, &snap, at.ReplID, at.Offset)
 	write := func(w io.Writer) error { return survey(io.TeeReader(body, w), &snap) }
 	if err != nil {
@@ -75,7 +76,7 @@ func (r *recorder) copyReplica(ctx context.Context, place archive.Place, addr st
 		}
 	}
 	if err == nil {
-		snap.File, err = r.archive.Write(ctx, place, "shard-"+strconv.Itoa(shard), ".rdb", write)
+		err = r.writeSnapshot(ctx, place, &snap, write)
 	}
 	if reply, ok := errors.AsType[replyError](err); ok && reply.Code() == "CLUSTERDOWN" {
 		err = fmt.Errorf("%w; run CONFIG SET cluster-allow-reads-when-down yes on that replica, and repeat the backup", err)

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,10 +41,7 @@ type answer struct {
 	stream   *stream
 }
 
-func (a *answer) number(field string) int64 {
-	n, _ := strconv.ParseInt(a.info[field], 10, 64)
-	return n
-}
+func (a *answer) number(field string) int64 { return client.Number(a.info, field) }
 
 // contact is a node that may be asked. Its connection belongs to the goroutine that asks while busy.
 type contact struct {
@@ -188,6 +186,9 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 		c.revision = dataset.RevisionOf(server)
 		// Other servers would spend their turn waiting for repl-diskless-sync-delay.
 		c.local = server["skein_version"] != "" && isLocal(c.conn)
+		if a.err == nil && !p.r.cluster && p.r.Follow {
+			a.err = p.checkStandalone(addr, c.conn, server)
+		}
 	}
 	a.revision, a.local = c.revision, c.local
 	if p.r.cluster {
@@ -221,6 +222,19 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 		a.err = fmt.Errorf("%s has restarted, and a replica may have newer data", addr)
 	}
 	return a
+}
+
+var errNowCluster = errors.New("belongs to a cluster now")
+
+// checkStandalone keeps one shard from passing for all the data, after a server has restarted in cluster mode.
+func (p *poller) checkStandalone(addr string, c *client.Conn, server map[string]string) error {
+	node, err := c.ProxyNode()
+	if node != nil || cmp.Or(server["redis_mode"], server["server_mode"]) == "cluster" {
+		if err = fmt.Errorf("%s %w", addr, errNowCluster); addr == p.r.seed {
+			p.r.fail(err)
+		}
+	}
+	return err
 }
 
 // queryData asks for the settings that a replay needs and, once a second, for the number of keys.

@@ -60,7 +60,7 @@ func Run(ctx context.Context, o Options, login client.Login, addr string, a *arc
 		r := &recorder{Options: o, login: login, source: addr, archive: a, out: out, clock: clock{offset: o.ClockError}}
 		b, err := r.run(ctx)
 		switch out.Done(); {
-		case errors.Is(err, errClockWentBack):
+		case errors.Is(err, errClockWentBack), errors.Is(err, errNowCluster):
 			out.Linef("Warning: %v. Starting again.", err)
 		case err != nil:
 			return adviseIfFull(err)
@@ -148,6 +148,7 @@ func (r *recorder) run(ctx context.Context) (*archive.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.seed = cmp.Or(client.Table(nodes).Myself().Addr, r.seed) // not its proxy port
 	r.cluster, r.drained, r.full, r.said = nodes != nil, sync.NewCond(&r.mu), make(chan struct{}, 1), map[string]time.Time{}
 	r.turns, r.replayable = newTurns(runtime.GOMAXPROCS(0)), dataset.NewCommands()
 	b, err := r.begin(ctx)

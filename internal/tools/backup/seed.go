@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -21,7 +22,10 @@ func noSlots(addr string) error {
 func (r *recorder) findSeed(ctx context.Context) ([]client.Node, error) {
 	r.seed = r.source
 	nodes, err := r.login.Nodes(ctx, r.source)
-	if client.Refused(err) || err == nil && serves(nodes) {
+	if errors.Is(err, client.ErrProxyPort) && !r.Follow && len(r.Fallbacks) == 0 {
+		r.out.Linef("Warning: %v. Using the proxy port, which works only while the cluster has one shard.", err)
+		return nil, nil
+	} else if client.Refused(err) || err == nil && serves(nodes) {
 		return nodes, err
 	}
 	problem := err

@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/types"
 )
 
@@ -49,7 +50,7 @@ func (r *recorder) keepSnapshots(ctx context.Context, s *stream) {
 		} else if time.Since(lastSync) < pause {
 			continue
 		}
-		if unwritable && r.archive.Mark(ctx, r.id) != nil {
+		if unwritable && r.archive.Probe(ctx, r.id) != nil {
 			sleep(ctx, askTime)
 			continue
 		}
@@ -101,7 +102,7 @@ func (r *recorder) snapshot(ctx context.Context, s *stream, snap *archive.Snapsh
 	}
 	body, err := r.requestSnapshot(ctx, s, snap, id, least)
 	if err == nil {
-		snap.File, err = r.archive.Write(ctx, place, "shard-"+strconv.Itoa(s.shard), ".rdb", func(w io.Writer) error {
+		err = r.writeSnapshot(ctx, place, snap, func(w io.Writer) error {
 			return survey(io.TeeReader(body, w), snap)
 		})
 	}
@@ -136,6 +137,12 @@ func (r *recorder) snapshot(ctx context.Context, s *stream, snap *archive.Snapsh
 	return nil
 }
 
+func (r *recorder) writeSnapshot(ctx context.Context, place archive.Place, snap *archive.Snapshot, write func(io.Writer) error) (err error) {
+	place.MaxBytes = 2 * snap.Memory.Used // a compressed snapshot is normally far smaller than the data in memory
+	snap.File, err = r.archive.Write(ctx, place, "shard-"+strconv.Itoa(snap.Shard), ".rdb", write)
+	return err
+}
+
 // inSync reports whether a replica reaches an offset of a history within a second.
 func (r *recorder) inSync(ctx context.Context, addr, id string, offset int64) bool {
 	ctx, hangUp := context.WithTimeout(ctx, time.Second)
@@ -165,6 +172,7 @@ func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive
 	if err != nil {
 		return nil, err
 	}
+	snap.Memory = dataset.MemoryOf(info)
 	if snap.Dialect = archive.DialectOf(info); info["valkey_version"] != "" && info["skein_version"] == "" {
 		c.Ask(askTime, "REPLCONF", "version", "9.1.0")
 	}

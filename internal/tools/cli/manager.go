@@ -129,14 +129,15 @@ func (m *manager) translate(args []string) []string {
 // refuseSlotOwner returns an error if the node has slots. redis-cli does not remove such a node,
 // while "skein cluster remove" would first move its slots.
 func refuseSlotOwner(t *tool, seed, id string) error {
-	if err := cmdline.CheckAddrs(seed); err != nil {
+	seeds := []string{seed}
+	if err := cmdline.TakeURLs(seeds, &t.login.user, &t.login.password, &t.tls); err != nil {
 		return err
 	}
 	dial, err := t.dialer()
 	if err != nil {
 		return err
 	}
-	s := &session{ctx: context.Background(), dial: dial, addr: client.Addr(seed), state: t.login}
+	s := &session{ctx: context.Background(), dial: dial, addr: client.Addr(seeds[0]), state: t.login}
 	defer s.hangUp()
 	table, err := s.query("CLUSTER", "NODES")
 	if err != nil {

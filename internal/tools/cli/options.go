@@ -163,7 +163,7 @@ func (f formatFlag) Set(text string) error {
 // configure checks the flags, and makes the session and the printer.
 func (t *tool) configure(fs *pflag.FlagSet) error {
 	switch {
-	case cmdline.CheckAddrs(t.host) != nil, t.evalFile == "" && strings.Contains(fs.Arg(0), "://"):
+	case cmdline.IsURL(t.host), t.evalFile == "" && strings.Contains(fs.Arg(0), "://"):
 		return errors.New("give a URL with -u; -h takes only a host name or IP address")
 	case t.resp2 && t.login.resp3:
 		return errors.New("-2 and -3 cannot be used together")
@@ -218,6 +218,9 @@ func (t *tool) credentials(fs *pflag.FlagSet) error {
 		t.login.password = cmp.Or(os.Getenv("VALKEYCLI_AUTH"), t.login.password)
 	}
 	if t.uri != "" {
+		if !cmdline.IsURL(t.uri) && !t.compatible() {
+			t.uri = "redis://" + client.Addr(t.uri)
+		}
 		values, err := parseURL(t.uri)
 		if err != nil {
 			return err

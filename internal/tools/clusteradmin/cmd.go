@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/cmdline"
@@ -73,7 +73,8 @@ const statusInterval = 5 * time.Second
 // action returns a RunE that prepares the tool and calls run.
 func (t *tool) action(run func(args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) (err error) {
-		if err := cmdline.CheckAddrs(addresses(cmd, args)...); err != nil {
+		addrs, putBack := addresses(cmd, args)
+		if err := cmdline.TakeURLs(addrs, &t.user, &t.password, &t.tls); err != nil {
 			return err
 		}
 		if t.dial, err = t.tls.Dialer(); err != nil {
@@ -89,22 +90,44 @@ func (t *tool) action(run func(args []string) error) func(*cobra.Command, []stri
 		}
 		t.ctx = ctx
 		defer t.close()
-		return run(args)
+		problem := cmdline.ResolveAll(ctx, client.Login{User: t.user, Password: t.password, Dial: t.dial}, addrs)
+		if putBack(); errors.Is(problem, client.ErrProxyPort) {
+			return problem
+		} else if err = run(args); err != nil && !errors.As(err, new(client.TLSError)) {
+			return errors.Join(err, problem)
+		}
+		return err
 	}
 }
 
-// addresses returns the arguments and flag values that may name nodes.
-func addresses(cmd *cobra.Command, args []string) []string {
+// addresses returns the arguments and flag values that may name nodes. putBack stores them after a change.
+func addresses(cmd *cobra.Command, args []string) (addrs []string, putBack func()) {
 	if cmd.Name() == "call" {
-		return args[:1]
+		args = args[:1]
 	}
-	addrs := slices.Clone(args)
+	var flags []*pflag.Flag
 	for _, name := range []string{"replica-of", "from", "to"} {
 		if f := cmd.Flags().Lookup(name); f != nil {
-			addrs = append(addrs, f.Value.String())
+			flags, addrs = append(flags, f), append(addrs, f.Value.String())
 		}
 	}
-	return addrs
+	starts := []int{len(addrs)}
+	for _, arg := range args {
+		if strings.Contains(arg, "@") && strings.Count(arg, "://") < 2 { // a comma may belong to the password
+			addrs = append(addrs, arg)
+		} else {
+			addrs = append(addrs, strings.Split(arg, ",")...)
+		}
+		starts = append(starts, len(addrs))
+	}
+	return addrs, func() {
+		for i, f := range flags {
+			f.Value.Set(addrs[i]) // any string is valid
+		}
+		for i := range args {
+			args[i] = strings.Join(addrs[starts[i]:starts[i+1]], ",")
+		}
+	}
 }
 
 func (t *tool) createCommand() *cobra.Command {
@@ -225,7 +248,7 @@ the rest.`,
   skein cluster fit --yes --witness c:6379 a:6379,b:6379`,
 		Args: cmdline.Args(1, -1),
 		RunE: t.action(func(args []string) error {
-			if err := cmdline.CheckAddrs(witnesses...); err != nil {
+			if err := cmdline.TakeURLs(witnesses, &t.user, &t.password, &t.tls); err != nil {
 				return err
 			}
 			want, err := parseTopology(args, witnesses)

@@ -64,7 +64,7 @@ func (t *tool) form(all []seat) error {
 		if s.primary == i {
 			continue
 		}
-		if err := t.checkLogin(s.addr, all[s.primary].addr); err != nil {
+		if err := t.checkReplication(s.addr, all[s.primary].addr); err != nil {
 			return err
 		}
 	}
@@ -176,7 +176,7 @@ func (t *tool) add(seed, addr, of string) error {
 	case !primary.Up:
 		return fmt.Errorf("--replica-of: %s does not answer: %s", primary.Addr, primary.Error)
 	default:
-		if err := t.checkLogin(addr, primary.Addr); err != nil {
+		if err := t.checkReplication(addr, primary.Addr); err != nil {
 			return err
 		}
 		fmt.Fprintf(t.out, "Add %s as a replica of %s\n", addr, primary.Addr)

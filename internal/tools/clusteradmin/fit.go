@@ -365,7 +365,7 @@ func (t *tool) follow(seed string, shards [][]string) error {
 				return err
 			}
 			fmt.Fprintf(t.out, "Make %s a replica of %s\n", addr, head.Addr)
-			if err := t.checkLogin(n.Addr, head.Addr); err != nil {
+			if err := t.checkReplication(n.Addr, head.Addr); err != nil {
 				return err
 			}
 			if err := t.replicate(n.Addr, head.ID); err != nil {

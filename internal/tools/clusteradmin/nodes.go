@@ -133,6 +133,18 @@ func (t *tool) checkNew(p *health.Picture, addr string) (id string, err error) {
 	return m.ID, t.checkEmpty(addr, m)
 }
 
+// checkReplication returns an error if the node at from could not become a replica of the node at to.
+func (t *tool) checkReplication(from, to string) error {
+	has := func(addr, name, value string) bool {
+		v, _ := t.do(addr, "CONFIG", "GET", name)
+		return len(v.Elems) == 2 && v.Elems[1].Text() == value
+	}
+	if t.tls.Enabled && has(to, "port", "0") && has(from, "tls-replication", "no") {
+		return fmt.Errorf("%s cannot replicate from %s, which accepts only TLS. Set tls-replication yes on every node", from, to)
+	}
+	return t.checkLogin(from, to)
+}
+
 // checkLogin returns an error if the node at from could not log in to the node at to, as it has
 // to for replication and slot migration. It tries the login with from's masterauth. If the
 // settings cannot be read, or the attempt fails for another reason, the real one will tell.

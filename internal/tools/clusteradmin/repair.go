@@ -218,7 +218,7 @@ func (t *tool) replace(seed, name, addr string) error {
 	role, follows := "a replica of "+primary.Addr, primary
 	if witness {
 		role, follows = "a witness", nil
-	} else if err := t.checkLogin(addr, primary.Addr); err != nil {
+	} else if err := t.checkReplication(addr, primary.Addr); err != nil {
 		return err
 	}
 	t.warnOfOneDatabase(p, addr, primary)

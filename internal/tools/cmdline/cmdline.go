@@ -10,6 +10,7 @@ package cmdline
 import (
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 
@@ -70,12 +71,36 @@ func Group(cmd *cobra.Command) {
 			cmd.PrintErr(cmd.UsageString())
 			return Exit(1)
 		}
-		message := fmt.Sprintf("no command %q", args[0])
-		if similar := cmd.SuggestionsFor(args[0]); len(similar) > 0 {
-			message += fmt.Sprintf("; did you mean %q?", similar[0])
-		}
-		return usageError{errors.New(message)}
+		return noCommand(cmd, "command", args[0])
 	}
+}
+
+func noCommand(cmd *cobra.Command, what, word string) error {
+	message := fmt.Sprintf("no %s %q", what, word)
+	if similar := cmd.SuggestionsFor(word); len(similar) > 0 {
+		message += fmt.Sprintf("; did you mean %q?", similar[0])
+	}
+	return usageError{errors.New(message)}
+}
+
+// SuggestSubcommands is for a command whose first argument is a subcommand or a host. Any word may be a
+// host's name, so it counts as a mistyped subcommand only once the command has failed with it.
+func SuggestSubcommands(cmd *cobra.Command) {
+	cmd.SuggestionsMinimumDistance = 2
+	explain := func(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+		return func(cmd *cobra.Command, args []string) error {
+			err := step(cmd, args)
+			if len(args) == 0 || strings.ContainsAny(args[0], ":.") {
+				return err
+			} else if lookup, ok := errors.AsType[*net.DNSError](err); ok && lookup.Name == args[0] {
+				return noCommand(cmd, "command or known host", args[0])
+			} else if errors.As(err, new(usageError)) && len(cmd.SuggestionsFor(args[0])) > 0 {
+				return noCommand(cmd, "command", args[0])
+			}
+			return err
+		}
+	}
+	cmd.Args, cmd.RunE = explain(cmd.Args), explain(cmd.RunE)
 }
 
 // usageError is a mistake on the command line.

@@ -1,21 +1,9 @@
 package cmdline
 
 import (
-	"errors"
 	"strconv"
 	"strings"
 )
-
-// CheckAddrs returns an error if an address is a URL or has a login. Addresses appear in
-// messages, so a password must not get further than this check.
-func CheckAddrs(addrs ...string) error {
-	for _, addr := range addrs {
-		if strings.Contains(addr, "://") || strings.Contains(addr, "@") {
-			return errors.New("an address must be HOST:PORT, not a URL; give the login with --user and --pass or REDISCLI_AUTH, and TLS with --tls")
-		}
-	}
-	return nil
-}
 
 // redact hides the logins of URLs and addresses among args in a message.
 func redact(message string, args []string) string {

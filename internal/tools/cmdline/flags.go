@@ -31,24 +31,27 @@ func TLSFlags(fs *pflag.FlagSet, t *client.TLS) {
 
 // LoginFlags adds AuthFlags and TLSFlags. Call the result after the flags are parsed, with the
 // address from the command line.
-func LoginFlags(fs *pflag.FlagSet) func(addr string) (client.Login, error) {
+func LoginFlags(fs *pflag.FlagSet) func(addr string) (client.Login, Address, error) {
 	var login client.Login
 	var tls client.TLS
 	AuthFlags(fs, &login.User, &login.Password)
 	TLSFlags(fs, &tls)
-	return func(addr string) (_ client.Login, err error) {
-		if err = CheckAddrs(addr); err == nil {
+	return func(addr string) (client.Login, Address, error) {
+		a, err := Address{User: login.User, Password: login.Password}.Parse(addr)
+		if err == nil {
+			login.User, login.Password, tls.Enabled = a.User, a.Password, tls.Enabled || a.TLS
 			login.Dial, err = tls.Dialer()
 		}
-		return login, err
+		return login, a, err
 	}
 }
 
 // FallbackFlag adds --fallback, for a tool that reaches a cluster through one node.
 func FallbackFlag(fs *pflag.FlagSet, addrs *[]string) {
 	fs.Func("fallback", "another `node` of the cluster, in case NODE is down; may be repeated", func(addr string) error {
-		*addrs = append(*addrs, client.Addr(addr))
-		return CheckAddrs(addr)
+		a, err := Address{}.Parse(addr)
+		*addrs = append(*addrs, a.Addr)
+		return err
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/tools/archive"
 )
@@ -153,6 +154,14 @@ func RevisionOf(info map[string]string) uint8 {
 	}
 	n, _ := strconv.ParseUint(info["skein_command_revision"], 10, 8) // releases with the first revision lack it
 	return uint8(n)
+}
+
+// MemoryOf returns the memory of a server from its INFO.
+func MemoryOf(info map[string]string) (m archive.Memory) {
+	if m.Used = client.Number(info, "used_memory"); info["skein_version"] != "" {
+		m.Indexes = client.Number(info, "search_used_memory_indexes")
+	}
+	return m
 }
 
 // viewPart returns the part for a view, whose snapshot and log are read through the given archives.

@@ -311,6 +311,9 @@ func (e *examination) replica(n *Node, outage bool) {
 	case !n.Up, n.Loading, primary != nil && !primary.Running(): // reported already
 	case n.Syncing:
 		e.add(degraded, n, n.title()+" is receiving a full copy of its primary's data", "Wait until it has finished. To see the progress", e.cli(n, "INFO replication"))
+	case n.noPrimaryPort && primary != nil:
+		e.add(degraded, n, n.title()+" cannot connect to primary "+primary.Addr+": tls-replication does not match the primary's ports",
+			"Set tls-replication yes on every node if they accept only TLS, and no if they have no tls-port.", "")
 	case e.p.LacksMasterAuth(n):
 		e.add(degraded, n, n.title()+" cannot log in to primary "+primary.Addr+": masterauth is not set",
 			"Add masterauth to the configuration of every node. To set it now", e.cli(n, "CONFIG SET masterauth PASSWORD"))

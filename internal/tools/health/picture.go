@@ -103,6 +103,8 @@ type Node struct {
 	noMasterAuth bool
 	openBus      bool // clients need a password, but strangers can join the bus
 	password     bool // it requires one
+
+	noPrimaryPort bool // its primary has no port of the kind that tls-replication selects
 }
 
 // Running reports whether the node's process runs, even if it refuses to report its state.
@@ -279,6 +281,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 			p.takeDiagnosis(n, s)
 			n.openBus = s.cluster["cluster_bus_warning"] != ""
 			n.password, n.noMasterAuth, n.roleKnown = s.password, s.noMasterAuth, true
+			n.noPrimaryPort = s.info["master_port"] == "0"
 		}
 		if n.rejected = s.rejected; n.Running() {
 			n.refusals = s.refusals

@@ -1,16 +1,15 @@
 package importer
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/cmdline"
 )
 
 // place is a server, and how to log in there.
@@ -28,40 +27,8 @@ type place struct {
 // parsePlace reads HOST:PORT, or a URL as clients take it: redis[s]://[user:password@]HOST:PORT[/DB].
 // secure says whether the former speaks TLS.
 func parsePlace(text, user, password string, secure bool) (place, error) {
-	p := place{user: user, password: password, secure: secure}
-	shown := text // in messages
-	if at := strings.LastIndex(text, "@"); at >= 0 {
-		shown = "..." + text[at:]
-	}
-	if !strings.Contains(text, "://") && shown != text {
-		return p, fmt.Errorf("%s: an address with a password must begin with redis:// or rediss://", shown)
-	}
-	if strings.Contains(text, "://") {
-		u, err := url.Parse(text)
-		if err != nil || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
-			return p, fmt.Errorf("%s is not a valid URL; characters such as / # ? and %% in a password must be percent-encoded", shown)
-		}
-		switch u.Scheme {
-		case "redis", "valkey":
-			p.secure = false
-		case "rediss", "valkeys":
-			p.secure = true
-		default:
-			return p, fmt.Errorf("%s: want HOST:PORT, redis:// or rediss://", shown)
-		}
-		if db := cmp.Or(strings.Trim(u.Path, "/"), u.Query().Get("db")); db != "" {
-			if p.db, err = strconv.Atoi(db); err != nil || p.db < 0 {
-				return p, fmt.Errorf("%s: %q is not a database number", shown, db)
-			}
-			p.dbNamed = true
-		}
-		text = u.Host
-		if pw, set := u.User.Password(); set {
-			p.user, p.password = u.User.Username(), pw
-		}
-	}
-	p.addr = client.Addr(text)
-	return p, nil
+	a, err := cmdline.Address{User: user, Password: password, TLS: secure}.Parse(text)
+	return place{addr: a.Addr, user: a.User, password: a.Password, secure: a.TLS, db: a.DB, dbNamed: a.HasDB}, err
 }
 
 // pairDatabases restricts the import to one database if either URL names one. The origin's

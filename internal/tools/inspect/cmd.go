@@ -70,8 +70,9 @@ HOST:PORT, they are what MEMORY USAGE replies. All primaries of a cluster are sc
 		t := newTally(*top, *separator, *depth, progress)
 		if node {
 			var l client.Login
-			if l, err = login(args[0]); err == nil {
-				err = t.scanServer(cmd.Context(), l, client.Addr(args[0]), *match)
+			var a cmdline.Address
+			if l, a, err = login(args[0]); err == nil {
+				err = t.scanServer(cmd.Context(), l, a.Addr, *match)
 			}
 		} else {
 			err = t.readFiles(cmd.Context(), args, at, o, *match)

@@ -21,7 +21,7 @@ const scanCount = "256"
 // scanServer counts the keys of a server, or of all primaries of its cluster.
 func (t *tally) scanServer(ctx context.Context, login client.Login, addr, pattern string) error {
 	nodes, err := login.Nodes(ctx, addr)
-	if err != nil {
+	if err != nil && !errors.Is(err, client.ErrProxyPort) { // SCAN covers all shards there
 		return err
 	}
 	if t.source = "the cluster of " + addr; nodes == nil {

@@ -85,8 +85,7 @@ checked completely before the target is changed. The target must be empty, unles
 	cmdline.FallbackFlag(fs, &r.Fallbacks)
 	cmd.MarkFlagsMutuallyExclusive("merge", "replace")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		node := args[len(args)-1]
-		l, err := login(node)
+		l, node, err := login(args[len(args)-1])
 		if err != nil {
 			return err
 		}
@@ -97,7 +96,7 @@ checked completely before the target is changed. The target must be empty, unles
 		}
 		ctx, stop := cmdline.Interruptible(cmd.Context())
 		defer stop()
-		return Run(ctx, *r, args[:len(args)-1], l, client.Addr(node), cmd.InOrStdin(), cmd.OutOrStdout())
+		return Run(ctx, *r, args[:len(args)-1], l, node.Addr, cmd.InOrStdin(), cmd.OutOrStdout())
 	}
 	return cmd
 }

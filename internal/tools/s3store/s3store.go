@@ -2,7 +2,7 @@
 // signs the requests and repeats them. Only the program imports this package, so that nothing else
 // has to compile or link the SDK.
 //
-// Read s3store.go, client.go, credentials.go, upload.go.
+// Read s3store.go, client.go, credentials.go, list.go, upload.go.
 package s3store
 
 import (
@@ -15,7 +15,6 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -27,9 +26,11 @@ import (
 
 // bucket is storage under a prefix of an S3 bucket.
 type bucket struct {
-	client        *s3.Client
+	client        atomic.Pointer[s3.Client]
 	name, prefix  string
 	unconditional atomic.Bool // the server has refused a conditional PUT
+	sorted        atomic.Bool // it lists names in order, so StartAfter skips only lower ones
+	wholeFolders  atomic.Bool // it has refused to list a part of a folder
 }
 
 // Open is an archive.Remote. It sends no request.
@@ -42,7 +43,9 @@ func Open(location, endpoint string) (archive.Storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{client: c, name: name, prefix: strings.Trim(path.Clean("/"+prefix), "/")}, nil
+	b := &bucket{name: name, prefix: strings.Trim(path.Clean("/"+prefix), "/")}
+	b.client.Store(c)
+	return b, nil
 }
 
 func (b *bucket) key(name string) *string { return aws.String(path.Join(b.prefix, name)) }
@@ -54,7 +57,7 @@ func contentMD5(content []byte) *string {
 }
 
 func (b *bucket) put(ctx context.Context, name string, content []byte, ifNoneMatch *string) error {
-	_, err := b.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &b.name, Key: b.key(name),
+	_, err := b.client.Load().PutObject(ctx, &s3.PutObjectInput{Bucket: &b.name, Key: b.key(name),
 		Body: bytes.NewReader(content), ContentMD5: contentMD5(content), IfNoneMatch: ifNoneMatch})
 	return explain(err)
 }
@@ -69,41 +72,8 @@ func (b *bucket) PutNew(ctx context.Context, name string, content []byte) error 
 	return b.put(ctx, name, content, nil)
 }
 
-func (b *bucket) List(ctx context.Context, dir string, filter archive.Filter) (names []string, err error) {
-	dir = strings.TrimPrefix(*b.key(dir)+"/", "/")
-	in := &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: aws.String(dir + filter.Prefix), Delimiter: aws.String("/")}
-	if filter.After != "" {
-		in.StartAfter = aws.String(dir + filter.After)
-	}
-	for more := true; more; {
-		page, err := b.client.ListObjectsV2(ctx, in)
-		if err != nil {
-			return nil, explain(err)
-		}
-		more, in.ContinuationToken = aws.ToBool(page.IsTruncated), page.NextContinuationToken
-		add := func(key *string) {
-			name := strings.TrimSuffix(strings.TrimPrefix(aws.ToString(key), dir), "/")
-			if filter.Passes(name) {
-				names = append(names, name)
-			}
-			more = more && (filter.Before == "" || name < filter.Before)
-		}
-		for _, o := range page.Contents {
-			add(o.Key)
-		}
-		for _, p := range page.CommonPrefixes {
-			add(p.Prefix)
-		}
-		if more && aws.ToString(in.ContinuationToken) == "" {
-			return nil, fmt.Errorf("the S3 server cut the list of %s short", dir)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
-}
-
 func (b *bucket) Remove(ctx context.Context, name string) error {
-	_, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: b.key(name)})
+	_, err := b.client.Load().DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: b.key(name)})
 	if err = explain(err); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -130,7 +100,7 @@ func (d *download) connect() error {
 	if d.read > 0 {
 		in.Range = aws.String(fmt.Sprintf("bytes=%d-", d.read))
 	}
-	out, err := d.b.client.GetObject(d.ctx, in)
+	out, err := d.b.client.Load().GetObject(d.ctx, in)
 	if err != nil {
 		return explain(err)
 	}

@@ -8,18 +8,22 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/skeindb/skein/internal/tools/archive"
 )
@@ -82,7 +86,7 @@ func TestTransfersSurviveFailures(t *testing.T) {
 			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(object))
 		}
 	})
-	want := make([]byte, firstPartSize+100)
+	want := make([]byte, minPartSize+100)
 	rand.Read(want)
 	up, _ := b.Create(t.Context(), "file")
 	_, err := up.Write(want)
@@ -112,13 +116,52 @@ func TestRepliesToAConditionalPut(t *testing.T) {
 	}
 }
 
-func TestPartsHoldATebibyte(t *testing.T) {
-	total := 0
-	for u := (upload{}); u.started < 10000; u.started++ {
-		total += u.partSize()
+func TestPartsAreEqualAndHoldTheExpectedSize(t *testing.T) {
+	const expected = 80 << 30
+	sizes := make(chan int, 3)
+	b := serve(t, func(w http.ResponseWriter, r *http.Request, body []byte) {
+		if io.WriteString(w, "<Result><UploadId>1</UploadId></Result>"); r.Method == http.MethodPut {
+			sizes <- len(body)
+		}
+	})
+	up, _ := b.Create(t.Context(), "file")
+	up.(archive.SizedUpload).Expect(expected)
+	_, err := up.Write(make([]byte, 17<<20))
+	if err := cmp.Or(err, up.Commit()); err != nil {
+		t.Fatal(err)
 	}
-	if total < 1<<40 {
-		t.Errorf("10,000 parts hold %d bytes", total)
+	if first, second := <-sizes, <-sizes; first != second || first*maxParts < expected {
+		t.Errorf("the parts have %d and %d bytes", first, second)
+	}
+}
+
+type handlerClient http.HandlerFunc
+
+func (h handlerClient) Do(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	h(w, r)
+	return w.Result(), nil
+}
+
+// The server wants the bucket in the host name, lists only whole folders, and does not sort them.
+func TestListAtADemandingServer(t *testing.T) {
+	b, names := serve(t, nil).(*bucket), []string{"log-9", "log-3", "shard-1", "log-1", "log-2"}
+	b.client.Store(s3.New(b.client.Load().Options(), func(o *s3.Options) {
+		o.BaseEndpoint = new("https://store.invalid")
+		o.HTTPClient = handlerClient(func(w http.ResponseWriter, r *http.Request) {
+			switch q := r.URL.Query(); {
+			case r.URL.Host != "bucket.store.invalid":
+				http.Error(w, "<Error><Code>PathStyleDomainForbidden</Code></Error>", http.StatusForbidden)
+			case q.Has("start-after") || q.Get("prefix") != "prefix/":
+				http.Error(w, "<Error><Code>InvalidRequest</Code></Error>", http.StatusBadRequest)
+			default:
+				i, _ := strconv.Atoi(q.Get("continuation-token"))
+				fmt.Fprintf(w, "<R><IsTruncated>%t</IsTruncated><NextContinuationToken>%d</NextContinuationToken><Contents><Key>prefix/%s</Key></Contents></R>", i+1 < len(names), i+1, names[i])
+			}
+		})
+	}))
+	if got, err := b.List(t.Context(), "", archive.Filter{Prefix: "log-", After: "log-1", Before: "log-5"}); !slices.Equal(got, []string{"log-2", "log-3"}) {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
 

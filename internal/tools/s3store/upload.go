@@ -16,37 +16,36 @@ import (
 )
 
 const (
-	firstPartSize = 8 << 20
-	cleanupTime   = 10 * time.Second
+	minPartSize = 8 << 20
+	maxParts    = 10000
+	cleanupTime = 10 * time.Second
 )
 
 func (b *bucket) Create(ctx context.Context, name string) (archive.Upload, error) {
-	return &upload{ctx: ctx, b: b, name: name}, nil
+	return &upload{ctx: ctx, b: b, name: name, partSize: minPartSize}, nil
 }
 
 // upload writes an object whose size is not known ahead. One part is sent while the next is filled. An
-// object that is smaller than a part takes a single request. The SDK's uploader has parts of one size,
-// which would either limit the size of a snapshot or take much memory for every one.
+// object that is smaller than a part takes a single request. All parts but the last have the same size,
+// as Cloudflare R2 requires.
 type upload struct {
 	ctx        context.Context
 	b          *bucket
 	name       string
 	id         *string
+	partSize   int
 	buf, spare []byte
 	started    int32      // parts
 	sending    chan error // the result of the part that is being sent; nil if there is none
 	parts      []types.CompletedPart
 }
 
-// partSize grows because S3 allows only 10,000 parts. It is 16 MiB from 23 GiB on and 32 MiB from
-// 70 GiB on. After 164 GiB it doubles every 150 parts, which allows 1.1 TiB.
-func (u *upload) partSize() int {
-	return firstPartSize << (u.started/3000 + max(u.started-9000, 0)/150)
-}
+// Expect makes u an archive.SizedUpload.
+func (u *upload) Expect(maxBytes int64) { u.partSize = max(minPartSize, int(maxBytes/maxParts)+1) }
 
 func (u *upload) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
-		size := u.partSize()
+		size := u.partSize
 		n := min(len(rest), size-len(u.buf))
 		if len(u.buf)+n > max(cap(u.buf), size/16) { // growing step by step would leave five times as much garbage
 			u.buf = append(make([]byte, 0, size), u.buf...)
@@ -74,7 +73,7 @@ func (u *upload) sendPart() error {
 		return err
 	}
 	if u.id == nil {
-		out, err := u.b.client.CreateMultipartUpload(u.ctx, &s3.CreateMultipartUploadInput{Bucket: &u.b.name, Key: u.b.key(u.name)})
+		out, err := u.b.client.Load().CreateMultipartUpload(u.ctx, &s3.CreateMultipartUploadInput{Bucket: &u.b.name, Key: u.b.key(u.name)})
 		if err != nil {
 			return explain(err)
 		}
@@ -84,14 +83,14 @@ func (u *upload) sendPart() error {
 	part, number, done := u.buf, aws.Int32(u.started), make(chan error, 1)
 	u.sending = done
 	go func() {
-		out, err := u.b.client.UploadPart(u.ctx, &s3.UploadPartInput{Bucket: &u.b.name, Key: u.b.key(u.name), UploadId: u.id,
+		out, err := u.b.client.Load().UploadPart(u.ctx, &s3.UploadPartInput{Bucket: &u.b.name, Key: u.b.key(u.name), UploadId: u.id,
 			PartNumber: number, Body: bytes.NewReader(part), ContentMD5: contentMD5(part)})
 		if err == nil {
 			u.parts = append(u.parts, types.CompletedPart{PartNumber: number, ETag: out.ETag})
 		}
 		done <- explain(err)
 	}()
-	if len(part) > firstPartSize { // two such parts would take too much memory
+	if len(part) > minPartSize { // two such parts would take too much memory
 		u.buf, u.spare = part[:0], nil
 		return u.wait()
 	}
@@ -116,7 +115,7 @@ func (u *upload) Commit() (err error) {
 }
 
 func (u *upload) complete() error {
-	_, err := u.b.client.CompleteMultipartUpload(u.ctx, &s3.CompleteMultipartUploadInput{Bucket: &u.b.name, Key: u.b.key(u.name),
+	_, err := u.b.client.Load().CompleteMultipartUpload(u.ctx, &s3.CompleteMultipartUploadInput{Bucket: &u.b.name, Key: u.b.key(u.name),
 		UploadId: u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts}})
 	if err = explain(err); errors.Is(err, fs.ErrNotExist) { // an attempt whose reply was lost may have completed it
 		if body, openErr := u.b.Open(u.ctx, u.name); openErr == nil {
@@ -133,5 +132,5 @@ func (u *upload) Abort() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), cleanupTime)
 	defer cancel()
 	// If this fails, the bucket's lifecycle rule has to remove the parts.
-	u.b.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &u.b.name, Key: u.b.key(u.name), UploadId: u.id})
+	u.b.client.Load().AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &u.b.name, Key: u.b.key(u.name), UploadId: u.id})
 }

@@ -45,7 +45,7 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
   REDISCLI_AUTH=secret skein ping --ready 10.0.0.1:6379`,
 		Args: cmdline.Args(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmdline.CheckAddrs(args...); err != nil {
+			if err := cmdline.TakeURLs(args, &user, &password, &tls); err != nil {
 				return err
 			}
 			addr := client.Addr(strings.Join(args, ""))

@@ -5,10 +5,12 @@ package status
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -69,7 +71,7 @@ cluster-replica-no-failover) is reported, but gives 1 only with --strict.`,
 }
 
 func (o *options) run(seeds []string, stdout io.Writer) error {
-	if err := cmdline.CheckAddrs(seeds...); err != nil {
+	if err := cmdline.TakeURLs(seeds, &o.user, &o.password, &o.tls); err != nil {
 		return err
 	}
 	if len(seeds) == 0 {
@@ -85,13 +87,27 @@ func (o *options) run(seeds []string, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	w := health.New(health.Options{Seeds: seeds, Auth: func() (string, string) { return o.user, o.password }, Dial: dial, Flags: client.Flags(o.user, o.tls)})
-	defer w.Close()
+	watch := func() *health.Watcher {
+		return health.New(health.Options{Seeds: seeds, Auth: func() (string, string) { return o.user, o.password }, Dial: dial, Flags: client.Flags(o.user, o.tls)})
+	}
+	w := watch()
+	defer func() { w.Close() }()
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
 	colour := os.Getenv("NO_COLOR") == "" && terminal.Is(stdout)
 	for {
 		p := w.Look(ctx)
+		if !p.Cluster { // a proxy port looks like a standalone server, or is silent while its primary is down
+			ordinary := slices.Clone(seeds)
+			if err := cmdline.ResolveAll(ctx, client.Login{User: o.user, Password: o.password, Dial: dial}, ordinary); !slices.Equal(ordinary, seeds) {
+				w.Close()
+				seeds = ordinary
+				w = watch()
+				p = w.Look(ctx)
+			} else if errors.Is(err, client.ErrProxyPort) {
+				return err
+			}
+		}
 		if o.json {
 			text, err := json.Marshal(p)
 			if err != nil {
