@@ -22,7 +22,7 @@ const layerFolders = `
 	search: search/*
 	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds ondisk linkauth commands commands/sentinel peers fanout proxy unshard
-	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset backup restorer inspect
+	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testseed fakepeer labtest
 `
@@ -158,13 +158,14 @@ const layers = `
 	kube: client cmdline health terminal
 	clusteradmin: config balance dbrule resp client cmdline health terminal
 	indexcopy: client resp search/*
-	importer: replclient indexcopy search/* hashslot resp client cmdline terminal
 	archive: hashslot resp
 	s3store: archive
 	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
-	backup: replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
-	restorer: indexcopy search/* dbrule hashslot resp rdb types types/* archive dataset client cmdline terminal
-	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
+	transfer: dataset dbrule indexcopy search/* hashslot resp client terminal
+	importer: replclient indexcopy search/* hashslot resp client cmdline terminal dataset transfer
+	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
+	restorer: transfer hashslot resp rdb types types/* archive dataset client cmdline terminal
+	inspect: hashslot resp rdb archive dataset client cmdline terminal
 	cli: replclient prompt config hashslot resp client clusteradmin cmdline terminal
 
 	# the parts of a server process

@@ -237,7 +237,7 @@ func TestImportChecksFirst(t *testing.T) {
 	from, to := proc.StartNode(t, proc.Redis7.Program(t)), proc.StartNode(t, proc.Skein(t), "--databases", "2")
 	runAll(from, "SET k v", "COPY k three DB 3")
 	from.Must("FUNCTION", "LOAD", testLibrary)
-	for _, denied := range []string{"function|dump", "pexpiretime", "client|pause"} {
+	for _, denied := range []string{"function|list", "pexpiretime", "client|pause"} {
 		runAll(from, "ACL SETUSER "+strings.ReplaceAll(denied, "|", "-")+" on >pw ~* +@all -"+denied)
 	}
 	runAll(to, "SET mine v")
@@ -249,7 +249,7 @@ func TestImportChecksFirst(t *testing.T) {
 		{to.Addr(), to.Addr(), "the same server"},
 		{from.Addr(), to.Addr(), "keys in database 3, which the target refuses"},
 		{from.Addr(), url("", to, "/1"), "also has keys in database 3"},
-		{url("function-dump:pw@", from, "/0"), to.Addr(), "--no-functions"},
+		{url("function-list:pw@", from, "/0"), to.Addr(), "--no-functions"},
 		{url("pexpiretime:pw@", from, "/0"), to.Addr(), "PEXPIRETIME"},
 		{url("client-pause:pw@", from, "/0"), to.Addr(), "--stopped"},
 		{url("", from, "/0"), to.Addr(), "will delete 1 key "},

@@ -180,8 +180,13 @@ func clientUnblock(c *command.Ctx) {
 
 func clientPause(c *command.Ctx) {
 	s := engine.SessionOf(c)
-	all := true
-	if len(c.Argv) > 4 {
+	all, db, oneDB := true, int64(0), false
+	if len(c.Argv) == 6 && command.Word(c.Arg(3), "write") && command.Word(c.Arg(4), "db") {
+		if db, oneDB = command.ParseInt(c.Arg(5)); !oneDB || db < 0 || db >= int64(max(s.Engine().Store.DBs(), 16)) { // a cluster adds those on demand
+			c.Error("ERR DB index is out of range")
+			return
+		}
+	} else if len(c.Argv) > 4 {
 		c.Error(c.BadSubcommand())
 		return
 	}
@@ -202,7 +207,7 @@ func clientPause(c *command.Ctx) {
 		c.Error(command.ErrTimeoutNeg)
 	case ms > (1<<63-1)-c.Now:
 		c.Error("ERR timeout is out of range")
-	case s.PauseClients(ms, all):
+	case oneDB && s.PauseDB(int(db), ms), !oneDB && s.PauseClients(ms, all):
 		c.OK()
 	default:
 		c.Error(command.ErrBusy)
@@ -210,7 +215,7 @@ func clientPause(c *command.Ctx) {
 }
 
 func clientUnpause(c *command.Ctx) {
-	engine.SessionOf(c).Engine().Unpause("client")
+	engine.SessionOf(c).Engine().UnpauseClients()
 	c.OK()
 }
 

@@ -1,8 +1,6 @@
 package engine
 
-import (
-	"github.com/skeindb/skein/internal/command"
-)
+import "github.com/skeindb/skein/internal/command"
 
 // Gates are conditions of the whole server under which some commands are refused or wait.
 // They are bits of one word, so that while all is well a command pays for one load only.
@@ -43,6 +41,8 @@ const (
 	// GateCatchUp: this node has restarted, and is fetching the definitions that it has missed. Commands on
 	// data wait for CaughtUp.
 	GateCatchUp
+	// GatePauseDB: the writes to some databases wait (pausedb.go).
+	GatePauseDB
 )
 
 // SetGate opens or closes a gate. If running commands must not miss the change, the caller
@@ -201,12 +201,12 @@ func (s *Session) gate(spec *command.Spec, queue bool) (refuse string, wait bool
 	if g&GateCatchUp != 0 && f&command.Loading == 0 && (write || f&(command.ReadOnly|command.MayReplicate) != 0 || s.ctx.Program != nil) && !s.multi.running {
 		return "", true
 	}
-	if g&(GatePauseAll|GatePauseWrite) != 0 && !s.multi.running {
+	if g&pauseGates != 0 && !s.multi.running {
 		may := write || f&command.MayReplicate != 0 || spec.Flags&command.WritesCache != 0
 		if spec == s.e.exec {
 			may = s.multi.writes
 		}
-		if g&GatePauseAll != 0 && spec.Flags&command.AllowPaused == 0 && !logsInNode(spec, s.ctx.Argv) || g&GatePauseWrite != 0 && may {
+		if g&GatePauseAll != 0 && spec.Flags&command.AllowPaused == 0 && !logsInNode(spec, s.ctx.Argv) || may && (g&GatePauseWrite != 0 || s.inPausedDB(spec)) {
 			return "", true
 		}
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"math"
 	"strconv"
 	"strings"
@@ -12,8 +13,11 @@ import (
 type pauseState struct {
 	mu    sync.Mutex
 	until map[string]pauseEntry // by purpose: "client", "failover"
+	dbs   map[int]int64         // until when the writes to a database wait, in nanos
 	wake  chan struct{}         // closed and replaced whenever the state changes
 }
+
+const pauseGates = GatePauseAll | GatePauseWrite | GatePauseDB
 
 type pauseEntry struct {
 	until int64 // nanos
@@ -21,7 +25,7 @@ type pauseEntry struct {
 }
 
 func (p *pauseState) init() {
-	p.until = map[string]pauseEntry{}
+	p.until, p.dbs = map[string]pauseEntry{}, map[int]int64{}
 	p.wake = make(chan struct{})
 }
 
@@ -100,18 +104,19 @@ func (e *Engine) PauseTick() {
 	if e.waiters.ready.Load() != 0 {
 		e.serveReady()
 	}
-	if e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 {
+	if e.gates.Load()&pauseGates == 0 {
 		return
 	}
 	p, now := &e.pause, e.nanos()
 	p.mu.Lock()
-	before := len(p.until)
+	before := len(p.until) + len(p.dbs)
+	maps.DeleteFunc(p.dbs, func(_ int, until int64) bool { return until <= now })
 	for k, v := range p.until {
 		if v.until <= now {
 			delete(p.until, k)
 		}
 	}
-	if len(p.until) < before { // waiters call this, and must not wake each other for ever
+	if len(p.until)+len(p.dbs) < before { // waiters call this, and must not wake each other for ever
 		e.updatePauseLocked()
 	}
 	p.mu.Unlock()
@@ -128,9 +133,12 @@ func (e *Engine) updatePauseLocked() {
 			g |= GatePauseWrite
 		}
 	}
+	if len(e.pause.dbs) > 0 {
+		g |= GatePauseDB
+	}
 	// A gate that stays closed must not open even for a moment.
 	e.gates.Or(g)
-	e.gates.And(^uint32((GatePauseAll | GatePauseWrite) &^ g))
+	e.gates.And(^uint32(pauseGates &^ g))
 	close(e.pause.wake)
 	e.pause.wake = make(chan struct{})
 }
@@ -169,7 +177,7 @@ type hangupConn interface {
 func (s *Session) sitOutPause() bool {
 	return s.pauseBatch(func() {
 		conn, ok := s.conn.(hangupConn)
-		if paused, _ := s.e.Paused(); !ok || !paused || s.special&specialPrimary != 0 {
+		if !ok || !s.e.Gate(pauseGates) || s.special&specialPrimary != 0 {
 			s.e.waitPause(s, nil)
 			return
 		}
@@ -189,7 +197,7 @@ func (e *Engine) waitPause(s *Session, hangup <-chan struct{}) {
 	e.pause.mu.Lock()
 	wake := e.pause.wake
 	e.pause.mu.Unlock()
-	if e.gates.Load()&(GatePauseAll|GatePauseWrite|GateCatchUp) == 0 || s.kill.Load() {
+	if e.gates.Load()&(pauseGates|GateCatchUp) == 0 || s.kill.Load() {
 		return
 	}
 	e.Stats.blocked.Add(1)

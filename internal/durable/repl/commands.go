@@ -84,6 +84,9 @@ func (r *Repl) psync(c *command.Ctx) {
 	case changelog.Continue:
 		r.Stats.PartialOK.Add(1)
 		r.slog.Info(fmt.Sprintf("Partial resynchronization request from %s accepted. Sending %d bytes of backlog starting from offset %d.", p.name(), h.Next-off, off))
+		if p.observer { // it may join the stream without knowing the selected database
+			r.log.Reselect()
+		}
 		p.serveContinue(rd, &h)
 		return
 	case changelog.FullAsked:

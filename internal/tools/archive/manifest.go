@@ -60,7 +60,7 @@ type Backup struct {
 	Gaps []Gap `json:"gaps,omitempty"`
 
 	Snapshots []Snapshot `json:"snapshots"`
-	Topology  []Note     `json:"topology,omitempty"` // replies to CLUSTER NODES
+	Topology  []Note     `json:"topology,omitempty"` // replies to CLUSTER NODES, each followed by the cluster's definitions
 	Users     []Note     `json:"users,omitempty"`    // replies to ACL LIST
 	Streams   []Stream   `json:"streams"`
 	Shards    int        `json:"shards"` // the highest number that a shard has been given

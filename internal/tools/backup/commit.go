@@ -32,10 +32,11 @@ type committer struct {
 	broken  string      // why the next span does not continue the last; "": it does
 	stalled archive.Gap // the last spans that cannot be restored for one reason
 
-	unwritten []byte // records taken from the buffer
-	small     []byte // the content of the last log files, which will be merged
-	noted     time.Time
-	notes     map[string]string
+	unwritten   []byte // records taken from the buffer
+	small       []byte // the content of the last log files, which will be merged
+	noted       time.Time
+	notes       map[string]string
+	definitions string // the recorder's, at the last take
 
 	lastWrite archive.Time // of the records that were taken
 	saved     struct {
@@ -67,6 +68,9 @@ func (c *committer) run(stop, ctx context.Context) error {
 				return errors.New("interrupted; no backup was made")
 			}
 			c.noted, c.saved.at = time.Time{}, time.Time{} // commit at once, with the users and the topology as they are now
+			r.mu.Lock()
+			r.exported = time.Time{}
+			r.mu.Unlock()
 		case <-r.full:
 		case <-time.After(time.Until(next)):
 		}
@@ -206,6 +210,9 @@ func (c *committer) take() {
 			gaps = append(gaps, g)
 		}
 	}
+	if c.definitions != r.definitions {
+		c.definitions, c.noted, c.saved.at = r.definitions, time.Time{}, time.Time{}
+	}
 	if r.partial && b.To != 0 {
 		missing := r.skipped
 		views, _ := b.Views(b.To) // without them, all skipped slots count as missing
@@ -287,10 +294,10 @@ func (c *committer) writeLog(ctx context.Context) error {
 	return nil
 }
 
-// writeNotes saves the topology and the users if they have changed.
+// writeNotes saves the topology, the definitions and the users if they have changed.
 func (c *committer) writeNotes(ctx context.Context) error {
 	r, b := c.r, c.b
-	if time.Since(c.noted) < notesEvery || len(b.Streams) == 0 {
+	if time.Since(c.noted) < notesEvery || len(b.Streams) == 0 || c.broken != "" && c.visible { // during a gap, b.To is not the present
 		return nil
 	}
 	c.noted = time.Now()
@@ -311,6 +318,7 @@ func (c *committer) writeNotes(ctx context.Context) error {
 			if table, err := client.ParseTable(text); err == nil {
 				essence = fmt.Sprint(table) // without the times of the last ping and pong
 			}
+			text, essence = text+c.definitions, essence+c.definitions
 		}
 		if essence == c.notes[stem] {
 			return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 type replyError = resp.ReplyError
@@ -53,6 +54,7 @@ type contact struct {
 	revision uint8 // see archive.Snapshot; asked once per connection
 	local    bool  // see answer.local
 	noConfig bool  // the node refuses CONFIG GET on this connection
+	noExport bool  // likewise, CLUSTER DEFINITIONS
 	keys     *int64
 	counted  time.Time
 }
@@ -166,7 +168,7 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 	a := &answer{addr: addr}
 	fresh := c.conn == nil
 	if fresh {
-		c.info, c.noConfig, c.keys, c.counted = nil, false, nil, time.Time{}
+		c.info, c.noConfig, c.noExport, c.keys, c.counted = nil, false, false, nil, time.Time{}
 		if c.conn, a.err = p.r.login.Open(ctx, addr); a.err != nil {
 			return a
 		}
@@ -259,6 +261,35 @@ func (p *poller) queryData(a *answer, c *contact) (err error) {
 		}
 	}
 	a.keys = c.keys
+	return p.queryDefinitions(a.addr, c)
+}
+
+// queryDefinitions asks for the cluster's definitions once a second, and once more before the backup stops.
+// It asks one node only, so that a change which is still spreading does not seem to come and go.
+func (p *poller) queryDefinitions(addr string, c *contact) error {
+	r := p.r
+	r.mu.Lock()
+	due := r.cluster && len(r.streams) > 0 && r.streams[0].addr == addr && !c.noExport && time.Since(r.exported) >= time.Second
+	r.mu.Unlock()
+	if !due {
+		return nil
+	}
+	all, err := transfer.Export(func(args ...string) (resp.Reply, error) {
+		v, err := c.conn.Ask(askTime, args...)
+		c.noExport = client.HasCode(err, "ERR", "NOPERM")
+		return v, err
+	})
+	switch {
+	case client.HasCode(err, "NOPERM"):
+		r.notify("the cluster's shared users and settings are not saved, because this user may not run CLUSTER DEFINITIONS")
+	case c.noExport, client.Refused(err): // the last ones stay
+	case err != nil:
+		return fmt.Errorf("%s: CLUSTER DEFINITIONS: %w", addr, err)
+	default:
+		r.mu.Lock()
+		r.definitions, r.exported = transfer.FormatDefinitions(all), time.Now()
+		r.mu.Unlock()
+	}
 	return nil
 }
 

@@ -131,6 +131,9 @@ type recorder struct {
 	said      map[string]time.Time
 	roomMade  time.Time
 	layouter  layouter
+
+	definitions string    // of the cluster, as they are stored
+	exported    time.Time // when they were last read
 }
 
 const (

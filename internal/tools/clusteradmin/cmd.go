@@ -113,7 +113,7 @@ func addresses(cmd *cobra.Command, args []string) (addrs []string, putBack func(
 	}
 	starts := []int{len(addrs)}
 	for _, arg := range args {
-		if strings.Contains(arg, "@") && strings.Count(arg, "://") < 2 { // a comma may belong to the password
+		if first, _, _ := strings.Cut(arg, ","); strings.Contains(arg, "@") && !strings.Contains(first, "@") && strings.Count(arg, "://") == strings.Count(first, "://") { // a comma may belong to the password
 			addrs = append(addrs, arg)
 		} else {
 			addrs = append(addrs, strings.Split(arg, ",")...)

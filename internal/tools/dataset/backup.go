@@ -68,6 +68,9 @@ func (s *Source) openBackup(ctx context.Context, where string, to archive.Time, 
 	if note, ok := archive.NoteAt(b.Users, to); ok {
 		s.Users = func(ctx context.Context) ([]byte, error) { return a.ReadBytes(ctx, b.ID, note.File) }
 	}
+	if note, ok := archive.NoteAt(b.Topology, to); ok {
+		s.Topology = func(ctx context.Context) ([]byte, error) { return a.ReadBytes(ctx, b.ID, note.File) }
+	}
 	for _, v := range views {
 		p := viewPart(held[v.Snapshot.Name], log, b, v)
 		p.StaleFunctions = v.Time != latest[v.Snapshot.Shard]
@@ -168,7 +171,7 @@ func MemoryOf(info map[string]string) (m archive.Memory) {
 func viewPart(snapshots, log *archive.Archive, b *archive.Backup, v archive.View) *Part {
 	snap := v.Snapshot
 	return &Part{Name: "shard " + strconv.Itoa(snap.Shard), Slots: v.Slots, Time: v.Time, Overrides: v.Overrides,
-		Dialect: snap.Dialect, Settings: snap.Settings, db: snap.DB, snapshotSize: snap.RawSize,
+		Dialect: snap.Dialect, Settings: snap.Settings, db: snap.DB, snapshotSize: snap.RawSize, IndexBytes: snap.Memory.Indexes, SnapshotKeys: snap.Keys,
 		revision: max(command.Revision(snap.Revision), command.FirstRevision),
 		snapshot: func(ctx context.Context, use func(io.Reader) error) error {
 			return snapshots.Read(ctx, b.ID, snap.File, use)

@@ -51,6 +51,10 @@ type Part struct {
 	// Settings are those of that server, as AskSettings returns them. If they are nil, the caller may set them too.
 	Settings map[string]string
 
+	// IndexBytes is the memory that the search indexes of that server took while it had SnapshotKeys, by database.
+	IndexBytes   int64
+	SnapshotKeys map[int]int64
+
 	// Prepare sets these.
 	Functions map[string][]byte // sources of libraries, by name
 	Indexes   indexdefs.Set

@@ -31,6 +31,8 @@ type Source struct {
 	Partial error
 	// Users returns the saved ACL users, one on each line. It is nil if none were saved.
 	Users func(context.Context) ([]byte, error)
+	// Topology returns the nodes and the definitions of a cluster. It is nil for other sources.
+	Topology func(context.Context) ([]byte, error)
 
 	release []func()
 }

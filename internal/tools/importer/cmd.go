@@ -38,7 +38,8 @@ are copied and compared.
 
 ORIGIN is a server, any node of a cluster, or a sentinel. TARGET is an empty Skein
 server, or any node of an empty Skein cluster. Write each as HOST:PORT or as a URL,
-redis[s]://[user:password@]HOST:PORT[/DB]. With /DB only that database is copied.
+redis[s]://[user:password@]HOST:PORT[/DB]. With /DB only that database is copied,
+and the target may be another database of the same server or cluster.
 
 --user and --pass apply to the target.`,
 		Example: `  skein import old.example.com:6379 10.0.0.1:6379

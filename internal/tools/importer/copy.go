@@ -60,6 +60,7 @@ func (r *round) copy(ctx context.Context, s *shard, from *link, to *writer, batc
 			kinds[n] = v.Text()
 		case v.Int >= 0:
 			times[n] = max(v.Int, 1) // to RESTORE, 0 means no expiry
+			r.expiring.Store(true)
 		}
 	})
 	if err := errors.Join(err, failed); err != nil {

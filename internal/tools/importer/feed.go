@@ -3,6 +3,7 @@ package importer
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/skeindb/skein/internal/base/client"
 )
@@ -27,6 +28,9 @@ func (r *round) openFeed(s *shard) error {
 		}
 		if !client.Refused(err) && !errors.Is(err, errNoPartialSync) {
 			return err
+		}
+		if r.from.isTarget {
+			return final{fmt.Errorf("%w; add --no-replication to copy all keys during the pause", err)}
 		}
 		r.t.say("Following %s by client tracking, because replication is not possible: %v", s.addr, err)
 	}

@@ -1,28 +1,17 @@
 package importer
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/skeindb/skein/internal/base/client"
-)
-
-const (
-	pauseTime  = 30 * time.Second
-	pauseAgain = 10 * time.Second
 )
 
 // handOver checks what was copied, waits for the operator, stops writes at the origin and
 // brings over what changed last. From then on the target has everything.
 func (r *round) handOver() error {
-	if err := r.functions(); err != nil {
-		return err
-	}
-	if err := r.indexes(); err != nil {
+	if _, err := r.define(); err != nil {
 		return err
 	}
 	if r.t.check && r.from.tracks {
@@ -58,30 +47,10 @@ func (r *round) handOver() error {
 		}
 	}
 	began := time.Now()
-	if !r.t.stopped {
-		if err := r.pause(r.ctx, pauseFor(pauseTime)...); client.Refused(err) {
-			return fmt.Errorf("the origin cannot stop writes (%w): stop your writers, then run this again with --again --stopped", err)
-		} else if err != nil {
-			return err
-		}
-		r.start(func() error {
-			return r.every(pauseAgain, func() error { return r.pause(r.ctx, pauseFor(pauseTime)...) })
-		})
-	}
-	err := r.last()
-	if err == nil {
-		err = r.checkTarget()
-	}
-	if err != nil {
-		if !r.t.stopped {
-			r.pause(context.WithoutCancel(r.ctx), "UNPAUSE") // its clients go on
-		}
+	if err := r.finish(); err != nil {
 		return err
 	}
 	if !r.t.stopped {
-		if err := r.pause(r.ctx, pauseFor(r.t.hold)...); err != nil {
-			return err
-		}
 		r.t.say("Writes at the origin stay paused for another %v. After that they succeed at the origin and are not copied to the target.", r.t.hold)
 	}
 	what := "everything"
@@ -101,17 +70,32 @@ func (r *round) handOver() error {
 	return nil
 }
 
-// release ends the origin's pause after a short --hold. A longer one ends by itself, but CLIENT
-// PAUSE cannot shorten the pause of the hand-over.
-func (r *round) release(ctx context.Context) error {
-	if r.t.stopped || r.t.hold >= pauseTime {
-		return nil
+// finish completes the target while the origin takes no writes.
+func (r *round) finish() error {
+	complete := func() error {
+		err := r.last()
+		if err == nil {
+			err = r.checkTarget()
+		}
+		if err == nil {
+			err = r.defined.Finish(r.t.out)
+		}
+		return err
 	}
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-time.After(r.t.hold):
-		return r.pause(ctx, "UNPAUSE")
+	if r.t.stopped {
+		return complete()
+	}
+	for lease := firstLease; ; lease *= 4 {
+		err := r.whilePaused(lease, complete)
+		if !errors.Is(err, errLapsed) || lease > longestLease {
+			return err
+		}
+		r.t.say("Repeating the hand-over, because %v.", err)
+		for _, s := range r.from.shards {
+			if s.onlyExpires.Swap(false) {
+				s.lost.Store(true)
+			}
+		}
 	}
 }
 
@@ -122,6 +106,7 @@ func (r *round) last() error {
 			if err := s.feed.catchUp(r.ctx); err != nil {
 				return err
 			}
+			s.onlyExpires.Store(r.from.isTarget)
 			if err := s.scanAll(r.ctx, false); err != nil { // a new database
 				return err
 			}
@@ -165,10 +150,7 @@ func (r *round) last() error {
 			return err
 		}
 	}
-	if err := r.functions(); err != nil {
-		return err
-	}
-	if err := r.indexes(); err != nil {
+	if r.defined, err = r.define(); err != nil {
 		return err
 	}
 	if !r.t.check {

@@ -7,8 +7,8 @@
 // in sync the operator hands over: writes at the origin are paused, the last changes are
 // copied and compared, and clients go to the target.
 //
-// Read preflight.go, round.go (the main path), shard.go (what must be copied), feed.go, copy.go,
-// check.go, handover.go, untracked.go (changes that the origin does not report), intact.go, functions.go, series.go;
+// Read preflight.go, plan.go, round.go (the main path), shard.go (what must be copied), feed.go, copy.go,
+// check.go, handover.go, untracked.go (changes that the origin does not report), intact.go, pause.go, series.go;
 // origin.go and target.go know who has which keys.
 package importer
 
@@ -25,6 +25,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/terminal"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // tool is one run of the command.
@@ -40,6 +41,7 @@ type tool struct {
 	yes           bool // delete keys without asking
 	noFunctions   bool
 	noIndexes     bool
+	noDefinitions bool // the origin does not show them
 	noReplication bool
 	runIDs        map[string]string // of the origin's primaries, by address
 	libraries     map[string]bool   // the function libraries that were copied
@@ -85,24 +87,29 @@ const maxRounds = 10
 
 func (t *tool) run(ctx context.Context, from, to place, name string, again bool) error {
 	goal := &target{place: to}
+	if err := goal.resolve(ctx); errors.Is(err, client.ErrProxyPort) {
+		t.say("Warning: %v. %s.", err, transfer.ThroughProxy)
+	} else if err != nil {
+		return fmt.Errorf("the target: %w", err)
+	}
 	if err := goal.learn(ctx); err != nil {
 		return err
 	}
 	admitted := false // the target is empty, or the operator has agreed to delete keys there
 	for n := 1; ; n++ {
 		o, err := find(ctx, from, name)
+		if n == 1 && errors.As(err, new(client.TLSError)) {
+			return fmt.Errorf("the origin: %w\n--tls applies to both sides, unless an address begins with redis:// or rediss://", err)
+		} else if errors.Is(err, client.ErrProxyPort) && !admitted {
+			return fmt.Errorf("the origin: %w", err)
+		}
 		r := &round{t: t, from: o, to: goal}
 		if err == nil {
 			t.say("From %s, %s, to %s", o.what, from.addr, to.addr)
 			err = r.preflight(ctx)
 		}
 		if err == nil && !admitted {
-			if again {
-				err = r.confirmLoss(ctx)
-			} else {
-				err = goal.empty(ctx)
-			}
-			if err != nil {
+			if err := r.admit(ctx, again); err != nil {
 				return err
 			}
 			admitted = true
@@ -112,7 +119,8 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 			err = r.run(ctx, again)
 		}
 		if err == nil {
-			return r.release(ctx)
+			r.sitOutHold(ctx)
+			return nil
 		}
 		if ctx.Err() != nil || n == maxRounds || errors.As(err, new(final)) || client.Refused(err) {
 			return err
@@ -124,6 +132,20 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 		case <-time.After(time.Second):
 		}
 	}
+}
+
+// admit makes the last checks, and then the first changes to the target.
+func (r *round) admit(ctx context.Context, again bool) error {
+	plan, err := r.plan(ctx)
+	if !again {
+		err = errors.Join(r.to.empty(ctx), err)
+	} else if err == nil {
+		err = r.confirmLoss(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return plan.Prepare()
 }
 
 // empty returns an error if there are keys at the target.
@@ -140,7 +162,8 @@ func (t *target) empty(ctx context.Context) error {
 		}
 		for db, n := range sizes {
 			if n > 0 {
-				return fmt.Errorf("%s has %s in database %d: name an empty target, or resume an interrupted import with --again, which deletes what the origin lacks", addr, keysText(n), l.first+db)
+				return fmt.Errorf("%s has %s in database %d: name an empty target. To add keys to those, use skein backup and skein restore --add. "+
+					"Use --again only to resume an interrupted import, because it deletes what the origin lacks", addr, keysText(n), l.first+db)
 			}
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
@@ -67,38 +66,4 @@ func (r *round) readIndexes(ctx context.Context) (all indexdefs.Set, exact bool,
 		err = fmt.Errorf("cannot read the origin's search indexes (%w); to leave them out, add --no-indexes", err)
 	}
 	return all, false, err
-}
-
-// indexes creates the origin's search indexes on the target. It drops those that it created earlier and that the origin
-// has changed or dropped since; their documents stay.
-func (r *round) indexes() error {
-	wanted, exact, err := r.readIndexes(r.ctx)
-	if err != nil || len(wanted)+len(r.t.indexes) == 0 {
-		return err
-	}
-	l, err := r.to.open(r.ctx, r.to.primaries()[0])
-	if err != nil {
-		return err
-	}
-	defer l.Close()
-	for _, old := range slices.Clone(r.t.indexes) {
-		if !indexcopy.Same(old, wanted.Find(old.DB, old.Def.Name)) {
-			if _, err := l.in(old.DB)("FT._DROPINDEXIFX", old.Def.Name); err != nil {
-				return fmt.Errorf("search index %q: %w", old.Def.Name, err)
-			}
-			r.t.indexes = r.t.indexes.Filter(func(other *indexdefs.Record) bool { return other != old })
-		}
-	}
-	for _, index := range wanted {
-		if err := indexcopy.Create(l.in(index.DB), l.first+index.DB, index); err != nil {
-			return fmt.Errorf("%w; to leave search indexes out, add --no-indexes", err)
-		} else if r.t.indexes.Find(index.DB, index.Def.Name) != nil {
-			continue
-		}
-		r.t.indexes = append(r.t.indexes, index)
-		if r.t.say("Created the search index %q. The target builds it in the background; FT.INFO shows the progress.", index.Def.Name); !exact {
-			r.t.say("The origin may not show its %s. If the index has any, they may be missing.", indexcopy.NotShown)
-		}
-	}
-	return nil
 }

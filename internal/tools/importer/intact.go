@@ -9,13 +9,14 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // Only changes at the origin are followed. This file checks that the target has kept what it was
 // given, and that the origin has no keys outside the primaries that own slots.
 
-// incarnation is what must stay the same at a primary of the target.
-type incarnation struct{ runID, evicted string }
+// incarnation is the INFO of a primary of the target. It shows restarts and evictions.
+type incarnation = map[string]string
 
 // incarnations returns the incarnation of each primary of the target, by address.
 func (t *target) incarnations(ctx context.Context) (map[string]incarnation, error) {
@@ -28,7 +29,7 @@ func (t *target) incarnations(ctx context.Context) (map[string]incarnation, erro
 		if err != nil {
 			return nil, err
 		}
-		all[addr] = incarnation{info["run_id"], info["evicted_keys"]}
+		all[addr] = info
 	}
 	return all, nil
 }
@@ -53,12 +54,14 @@ func (r *round) watchTarget() error {
 }
 
 func (r *round) compareIncarnations(now map[string]incarnation) error {
+	imported := func(db int) bool { return !r.to.oneDB || db == r.to.db }
+	sameRun := func(is, was incarnation) bool { return is["run_id"] == was["run_id"] }
 	for addr, was := range r.incarnations {
-		if is := now[addr]; is.runID == was.runID && is.evicted != was.evicted && is.evicted != "0" {
+		if is := now[addr]; sameRun(is, was) && transfer.Evicted(was, is, imported, r.expiring.Load()) > 0 {
 			return final{fmt.Errorf("the target %s has evicted keys. Give it more memory, then run this again with --again", addr)}
 		}
 	}
-	if !maps.Equal(now, r.incarnations) {
+	if !maps.EqualFunc(now, r.incarnations, sameRun) {
 		return errors.New("a primary of the target has restarted or changed, and may lack keys")
 	}
 	return nil

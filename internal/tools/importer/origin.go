@@ -23,6 +23,7 @@ type origin struct {
 	owners []*shard // by slot; nil outside of a cluster
 	pins   hashslot.Pins
 
+	isTarget  bool // one of its databases is copied into another
 	tracks    bool // it says which keys change
 	expires   bool // it knows PEXPIRETIME
 	functions bool // it knows FUNCTION
@@ -40,6 +41,9 @@ func (o *origin) expiryCommand() string {
 // sentinel, which is asked for the primary called name.
 func find(ctx context.Context, p place, name string) (*origin, error) {
 	for range 3 { // a sentinel and a replica name another server
+		if err := p.resolve(ctx); err != nil {
+			return nil, err
+		}
 		l, err := p.open(ctx, p.addr)
 		if err != nil {
 			return nil, err
@@ -172,6 +176,8 @@ func databases(l *link) (map[int]int64, error) {
 	keys := client.Keyspace(client.Fields(v.Text()), "keys")
 	if !l.oneDB {
 		return keys, nil
+	} else if keys[l.first] == 0 { // a node of a cluster may not even have it yet
+		return nil, nil
 	}
 	return map[int]int64{0: keys[l.first]}, nil
 }

@@ -70,6 +70,16 @@ func (p place) open(ctx context.Context, addr string) (*link, error) {
 	return &link{Conn: c, login: login, first: p.db, oneDB: p.oneDB}, nil
 }
 
+// resolve replaces a proxy port by the ordinary port of its node.
+func (p *place) resolve(ctx context.Context) error {
+	l, err := p.open(ctx, p.addr)
+	if err == nil {
+		l.Close()
+		p.addr, err = l.login.Resolve(ctx, p.addr)
+	}
+	return err
+}
+
 // info returns the fields of INFO from a server that belongs to this place.
 func (p place) info(ctx context.Context, addr string, sections ...string) (map[string]string, error) {
 	ctx, cancel := context.WithCancel(ctx) // closes the connection

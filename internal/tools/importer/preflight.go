@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -32,7 +33,17 @@ func (r *round) preflight(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	if r.from.isTarget && (r.t.stopped || r.t.noReplication) {
+		r.from.tracks = false // tracking and older releases cannot tell our own writes from changes
+	}
+	if r.t.stopped {
+		return nil
+	}
+	err := r.pause(ctx, 0)
+	if client.Refused(err) {
+		return fmt.Errorf("the origin cannot pause writes (%w); run this with --stopped, and stop your writers before the hand-over", err)
+	}
+	return err
 }
 
 func (r *round) preflightShard(ctx context.Context, s *shard, to *writer, targets map[string]string) error {
@@ -47,29 +58,16 @@ func (r *round) preflightShard(ctx context.Context, s *shard, to *writer, target
 	}
 	info := client.Fields(v.Text())
 	id := info["run_id"]
-	if addr, same := targets[id]; same {
-		return final{fmt.Errorf("the origin %s and the target %s are the same server", s.addr, addr)}
+	if addr, same := targets[id]; same && r.from.db != r.to.db {
+		r.from.isTarget = true
+	} else if same {
+		return final{fmt.Errorf("the origin %s and the target %s are the same server; to copy one database into another, name both in URLs: redis://HOST:PORT/DB", s.addr, addr)}
 	}
 	if was, known := r.t.runIDs[s.addr]; known && was != id {
 		return final{fmt.Errorf("%s has restarted and may have lost data that the target still has; check it, then run this again with --again", s.addr)}
 	}
 	r.t.runIDs[s.addr] = id
-	if !r.t.stopped {
-		if _, err := l.one("CLIENT", "PAUSE", "0", "WRITE"); client.Refused(err) {
-			return fmt.Errorf("the origin cannot pause writes (%w); run this with --stopped, and stop your writers before the hand-over", err)
-		} else if err != nil {
-			return err
-		}
-	}
-	if _, _, err := r.dumpFunctions(l); err != nil {
-		return err
-	}
-	if s == r.from.shards[0] {
-		if _, _, err := r.readIndexes(ctx); err != nil {
-			return err
-		}
-	}
-	if l.oneDB {
+	if l.oneDB && !(r.from.isTarget && r.from.dbNamed) {
 		for db, n := range client.Keyspace(info, "keys") {
 			if db == l.first || n == 0 {
 				continue
@@ -92,8 +90,8 @@ func (r *round) preflightShard(ctx context.Context, s *shard, to *writer, target
 	return nil
 }
 
-// tryDatabase rehearses the copy of one key. That tests the rights on both sides, whether the
-// target has the database, and whether it reads the origin's DUMP format.
+// tryDatabase rehearses the copy of one key. That tests the rights on both sides, and whether the
+// target reads the origin's DUMP format.
 func (r *round) tryDatabase(ctx context.Context, from *link, to *writer, db int) error {
 	name, found := "", false
 	err := scan(from, db, func(names []string) error {
@@ -124,17 +122,15 @@ func (r *round) tryDatabase(ctx context.Context, from *link, to *writer, db int)
 	if !payload.Null { // with an expiry in the past, RESTORE checks the payload and stores nothing
 		writes = append(writes, []string{"RESTORE", unused, "1", string(payload.Str), "ABSTTL"})
 	}
-	err = to.run(ctx, db, writes, func(i int, v resp.Reply) {
+	judge := func(i int, v resp.Reply) {
 		if v.Err() != nil {
 			refusal = fmt.Errorf("the target cannot take the key %q from %s: %s: %w", name, r.from.what, writes[i][0], v.Err())
 		}
-	})
-	if client.Refused(err) {
-		return fmt.Errorf("the origin has keys in database %d, which the target refuses (%w); to copy one database, name it in the URLs: redis://ORIGIN/%[1]d redis://TARGET/0", from.first+db, err)
-	} else if err != nil {
-		return err
 	}
-	return refusal
+	if err = to.run(ctx, db, writes, judge); client.Refused(err) { // the plan adds the database, or says that it is missing
+		err = to.run(ctx, -r.to.db, writes, judge)
+	}
+	return cmp.Or(err, refusal)
 }
 
 // confirmLoss asks the operator before --again deletes keys that only the target has, or

@@ -18,11 +18,12 @@ import (
 // The stream has every write, whatever the command. It starts with a partial sync at the present
 // offset, so the primary sends no snapshot.
 type replicationFeed struct {
-	s      *shard
-	link   *client.Conn
-	keys   *keyFinder
-	id     string       // the replication ID
-	offset atomic.Int64 // the commands up to here are marked
+	s         *shard
+	link      *client.Conn
+	keys      *keyFinder
+	id        string       // the replication ID
+	elsewhere bool         // the stream has selected another database of a server that is also the target
+	offset    atomic.Int64 // the commands up to here are marked
 }
 
 // errNoPartialSync says that a server does not continue its stream at its present offset.
@@ -80,12 +81,20 @@ func (f *replicationFeed) run(context.Context) error {
 
 // mark notes what one command of the stream may have changed.
 func (f *replicationFeed) mark(args []string) error {
-	switch strings.ToLower(args[0]) {
-	case "ping", "select", "multi", "exec", "replconf", "publish", "spublish", "script", "function":
+	switch name := strings.ToLower(args[0]); name {
+	case "ping", "multi", "exec", "replconf", "publish", "spublish", "script", "function":
+		return nil
+	case "select":
+		f.elsewhere = f.s.o.isTarget && args[len(args)-1] != strconv.Itoa(f.s.o.db)
 		return nil
 	case "flushdb", "flushall":
 		f.s.markFlush()
 		return nil
+	case "move", "copy", "swapdb": // they reach other databases
+	default: // our own writes must not count as changes
+		if f.elsewhere || f.s.onlyExpires.Load() && (name == "del" || name == "unlink" || name == "hdel") {
+			return nil
+		}
 	}
 	names, err := f.keys.written(args)
 	if len(names) == 0 { // SWAPDB, or a command that may have changed any key

@@ -14,6 +14,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // round is one try to bring origin and target in step and to hand over. If a connection to
@@ -27,6 +28,10 @@ type round struct {
 	ctx          context.Context
 	cancel       context.CancelCauseFunc
 	wg           sync.WaitGroup
+	pausedUntil  time.Time              // the origin takes no writes before
+	exactIndexes bool                   // see readIndexes
+	defined      *transfer.Plan         // the last result of define
+	expiring     atomic.Bool            // a key with a TTL was copied
 	incarnations map[string]incarnation // of the target's primaries when the round began
 	copied       atomic.Int64
 	sweeping     sync.Mutex // held by sweepFlushed, so that the hand-over waits for a sweep under way
@@ -370,27 +375,6 @@ func (r *round) compareAgain() (differ []key, err error) {
 		}
 	}
 	return differ, nil
-}
-
-// pause stops writes at the origin for a while. It returns the refusal of a server that
-// cannot do that.
-func (r *round) pause(ctx context.Context, args ...string) error {
-	for _, s := range r.from.shards {
-		l, err := r.from.open(ctx, s.addr)
-		if err != nil {
-			return err
-		}
-		_, err = l.one(append([]string{"CLIENT"}, args...)...)
-		l.Close()
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func pauseFor(d time.Duration) []string {
-	return []string{"PAUSE", strconv.FormatInt(d.Milliseconds(), 10), "WRITE"}
 }
 
 // names lists some keys for people.

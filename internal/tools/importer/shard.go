@@ -38,6 +38,8 @@ type shard struct {
 	swapped atomic.Bool // keys may have changed unreported, as by SWAPDB: all keys must be copied again at the hand-over
 	flushed atomic.Bool // keys have gone that were not named
 	lost    atomic.Bool // changes are unknown: all keys must be copied again
+	// onlyExpires is set while one database is paused. Its keys go on expiring, and so do their copies.
+	onlyExpires atomic.Bool
 
 	feed feed // set before the round's goroutines start; nil if the origin reports no changes
 }

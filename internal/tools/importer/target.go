@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // target is where the keys go: one server, or a cluster of any shape.
@@ -50,6 +52,33 @@ func (t *target) learn(ctx context.Context) error {
 	defer t.mu.Unlock()
 	t.owners, t.pins = owners, hashslot.PinsOf(info)
 	return nil
+}
+
+// inspect returns the target for a plan. Its primaries keep the addresses that CLUSTER SLOTS gives to clients.
+func (t *target) inspect(ctx context.Context) (*transfer.Target, error) {
+	l, err := t.open(ctx, t.addr)
+	if err != nil {
+		return nil, err
+	}
+	l.Close()
+	t.mu.Lock()
+	owners := t.owners
+	t.mu.Unlock()
+	var nodes []client.Node
+	if owners != nil {
+		if nodes, err = l.login.Nodes(ctx, t.addr); err != nil {
+			nodes = []client.Node{{Failed: true}} // only unsharding needs the others
+		}
+		nodes = slices.DeleteFunc(nodes, func(n client.Node) bool { return len(n.Slots) > 0 })
+	}
+	for slot, addr := range owners {
+		i := slices.IndexFunc(nodes, func(n client.Node) bool { return n.Addr == addr })
+		if i < 0 {
+			i, nodes = len(nodes), append(nodes, client.Node{Addr: addr})
+		}
+		nodes[i].Slots = append(nodes[i].Slots, [2]int{slot, slot})
+	}
+	return transfer.OpenTarget(ctx, l.login, t.addr, nodes)
 }
 
 func (t *target) owner(db int, name string) string {

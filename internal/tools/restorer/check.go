@@ -1,36 +1,51 @@
 package restorer
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/terminal"
+	"github.com/skeindb/skein/internal/tools/transfer"
 	"github.com/skeindb/skein/internal/types/timeseries"
 )
 
 // needs is what the keys of the source need from the target.
 type needs struct {
-	mu      sync.Mutex
-	keys    int64 // including those that have expired
-	expired int64
-	lastDB  int
-	bytes   []int64 // of names and RDB values, by primary
-	largest int     // RESTORE payload
-	samples map[format]sample
+	mu       sync.Mutex
+	keys     int64 // including those that have expired
+	expired  int64
+	expiring bool // some of the others have a TTL
+	largest  int  // RESTORE payload
+	samples  map[format]sample
 
-	unshard, staysSharded []int // databases that are unsharded only in the source
-	unshardErr            error
+	transfer.Contents
+	scale    *dataset.Scale // nil: sizes in RDB form will do
+	payload  []byte
+	partKeys map[partDB]int64
 
-	fieldTTLs bool   // are set with commands
-	lostRules int    // compaction rules between slots, which do not work in a cluster
-	lostRule  string // one of them
+	fieldTTLs  bool               // are set with commands
+	crossRules map[int]crossRules // by database
+}
+
+type partDB struct {
+	part *dataset.Part
+	db   int // at the target
+}
+
+// crossRules are compaction rules between slots, which do not work in a sharded database.
+type crossRules struct {
+	count   int
+	example string
 }
 
 // format is an RDB type and, for the value of a module, the module's ID.
@@ -47,7 +62,6 @@ type sample struct {
 
 const (
 	payloadOverhead = 11      // the type, the version and the checksum
-	addedDBs        = 16      // a cluster adds a database below this number when it is unsharded
 	leastBulkLimit  = 1 << 20 // the lowest value of proto-max-bulk-len
 )
 
@@ -63,18 +77,20 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		n.expired++
 		return
 	}
-	if k.Unsharded {
-		r.planDatabase(k.DB)
+	d, slot, memory := n.Database(k.DB), hashslot.Slot(k.Name), int64(len(k.Name)+len(k.Body))
+	if n.scale != nil {
+		n.payload = rdb.AppendPayload(n.payload[:0], k.Type, k.Body)
+		_, measured, _ := n.scale.Measure(k.Name, n.payload, k.ExpireAtMs) // the target judges a value that cannot be built
+		memory = cmp.Or(measured, memory)
 	}
-	if !slices.Contains(n.unshard, k.DB) || k.DB >= addedDBs {
-		n.lastDB = max(n.lastDB, k.DB)
+	d.Bytes[r.target.Owners[slot]] += memory
+	d.Keys, d.Unsharded, n.expiring = d.Keys+1, d.Unsharded || k.Unsharded, n.expiring || k.ExpireAtMs != 0
+	if p.IndexBytes > 0 {
+		n.partKeys[partDB{p, k.DB}]++
 	}
-	n.bytes[r.target.owners[r.target.slotOf(k)]] += int64(len(k.Name) + len(k.Body))
-	if r.target.cluster {
-		for _, name := range timeseries.RuleTargets(k.Type, k.Body) {
-			if r.target.pins.Slot(k.DB, name) != r.target.slotOf(k) {
-				n.lostRules, n.lostRule = n.lostRules+1, fmt.Sprintf("from %.100q to %.100q", k.Name, name)
-			}
+	for _, name := range timeseries.RuleTargets(k.Type, k.Body) {
+		if r.target.Cluster && hashslot.Slot(name) != slot {
+			n.crossRules[k.DB] = crossRules{n.crossRules[k.DB].count + 1, fmt.Sprintf("from %.100q to %.100q", k.Name, name)}
 		}
 	}
 	if r.target.needsRebuild(k, r.ShiftTTL) {
@@ -90,19 +106,56 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 	}
 }
 
-// check returns an error if the target would refuse a part of the restore. It changes nothing.
-func (r *restore) check(functions bool) error {
-	t, n := r.target, &r.needs
-	if n.unshardErr != nil {
-		return n.unshardErr
+// renumber gives a database of the source its number at the target, and reports whether it is restored.
+func (r *restore) renumber(db int) (int, bool) {
+	if r.OneDatabase {
+		return r.Into, db == r.Database
 	}
-	if n.lastDB > 0 {
-		if err := t.onPrimaries("SELECT", strconv.Itoa(n.lastDB)); err != nil {
-			return fmt.Errorf("the source has keys in database %d, which the target lacks: %w. Start its nodes with databases, or in a cluster with cluster-databases, of at least %d", n.lastDB, err, n.lastDB+1)
+	return db, true
+}
+
+// selecting returns a function that passes on the keys to be restored, with the databases that they get.
+func (r *restore) selecting(use func(*dataset.Key) error) func(*dataset.Key) error {
+	var moved dataset.Key
+	return func(k *dataset.Key) error {
+		db, ok := r.renumber(k.DB)
+		if moved = *k; !ok {
+			return nil
+		}
+		moved.DB = db
+		return use(&moved)
+	}
+}
+
+// collect adds what a prepared part has besides keys.
+func (r *restore) collect(p *dataset.Part) {
+	n, indexes := &r.needs, p.Indexes
+	for name, source := range p.Functions {
+		n.Functions[name] = string(source)
+	}
+	if r.OneDatabase {
+		indexes = indexes.In(r.Database).Swap(r.Database, r.Into)
+	}
+	n.Indexes = n.Indexes.Merge(indexes)
+	for db, d := range n.Databases {
+		if len(indexes.In(db)) > 0 {
+			d.CountIndexes(n.partKeys[partDB{p, db}], p.IndexBytes, p.Indexes, p.SnapshotKeys)
 		}
 	}
+	for db := range p.Pins { // also the empty ones
+		if db, ok := r.renumber(db); ok {
+			n.Database(db).Unsharded = true
+		}
+	}
+}
+
+// check returns an error if the target would refuse a part of the restore. It changes nothing.
+func (r *restore) check() error {
+	t, n := r.target, &r.needs
 	commands := [][]string{{"SET", markerKey, ""}, {"DEL", markerKey}, {"RESTORE", markerKey, "0", ""}}
-	if r.Replace && r.Match == "" {
+	if r.Replace && r.Match == "" && r.OneDatabase {
+		commands = append(commands, []string{"FLUSHDB"})
+	} else if r.Replace && r.Match == "" {
 		commands = append(commands, []string{"FLUSHALL"}, []string{"FUNCTION", "FLUSH"})
 	} else if r.Replace {
 		commands = append(commands, []string{"SELECT", "0"}, []string{"SCAN", "0"})
@@ -110,31 +163,28 @@ func (r *restore) check(functions bool) error {
 	if n.fieldTTLs {
 		commands = append(commands, []string{"HSET", markerKey, "", ""}, []string{"HPEXPIREAT", markerKey, "0", "FIELDS", "1", ""})
 	}
-	if n.lostRules > 0 {
-		r.warn(fmt.Sprintf("%s will be lost, such as the one %s, because a cluster needs both time series in one slot",
-			terminal.Plural(n.lostRules, "compaction rule"), n.lostRule))
-	}
-	if functions {
-		commands = append(commands, []string{"FUNCTION", "LOAD", "REPLACE", ""})
-	}
-	for i, p := range t.primaries {
-		if limit, _ := strconv.ParseInt(p.info["maxmemory"], 10, 64); limit > 0 && n.bytes[i] > limit {
-			return fmt.Errorf("%s would get %s of data; raise its maxmemory of %s", p.addr, terminal.Size(n.bytes[i]), terminal.Size(limit))
+	for _, db := range slices.Sorted(maps.Keys(n.crossRules)) {
+		if _, unsharded := r.plan.Pins[db]; !unsharded {
+			r.warn(fmt.Sprintf("%s will be lost, such as the one %s, because a cluster needs both time series in one slot",
+				terminal.Plural(n.crossRules[db].count, "compaction rule"), n.crossRules[db].example))
 		}
-		if err := r.checkCommands(p.addr, commands...); err != nil {
+	}
+	commands = append(commands, r.plan.Commands()...)
+	for _, p := range t.Primaries {
+		if err := r.checkCommands(p.Addr, commands...); err != nil {
 			return err
 		}
-		if err := r.checkBulkLimit(p.addr); err != nil {
+		if err := r.checkBulkLimit(p.Addr); err != nil {
 			return err
 		}
 	}
-	for i := 0; i < len(t.nodes) && r.Users; i++ {
-		if err := r.checkCommands(t.nodes[i], []string{"ACL", "SETUSER", "default"}); err != nil {
+	for i := 0; i < len(t.Nodes) && r.Users; i++ {
+		if err := r.checkCommands(t.Nodes[i], []string{"ACL", "SETUSER", "default"}); err != nil {
 			return err
 		}
 	}
 	for _, s := range n.samples { // a server decodes a value that has expired, and does not store it
-		_, err := t.ask(t.markerNode(), "RESTORE", "{"+markerKey+"}check", "1", string(s.payload), "ABSTTL")
+		_, err := t.Ask(t.markerNode(0), "RESTORE", "{"+markerKey+"}check", "1", string(s.payload), "ABSTTL")
 		if r.passing(err) || client.HasCode(err, "NOPERM") {
 			r.warn("the target could not be asked whether it can read all types of values")
 		} else if err != nil {
@@ -147,7 +197,7 @@ func (r *restore) check(functions bool) error {
 // checkCommands queues commands in a transaction that is never executed. A server then checks that
 // they exist, that the user may run them, and that it accepts writes.
 func (r *restore) checkCommands(addr string, commands ...[]string) error {
-	c, err := r.target.login.Open(r.target.ctx, addr)
+	c, err := r.target.Login.Open(r.target.ctx, addr)
 	if err != nil {
 		return err
 	}
@@ -175,7 +225,7 @@ func (r *restore) checkBulkLimit(addr string) error {
 	if r.needs.largest <= leastBulkLimit {
 		return nil
 	}
-	v, err := r.target.ask(addr, "CONFIG", "GET", "proto-max-bulk-len")
+	v, err := r.target.Ask(addr, "CONFIG", "GET", "proto-max-bulk-len")
 	if err != nil || len(v.Elems) != 2 {
 		r.warn("the target does not show its proto-max-bulk-len, which must be at least " + strconv.Itoa(r.needs.largest))
 	} else if limit, _ := strconv.Atoi(v.Elems[1].Text()); limit < r.needs.largest {

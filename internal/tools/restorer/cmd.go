@@ -1,8 +1,8 @@
 // Package restorer implements "skein restore": it writes the keys of a backup, or of plain files,
 // into a server or a cluster of any shape.
 //
-// It first reads and checks the whole source (package dataset), then shows its plan, and only then
-// changes the target. Every key is sent with its final value, so a restore can be repeated.
+// It first reads and checks the whole source (package dataset), then shows its plan (package transfer), and
+// only then changes the target. Every key is sent with its final value, so a restore can be repeated.
 //
 // Read cmd.go, check.go, target.go, writer.go. A few parts of the source are written at the same time, each
 // over connections of its own.
@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -25,31 +24,34 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/terminal"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // Options are the flags of "skein restore".
 type Options struct {
 	To, Match                            string
 	Yes, Merge, Replace, ShiftTTL, Users bool
-	AllowPartial, RequireKeys            bool
-	Fallbacks                            []string
-	Archive                              archive.Options
+	Add, AllowPartial, RequireKeys       bool
+	// With OneDatabase, only Database is restored, under the number Into.
+	OneDatabase    bool
+	Database, Into int
+	Fallbacks      []string
+	Archive        archive.Options
 }
 
 // restore is one run of "skein restore".
 type restore struct {
 	Options
-	out              *terminal.Progress
-	target           *target
-	needs            needs
-	indexes          indexdefs.Set
-	warnings         []string
-	written, expired atomic.Int64
+	out                       *terminal.Progress
+	target                    *target
+	needs                     needs
+	plan                      *transfer.Plan
+	warnings                  []string
+	written, expired, present atomic.Int64
 }
 
 // Command returns "skein restore".
@@ -63,9 +65,12 @@ belongs to. The cluster may have any number of shards.
 
 SOURCE is the DEST of "skein backup", or RDB files, or an append-only folder. It is
 checked completely before the target is changed. The target must be empty, unless
---merge or --replace is given. A restore that fails says how to complete it.`,
+--add, --merge or --replace is given. A restore that fails says how to complete it.
+
+With --database, all of that applies to one database, and the others are left alone.`,
 		Example: `  skein restore /var/backups/skein :7000
   skein restore --to 2026-03-01T12:30:00Z --match 'user:*' --merge s3://backups/sessions :7000
+  skein restore --to "10m ago" --database 1 --into 5 /var/backups/skein :7000
   skein restore shard1.rdb shard2.rdb :7000`,
 		Args:              cmdline.Args(2, -1),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
@@ -76,6 +81,9 @@ checked completely before the target is changed. The target must be empty, unles
 	fs.StringVar(&r.To, "to", "", "restore the data as it was just before this `time` (default: the last restorable time)")
 	fs.StringVar(&r.Match, "match", "", "restore only keys that match this glob `pattern`, and no functions")
 	fs.BoolVar(&r.Yes, "yes", false, "do not ask")
+	fs.IntVar(&r.Database, "database", 0, "restore only the database with this `number` (default: the one in NODE's URL, or all)")
+	fs.IntVar(&r.Into, "into", 0, "with --database, the `number` that it gets at the target (default: the one in NODE's URL, or its own)")
+	fs.BoolVar(&r.Add, "add", false, "restore only what the target lacks; overwrite and delete nothing")
 	fs.BoolVar(&r.Merge, "merge", false, "overwrite the target's keys and function libraries of the same names, and keep the others")
 	fs.BoolVar(&r.Replace, "replace", false, "first delete the target's keys and functions; with --match, only the matching keys")
 	fs.BoolVar(&r.ShiftTTL, "shift-ttl", false, "give keys the TTL that they had at the time of the data")
@@ -83,7 +91,8 @@ checked completely before the target is changed. The target must be empty, unles
 	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "restore a backup that lacks a shard, or a time at which a slot move leaves a transaction or script restored in part")
 	fs.BoolVar(&r.RequireKeys, "require-keys", false, "fail, and change nothing, if there is no key to restore")
 	cmdline.FallbackFlag(fs, &r.Fallbacks)
-	cmd.MarkFlagsMutuallyExclusive("merge", "replace")
+	cmd.MarkFlagsMutuallyExclusive("add", "merge", "replace")
+	cmd.MarkFlagsMutuallyExclusive("add", "users")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		l, node, err := login(args[len(args)-1])
 		if err != nil {
@@ -93,6 +102,19 @@ checked completely before the target is changed. The target must be empty, unles
 			if f := fs.Lookup(name); f.Changed && f.Value.String() == "" {
 				return fmt.Errorf("--%s is empty", name)
 			}
+		}
+		if !fs.Changed("database") {
+			r.Database = node.DB
+		}
+		switch r.OneDatabase = fs.Changed("database") || node.HasDB; {
+		case r.Database < 0 || r.Into < 0:
+			return errors.New("the number of a database cannot be negative")
+		case fs.Changed("into") && (!fs.Changed("database") || node.HasDB && node.DB != r.Into):
+			return errors.New("--into needs --database, and must agree with a database in the URL")
+		case node.HasDB:
+			r.Into = node.DB
+		case !fs.Changed("into"):
+			r.Into = r.Database
 		}
 		ctx, stop := cmdline.Interruptible(cmd.Context())
 		defer stop()
@@ -113,7 +135,7 @@ func Run(ctx context.Context, o Options, sources []string, login client.Login, a
 			}
 		}
 	}
-	if r.target, err = openTarget(ctx, login, addr); err != nil {
+	if r.target, err = r.openTarget(ctx, login, addr); err != nil {
 		return err
 	}
 	return r.run(ctx, sources, in)
@@ -122,19 +144,22 @@ func Run(ctx context.Context, o Options, sources []string, login client.Login, a
 func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err error) {
 	t := r.target
 	m := marker{request: fmt.Sprintf("%q %q %t %t %t", paths, r.Match, r.ShiftTTL, r.Merge, r.Replace), to: r.To}
+	if r.OneDatabase || r.Add {
+		m.request += fmt.Sprint(r.OneDatabase, r.Database, r.Add)
+	}
 	if r.To != "" {
 		if m.time, err = archive.ParseTime(r.To, time.Now()); err != nil {
 			return err
 		}
 	}
-	needsEmpty := !r.Merge && !r.Replace
+	needsEmpty := !r.Merge && !r.Replace && !r.Add
 	old := t.unfinished()
 	resumed := old.request == m.request && (old.to == m.to || m.time != 0 && old.time == m.time)
 	if resumed && (r.To != "" || needsEmpty) {
 		m = old
 	}
 	if t.keys > 0 && !resumed && needsEmpty {
-		return fmt.Errorf("the target has %s; add --merge to write over them, or --replace to delete them first", terminal.Plural(t.keys, "key"))
+		return fmt.Errorf("the target has %s; add --merge to write over them, --replace to delete them first, or --add to keep them", terminal.Plural(t.keys, "key"))
 	}
 	stopped := func(err error, advice string) error {
 		if ctx.Err() != nil {
@@ -149,11 +174,14 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 	}
 	defer src.Close()
 	m.time = cmp.Or(src.Time, m.time)
-	functions, users, err := r.prepare(ctx, src)
+	users, err := r.prepare(ctx, src)
 	if err != nil {
+		if r.plan != nil {
+			(&transfer.Plan{Conflicts: r.plan.Conflicts}).Print(r.out)
+		}
 		return stopped(err, unchanged)
 	}
-	r.plan(src, len(functions), resumed)
+	r.show(src, resumed)
 	if r.RequireKeys && r.needs.keys == r.needs.expired {
 		return stopped(errors.New("there is no key to restore (--require-keys). skein backup list shows earlier times for --to"), unchanged)
 	}
@@ -164,16 +192,16 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 		err = t.clear(r.Match)
 	}
 	if err == nil {
-		err = r.unshard(ctx)
+		t.Pins, err = r.plan.Pins, r.plan.Prepare()
 	}
 	if err == nil {
 		err = t.mark(ctx, m)
 	}
 	if err == nil {
-		err = r.write(ctx, src, functions)
+		err = r.write(ctx, src)
 	}
 	if err == nil {
-		err = t.finish(ctx, users)
+		err = r.finish(ctx, users)
 	}
 	if err != nil {
 		var flags []string
@@ -190,61 +218,77 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 		return stopped(err, advice)
 	}
 	r.out.Done()
-	r.out.Linef("Restored %s. %d more had expired.", terminal.Plural(r.written.Load(), "key"), r.expired.Load())
+	r.out.Linef("Restored %s. %d more had expired.", terminal.Plural(r.written.Load()-r.present.Load(), "key"), r.expired.Load())
+	if r.Add {
+		r.out.Linef("Kept %s that the target already had.", terminal.Plural(r.present.Load(), "key"))
+	}
 	return nil
 }
 
 // prepare reads the whole source, and checks that the target can take it.
-func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions map[string][]byte, users []byte, err error) {
+func (r *restore) prepare(ctx context.Context, src *dataset.Source) (users []byte, err error) {
 	if src.Partial != nil && !r.AllowPartial {
-		return nil, nil, fmt.Errorf("%w\nChoose another time with --to, or add --allow-partial", src.Partial)
+		return nil, fmt.Errorf("%w\nChoose another time with --to, or add --allow-partial", src.Partial)
 	} else if src.Partial != nil {
 		r.warn(src.Partial.Error())
 	}
 	if r.Users && src.Users == nil {
-		return nil, nil, errors.New("the source has no users; save them with skein backup --users")
+		return nil, errors.New("the source has no users; save them with skein backup --users")
 	} else if r.Users {
 		if users, err = src.Users(ctx); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	r.out.Linef("Checking %s.", src.Name)
-	r.needs.bytes, r.needs.samples = make([]int64, len(r.target.primaries)), map[format]sample{}
-	now, dialect := archive.TimeOf(time.Now()), archive.DialectOf(r.target.primaries[0].info)
+	n := &r.needs
+	n.samples, n.partKeys, n.crossRules, n.Functions = map[format]sample{}, map[partDB]int64{}, map[int]crossRules{}, map[string]string{}
+	if n.scale, err = r.target.Scale(); err != nil {
+		return nil, err
+	} else if n.scale != nil {
+		defer n.scale.Close()
+	}
+	now, dialect := archive.TimeOf(time.Now()), archive.DialectOf(r.target.Primaries[0].Info)
 	settings := r.targetSettings(ctx, src)
 	err = parallel(ctx, src.Parts, func(ctx context.Context, p *dataset.Part) error {
 		if p.Dialect = cmp.Or(p.Dialect, dialect); p.Settings == nil {
 			p.Settings = settings
 		}
-		return p.Prepare(ctx, r.Match, func(k *dataset.Key) { r.inspect(p, k, now) })
+		inspect := r.selecting(func(k *dataset.Key) error { r.inspect(p, k, now); return nil })
+		return p.Prepare(ctx, r.Match, func(k *dataset.Key) { inspect(k) })
 	})
 	if err == nil {
 		err = src.CheckDisjoint(ctx)
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	functions = map[string][]byte{}
 	r.warn(src.Warnings...)
 	for _, p := range src.Parts {
 		if r.warn(p.Warnings...); r.ShiftTTL && p.Time == 0 {
-			return nil, nil, fmt.Errorf("--shift-ttl: %s does not say when it was last written", p.Name)
+			return nil, fmt.Errorf("--shift-ttl: %s does not say when it was last written", p.Name)
 		}
 		if p.Dialect == archive.Valkey && dialect != archive.Valkey {
 			r.warn("the source has the dialect valkey and the target does not, so numbers in JSON documents may be rounded")
 		}
 		if r.Match == "" && !p.StaleFunctions {
-			maps.Copy(functions, p.Functions)
-			r.indexes = r.indexes.Merge(p.Indexes)
-			for _, db := range p.Pins.DBs() { // also the empty ones
-				r.planDatabase(db)
-			}
+			r.collect(p)
 		}
 	}
-	if err := r.planIndexes(); err != nil {
-		return nil, nil, err
+	if r.OneDatabase {
+		n.Database(r.Into).Keys++ // the marker
 	}
-	return functions, users, r.check(len(functions) > 0)
+	whole := r.Match == "" && !r.OneDatabase
+	if n.Indexes, n.Cluster = n.Indexes.Visible(), src.Topology != nil; n.Cluster && whole {
+		text, err := src.Topology(ctx)
+		if n.Definitions = transfer.ParseDefinitions(string(text)); archive.IsLost(err) {
+			r.warn("any shared users and settings are not restored: " + err.Error())
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	r.plan, err = r.target.Plan(n.Contents, transfer.Options{Flush: r.Replace && r.Match == "", FlushAll: r.Replace && whole,
+		NoEviction: r.Add, Replaces: func(string) bool { return whole && !r.Add }})
+	return users, errors.Join(err, r.check())
 }
 
 // targetSettings returns the settings for the parts that do not record their own, or nil for the defaults.
@@ -252,7 +296,7 @@ func (r *restore) targetSettings(ctx context.Context, src *dataset.Source) (sett
 	if !slices.ContainsFunc(src.Parts, func(p *dataset.Part) bool { return p.Settings == nil }) {
 		return nil
 	}
-	c, err := r.target.login.Open(ctx, r.target.primaries[0].addr)
+	c, err := r.target.Login.Open(ctx, r.target.Primaries[0].Addr)
 	if err == nil {
 		defer c.Close()
 		settings, err = dataset.AskSettings(c, client.ReplyTime)
@@ -263,12 +307,14 @@ func (r *restore) targetSettings(ctx context.Context, src *dataset.Source) (sett
 	return settings
 }
 
-// plan prints what will happen.
-func (r *restore) plan(src *dataset.Source, libraries int, resumed bool) {
-	r.out.Linef("Plan: restore up to %s into %s (%s).", terminal.Plural(r.needs.keys-r.needs.expired, "key"), r.target.seed, terminal.Plural(len(r.target.primaries), "shard"))
+// show prints what will happen.
+func (r *restore) show(src *dataset.Source, resumed bool) {
+	r.out.Linef("Plan: restore up to %s into %s (%s).", terminal.Plural(r.needs.keys-r.needs.expired, "key"), r.target.seed, terminal.Plural(len(r.target.Primaries), "shard"))
 	switch n := &r.needs; {
 	case n.keys == 0 && r.Match != "":
 		r.warn(fmt.Sprintf("no key of the source matches %q", r.Match))
+	case n.keys == 0 && r.OneDatabase:
+		r.warn(fmt.Sprintf("database %d of the source is empty at that time", r.Database))
 	case n.keys == 0:
 		r.warn("the source is empty: it has no keys at that time")
 	case n.expired == n.keys:
@@ -284,25 +330,23 @@ func (r *restore) plan(src *dataset.Source, libraries int, resumed bool) {
 			r.out.Linef("From %s, which does not say when it was last written.", p.Name)
 		}
 	}
+	if r.OneDatabase {
+		r.out.Linef("Only database %d is restored, into database %d. The target's other databases are left alone.", r.Database, r.Into)
+	}
 	switch keys := terminal.Plural(r.target.keys, "key"); {
 	case r.Replace && r.Match != "":
 		r.out.Linef("Of the target's %s, those that match %q are DELETED first.", keys, r.Match)
+	case r.Replace && r.OneDatabase:
+		r.out.Linef("The target's %s in database %d, and any search indexes there, are DELETED first.", keys, r.Into)
+	case r.Add:
+		r.out.Linef("Of the target's %s, none is overwritten or deleted.", keys)
 	case r.Replace:
 		r.out.Linef("The target's %s and its functions are DELETED first.", keys)
-		if n := r.target.primaries[0].info["search_number_of_indexes"]; n != "" && n != "0" {
+		if n := r.target.Primaries[0].Info["search_number_of_indexes"]; n != "" && n != "0" {
 			r.out.Linef("The target's search indexes are DELETED too.")
 		}
 	case r.Merge:
 		r.out.Linef("Of the target's %s, those with the same names are overwritten.", keys)
-	}
-	for _, db := range r.needs.unshard {
-		r.out.Linef("Database %d becomes unsharded, as in the source.", db)
-	}
-	if libraries > 0 && !r.Replace {
-		r.out.Linef("Function libraries with the same names are overwritten; the source has %d.", libraries)
-	}
-	for _, index := range r.indexes {
-		r.out.Linef("The search index %q is created in database %d.", index.Def.Name, index.DB)
 	}
 	if resumed {
 		r.out.Linef("This completes an interrupted restore.")
@@ -311,6 +355,7 @@ func (r *restore) plan(src *dataset.Source, libraries int, resumed bool) {
 		r.out.Linef("Users with the same names are overwritten, including their passwords.")
 		r.out.Linef("To keep them after a restart, run ACL SAVE or CONFIG REWRITE on each node afterwards.")
 	}
+	r.plan.Print(r.out)
 	for _, w := range r.warnings {
 		r.out.Linef("Warning: %s.", w)
 	}
@@ -331,25 +376,23 @@ func (r *restore) confirm(ctx context.Context, in io.Reader) bool {
 	}
 }
 
-func (r *restore) write(ctx context.Context, src *dataset.Source, functions map[string][]byte) error {
-	// Functions come first, because only loading them shows whether the target accepts them.
-	for _, name := range slices.Sorted(maps.Keys(functions)) {
-		if err := r.target.onPrimaries("FUNCTION", "LOAD", "REPLACE", string(functions[name])); err != nil {
-			return fmt.Errorf("function library %s: %w", name, err)
-		}
-	}
-	if err := r.createIndexes(); err != nil {
+func (r *restore) write(ctx context.Context, src *dataset.Source) error {
+	// Only loading a function shows whether the target accepts it, and indexes are to be complete when the restore ends.
+	if err := r.plan.Define(); err != nil {
 		return err
 	}
 	began := time.Now()
-	for _, overrides := range []bool{false, true} {
+	for _, overrides := range []bool{r.Add, !r.Add} { // with --add, the first value of a key stays
 		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })
 		err := parallel(ctx, parts, func(ctx context.Context, p *dataset.Part) error {
 			w := r.target.writer(ctx)
+			if r.Add {
+				w.present = &r.present
+			}
 			if r.ShiftTTL {
 				w.shiftMs = archive.TimeOf(began).Sub(p.Time).Milliseconds()
 			}
-			err := p.Each(ctx, func(k *dataset.Key) error {
+			err := p.Each(ctx, r.selecting(func(k *dataset.Key) error {
 				if k.ExpireAtMs != 0 && k.ExpireAtMs <= began.UnixMilli()-w.shiftMs {
 					r.expired.Add(1)
 					return nil
@@ -360,7 +403,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source, functions map[
 					r.out.Count(int(n+r.expired.Load()), int(r.needs.keys), "keys", began)
 				}
 				return w.put(k)
-			})
+			}))
 			return cmp.Or(err, w.finish())
 		})
 		if err != nil {

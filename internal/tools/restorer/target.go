@@ -3,110 +3,66 @@ package restorer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/tools/terminal"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // markerKey exists while a restore is unfinished. It lets the same command continue with the same
 // time, and although the target is no longer empty.
 const markerKey = "skein:restore-in-progress"
 
-// target is one server, or a cluster as it was when the restore began.
+// target is where a restore writes.
 type target struct {
-	ctx        context.Context
-	login      client.Login
-	seed       string
-	cluster    bool
-	nodes      []string // primaries and replicas
-	primaries  []primary
-	owners     [hashslot.Count]int // indexes of primaries
-	pins       hashslot.Pins       // also those that the restore will add
-	incomplete bool                // nodes lacks some that have failed
-	keys       int64
-	hasPXAT    bool // all primaries know SET with PXAT
+	*transfer.Target
+	ctx     context.Context
+	seed    string
+	db      int   // has the marker
+	oneDB   bool  // all other databases are left alone
+	keys    int64 // in the databases that are not left alone
+	hasPXAT bool  // all primaries know SET with PXAT
 }
 
-type primary struct {
-	addr string
-	info map[string]string
-}
-
-func openTarget(ctx context.Context, login client.Login, addr string) (*target, error) {
-	t := &target{ctx: ctx, login: login, seed: addr, hasPXAT: true, pins: hashslot.Pins{}}
+func (r *restore) openTarget(ctx context.Context, login client.Login, addr string) (*target, error) {
+	t := &target{ctx: ctx, seed: addr, db: r.Into, oneDB: r.OneDatabase, hasPXAT: true}
 	nodes, err := login.Nodes(ctx, addr)
-	if err != nil {
+	if errors.Is(err, client.ErrProxyPort) {
+		r.warn(fmt.Sprintf("%v. %s", err, transfer.ThroughProxy))
+	} else if err != nil {
 		return nil, err
-	} else if t.cluster = nodes != nil; !t.cluster {
-		nodes = []client.Node{{Addr: addr, Slots: [][2]int{{0, hashslot.Count - 1}}}}
 	}
-	assigned := 0
-	for _, n := range nodes {
-		if !n.Failed && n.Addr != "" {
-			t.nodes = append(t.nodes, n.Addr)
-		} else {
-			t.incomplete = true
-		}
-		if len(n.Slots) == 0 {
-			continue
-		}
-		for _, span := range n.Slots {
-			for slot := span[0]; slot <= span[1]; slot++ {
-				t.owners[slot], assigned = len(t.primaries), assigned+1
-			}
-		}
-		v, err := t.ask(n.Addr, "INFO")
-		info := client.Fields(v.Text())
-		if err != nil {
-			return nil, err
-		} else if info["role"] != "master" {
-			return nil, fmt.Errorf("%s is a replica; name its primary", n.Addr)
-		} else if info["loading"] == "1" {
-			return nil, fmt.Errorf("%s is loading its data; try again later", n.Addr)
-		}
-		maps.Copy(t.pins, hashslot.PinsOf(info))
+	if t.Target, err = transfer.OpenTarget(ctx, login, addr, nodes); err != nil {
+		return nil, err
+	}
+	for _, p := range t.Primaries {
 		var major int
-		fmt.Sscanf(info["redis_version"], "%d", &major) // an unknown version counts as an old one
+		fmt.Sscanf(p.Info["redis_version"], "%d", &major) // an unknown version counts as an old one
 		t.hasPXAT = t.hasPXAT && major >= 7
-		t.primaries, t.keys = append(t.primaries, primary{n.Addr, info}), t.keys+client.KeyspaceTotal(info, "keys")
 	}
-	if assigned < hashslot.Count {
-		return nil, fmt.Errorf("%d slots of the target have no owner; run skein cluster fix %s", hashslot.Count-assigned, addr)
+	for db, n := range t.Keys() {
+		if t.covers(db) {
+			t.keys += n
+		}
 	}
 	return t, nil
 }
 
-// ask sends one command over a new connection, since the user may take long to confirm the plan.
-func (t *target) ask(addr string, args ...string) (v resp.Reply, err error) {
-	c, err := t.login.Open(t.ctx, addr)
-	if err != nil {
-		return v, err
-	}
-	defer c.Close()
-	if v, err = c.Ask(10*client.ReplyTime, args...); err != nil {
-		err = fmt.Errorf("%s: %s: %w", addr, args[0], err)
-	}
-	return v, err
-}
+func (t *target) covers(db int) bool { return !t.oneDB || db == t.db }
 
-func (t *target) onPrimaries(args ...string) error {
-	for _, p := range t.primaries {
-		if _, err := t.ask(p.addr, args...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func (t *target) slotOf(k *dataset.Key) uint16 { return t.Pins.Slot(k.DB, k.Name) }
 
-func (t *target) markerNode() string {
-	return t.primaries[t.owners[hashslot.Slot([]byte(markerKey))]].addr
+// markerNode returns the primary that has markerKey in a database.
+func (t *target) markerNode(db int) string {
+	return t.Primaries[t.Owners[t.Pins.Slot(db, []byte(markerKey))]].Addr
 }
 
 // marker is the value of markerKey.
@@ -118,7 +74,7 @@ type marker struct {
 
 // unfinished returns the marker of an interrupted restore, or the zero value.
 func (t *target) unfinished() (m marker) {
-	v, _ := t.ask(t.markerNode(), "GET", markerKey) // without it, a target with keys is refused
+	v, _ := t.AskIn(t.db, t.markerNode(t.db), "GET", markerKey) // without it, a target with keys is refused
 	if _, err := fmt.Sscanf(v.Text(), "%q %q %d", &m.request, &m.to, (*int64)(&m.time)); err != nil {
 		return marker{}
 	}
@@ -130,35 +86,47 @@ func (t *target) mark(ctx context.Context, m marker) error {
 }
 
 func (t *target) onMarker(ctx context.Context, args ...string) error {
-	return t.writer(ctx).slowly(t.markerNode(), 0, resp.AppendCommandStrings(nil, args...))
+	return t.writer(ctx).slowly(t.markerNode(t.db), t.db, resp.AppendCommandStrings(nil, args...))
 }
 
-// clear deletes the keys that match a pattern, or all keys and functions if it is "".
+// clear deletes the keys that match a pattern, or else the one database, or all keys and functions.
 func (t *target) clear(pattern string) error {
-	if pattern == "" {
-		if err := t.onPrimaries("FLUSHALL"); err != nil {
+	if pattern == "" && t.oneDB {
+		for _, p := range t.Primaries {
+			if _, err := t.Ask(p.Addr, "SELECT", strconv.Itoa(t.db)); client.HasCode(err, "ERR") { // it gets the database later
+				continue
+			} else if _, err := t.AskIn(t.db, p.Addr, "FLUSHDB"); err != nil {
+				return err
+			}
+		}
+		return nil
+	} else if pattern == "" {
+		if err := t.OnPrimaries("FLUSHALL"); err != nil {
 			return err
 		}
-		return t.onPrimaries("FUNCTION", "FLUSH")
+		return t.OnPrimaries("FUNCTION", "FLUSH")
 	}
 	w := t.writer(t.ctx)
-	for _, p := range t.primaries {
-		c, err := t.login.Open(t.ctx, p.addr)
+	for _, p := range t.Primaries {
+		c, err := t.Login.Open(t.ctx, p.Addr)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		for db := range client.Keyspace(p.info, "keys") {
+		for db := range client.Keyspace(p.Info, "keys") {
+			if !t.covers(db) {
+				continue
+			}
 			if _, err := c.Ask(client.ReplyTime, "SELECT", strconv.Itoa(db)); err != nil {
 				return err
 			}
 			for cursor := "0"; cursor != ""; {
 				v, err := c.Ask(client.ReplyTime, "SCAN", cursor, "MATCH", pattern, "COUNT", "1000")
 				if err != nil || len(v.Elems) != 2 {
-					return fmt.Errorf("%s: SCAN: %v", p.addr, err)
+					return fmt.Errorf("%s: SCAN: %v", p.Addr, err)
 				}
 				for _, name := range v.Elems[1].Elems {
-					if err := w.send(t.pins.Slot(db, name.Str), db, []byte("DEL"), name.Str); err != nil {
+					if err := w.send(t.Pins.Slot(db, name.Str), db, []byte("DEL"), name.Str); err != nil {
 						return err
 					}
 				}
@@ -171,22 +139,26 @@ func (t *target) clear(pattern string) error {
 	return w.finish()
 }
 
-// finish makes sure that the target has kept what it was given, sets the users, and removes the marker.
-func (t *target) finish(ctx context.Context, users []byte) error {
-	for _, p := range t.primaries {
-		v, err := t.ask(p.addr, "INFO")
-		switch info := client.Fields(v.Text()); {
+// finish makes sure that the target has kept what it was given, sets the definitions and users, and removes the marker.
+func (r *restore) finish(ctx context.Context, users []byte) error {
+	t, restored := r.target, func(db int) bool { return r.needs.Databases[db] != nil }
+	for _, p := range t.Primaries {
+		v, err := t.Ask(p.Addr, "INFO")
+		info := client.Fields(v.Text())
+		switch evicted := transfer.Evicted(p.Info, info, restored, r.needs.expiring); {
 		case err != nil:
 			return err
-		case info["run_id"] != p.info["run_id"] || info["role"] != "master":
-			return fmt.Errorf("%s restarted or failed over, and may have lost keys", p.addr)
-		case info["evicted_keys"] != p.info["evicted_keys"]:
-			return fmt.Errorf("%s has evicted keys; raise its maxmemory", p.addr)
+		case info["run_id"] != p.Info["run_id"] || info["role"] != "master":
+			return fmt.Errorf("%s restarted or failed over, and may have lost keys", p.Addr)
+		case evicted > 0 && r.plan.Fills(p.Addr):
+			r.out.Linef("Warning: %s is full, and has evicted %s.", p.Addr, terminal.Plural(evicted, "key"))
+		case evicted > 0:
+			return fmt.Errorf("%s has evicted keys; raise its maxmemory", p.Addr)
 		}
 	}
 	var conns []*client.Conn // all are opened first, because our own password may change
-	for i := 0; i < len(t.nodes) && len(users) > 0; i++ {
-		c, err := t.login.Open(ctx, t.nodes[i])
+	for i := 0; i < len(t.Nodes) && len(users) > 0; i++ {
+		c, err := t.Login.Open(ctx, t.Nodes[i])
 		if err != nil {
 			return err
 		}
@@ -196,12 +168,12 @@ func (t *target) finish(ctx context.Context, users []byte) error {
 	setUsers := func(own bool) error {
 		for line := range strings.Lines(string(users)) {
 			words := strings.Fields(line) // user NAME RULE...
-			if len(words) < 3 || own != (words[1] == cmp.Or(t.login.User, "default")) {
+			if len(words) < 3 || own != (words[1] == cmp.Or(t.Login.User, "default")) {
 				continue
 			}
 			for i, c := range conns {
 				if _, err := c.Ask(client.ReplyTime, slices.Concat([]string{"ACL", "SETUSER", words[1], "reset"}, words[2:])...); err != nil {
-					return fmt.Errorf("%s: user %s: %w", t.nodes[i], words[1], err)
+					return fmt.Errorf("%s: user %s: %w", t.Nodes[i], words[1], err)
 				}
 			}
 		}
@@ -211,6 +183,9 @@ func (t *target) finish(ctx context.Context, users []byte) error {
 		return err
 	}
 	if err := t.onMarker(ctx, "DEL", markerKey); err != nil {
+		return err
+	}
+	if err := r.plan.Finish(r.out); err != nil {
 		return err
 	}
 	return setUsers(true) // last, because our own user may lose the rights for the other steps

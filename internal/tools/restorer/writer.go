@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -25,6 +26,7 @@ type writer struct {
 	pipes   []pipe // by primary
 	conns   map[string]*client.Conn
 	payload []byte
+	present *atomic.Int64 // if set, keys that exist are kept, and counted here
 }
 
 type pipe struct {
@@ -48,7 +50,7 @@ const (
 )
 
 func (t *target) writer(ctx context.Context) *writer {
-	return &writer{ctx: ctx, t: t, pipes: make([]pipe, len(t.primaries)), conns: map[string]*client.Conn{}}
+	return &writer{ctx: ctx, t: t, pipes: make([]pipe, len(t.Primaries)), conns: map[string]*client.Conn{}}
 }
 
 var (
@@ -67,7 +69,7 @@ func (w *writer) put(k *dataset.Key) error {
 	if w.t.needsRebuild(k, w.shiftMs != 0) {
 		return w.rebuild(k, bytes.Clone(expiry))
 	}
-	if k.Type == rdb.TypeString { // SET spares both sides a checksum and a copy
+	if k.Type == rdb.TypeString && w.present == nil { // SET spares both sides a checksum and a copy
 		if value, ok := rdb.PlainString(k.Body); ok && k.ExpireAtMs == 0 {
 			return w.send(w.t.slotOf(k), k.DB, setWord, k.Name, value)
 		} else if ok && w.t.hasPXAT {
@@ -75,6 +77,9 @@ func (w *writer) put(k *dataset.Key) error {
 		}
 	}
 	w.payload = rdb.AppendPayload(w.payload[:0], k.Type, k.Body)
+	if w.present != nil {
+		return w.send(w.t.slotOf(k), k.DB, restoreWord, k.Name, expiry, w.payload, absoluteWord)
+	}
 	return w.send(w.t.slotOf(k), k.DB, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
 }
 
@@ -82,7 +87,7 @@ func (w *writer) put(k *dataset.Key) error {
 // other's format of a hash with field TTLs; Skein reads both.
 func (t *target) needsRebuild(k *dataset.Key, shift bool) bool {
 	if k.Type.HasFieldTTLs() {
-		info := t.primaries[t.owners[t.slotOf(k)]].info
+		info := t.Primaries[t.Owners[t.slotOf(k)]].Info
 		if shift || info["skein_version"] == "" && (info["valkey_version"] != "") != (k.Type == rdb.TypeHashValkey) {
 			return true
 		}
@@ -92,6 +97,12 @@ func (t *target) needsRebuild(k *dataset.Key, shift bool) bool {
 
 // rebuild creates a value with the commands of its type, one after the other.
 func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
+	if w.present != nil {
+		if v, err := w.t.AskIn(k.DB, w.t.Primaries[w.t.Owners[w.t.slotOf(k)]].Addr, "EXISTS", string(k.Name)); err != nil || v.Int > 0 {
+			w.present.Add(1)
+			return err
+		}
+	}
 	commands := bytes.NewBuffer(resp.AppendCommand(nil, []byte("DEL"), k.Name))
 	if err := rdb.Rewrite(commands, types.Table(), k.Name, k.Type, k.Body); err != nil {
 		return err
@@ -104,12 +115,12 @@ func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
 			ms, _ := strconv.ParseInt(string(argv[2]), 10, 64)
 			argv[2] = strconv.AppendInt(nil, w.shifted(ms), 10)
 		}
-		return w.slowly(w.t.primaries[w.t.owners[w.t.slotOf(k)]].addr, k.DB, resp.AppendCommand(nil, argv...))
+		return w.slowly(w.t.Primaries[w.t.Owners[w.t.slotOf(k)]].Addr, k.DB, resp.AppendCommand(nil, argv...))
 	})
 }
 
 func (w *writer) send(slot uint16, db int, args ...[]byte) error {
-	i := w.t.owners[slot]
+	i := w.t.Owners[slot]
 	b := &w.pipes[i].filling
 	if len(b.bytes) >= batchBytes || b.db != db {
 		if err := w.flush(i); err != nil {
@@ -123,7 +134,7 @@ func (w *writer) send(slot uint16, db int, args ...[]byte) error {
 
 // flush reads the replies to a primary's last batch, and sends the next.
 func (w *writer) flush(i int) (err error) {
-	p, addr := &w.pipes[i], w.t.primaries[i].addr
+	p, addr := &w.pipes[i], w.t.Primaries[i].Addr
 	start := 0
 	if len(p.sent.ends) > 0 {
 		p.conn.SetDeadline(time.Now().Add(10 * client.ReplyTime))
@@ -133,7 +144,7 @@ func (w *writer) flush(i int) (err error) {
 		if err != nil {
 			return fmt.Errorf("%s: %w", addr, err)
 		}
-		if bytes.HasPrefix(line, []byte("-")) {
+		if bytes.HasPrefix(line, []byte("-")) && !w.keeps(resp.ReplyError(line[1:])) {
 			if err := w.slowly(addr, p.sent.db, p.sent.bytes[start:end]); err != nil {
 				return err
 			}
@@ -148,7 +159,7 @@ func (w *writer) flush(i int) (err error) {
 		return nil
 	}
 	if p.conn == nil {
-		if p.conn, err = w.t.login.Open(w.ctx, addr); err != nil {
+		if p.conn, err = w.t.Login.Open(w.ctx, addr); err != nil {
 			return err
 		}
 	}
@@ -163,6 +174,11 @@ func (w *writer) flush(i int) (err error) {
 		return fmt.Errorf("%s: %w", addr, err)
 	}
 	return nil
+}
+
+// keeps reports whether an error reply only says that a key is kept, and counts that key.
+func (w *writer) keeps(err error) bool {
+	return w.present != nil && client.HasCode(err, "BUSYKEY") && w.present.Add(1) > 0
 }
 
 // finish waits until all commands have been carried out.
@@ -182,7 +198,7 @@ func (w *writer) slowly(addr string, db int, cmd []byte) error {
 		v, err := w.once(addr, db, asking, cmd)
 		if err != nil {
 			return fmt.Errorf("%s: %w", addr, err)
-		} else if v.Err() == nil {
+		} else if v.Err() == nil || w.keeps(v.Err()) {
 			return nil
 		}
 		to, redirected := client.ParseRedirect(v.Err(), addr)
@@ -202,7 +218,7 @@ func (w *writer) once(addr string, db int, asking bool, cmd []byte) (v resp.Repl
 	name := addr + "/" + strconv.Itoa(db)
 	c := w.conns[name]
 	if c == nil {
-		if c, err = w.t.login.Open(w.ctx, addr); err == nil && db != 0 {
+		if c, err = w.t.Login.Open(w.ctx, addr); err == nil && db != 0 {
 			_, err = c.Ask(client.ReplyTime, "SELECT", strconv.Itoa(db))
 		}
 		w.conns[name] = c

@@ -1,0 +1,58 @@
+package dataset
+
+import (
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/command/tunables"
+	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/types"
+)
+
+// Scale measures the memory of a key by building it in a store that is otherwise empty. One goroutine at a time may use it.
+type Scale struct {
+	heap   *mem.Heap
+	store  *store.Store
+	values rdb.Payloads
+	obj    store.Obj
+}
+
+// NewScale returns a scale for a server with these settings. Those that Skein does not accept keep their defaults.
+func NewScale(settings map[string]string) (*Scale, error) {
+	heap, err := mem.New(mem.Options{Shards: 1, SmallPages: true, Unwatched: true})
+	if err != nil {
+		return nil, err
+	}
+	s, c := &Scale{heap: heap, store: store.New(heap, types.Table(), 1)}, config.New()
+	for name, value := range settings {
+		c.Assign(name, value)
+	}
+	s.values.Limits = tunables.Limits(c).Limits
+	s.store.LockGlobal()
+	return s, nil
+}
+
+// SetDialect sets the dialect of the server.
+func (s *Scale) SetDialect(dialect string) { s.values.Limits.Valkey = dialect == archive.Valkey }
+
+func (s *Scale) Close() {
+	s.store.UnlockGlobal()
+	s.store.Close()
+	s.heap.Close()
+}
+
+// Measure returns the type and the size of a key whose value is a payload of DUMP.
+func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, size int64, err error) {
+	v, err := s.values.Open(payload, s.store.Types)
+	if err == nil {
+		err = s.values.Build(v, s.store, store.StripeOf(0))
+	}
+	if err != nil {
+		return "", 0, err
+	}
+	db := s.store.DB(0)
+	s.values.Create(db, 0, store.Hash(name), name, expireAtMs, 0, &s.obj)
+	defer db.DeleteIn(&s.obj, false)
+	return s.obj.TypeInfo().Name, int64(s.obj.MemUsed()), nil
+}

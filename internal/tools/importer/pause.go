@@ -1,0 +1,84 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/client"
+)
+
+// CLIENT UNPAUSE would also end the pause of another import, or of an operator. So an import only asks
+// for short pauses, renews them, and lets the last one run out.
+const firstLease, longestLease = 2 * time.Second, 2 * time.Minute
+
+var errLapsed = errors.New("the origin answered so late that its pause may have ended")
+
+// whilePaused runs f while the origin's writes are paused, and then pauses them for --hold.
+// It returns errLapsed if there may have been a break.
+func (r *round) whilePaused(lease time.Duration, f func() error) error {
+	r.pausedUntil = time.Now().Add(lease)
+	if err := r.pause(r.ctx, lease); client.Refused(err) {
+		return fmt.Errorf("the origin cannot stop writes (%w): stop your writers, then run this again with --again --stopped", err)
+	} else if err != nil {
+		return err
+	}
+	var broken error
+	renew := func(d time.Duration) {
+		until := time.Now().Add(d)
+		if broken = cmp.Or(broken, r.pause(r.ctx, d)); time.Now().After(r.pausedUntil) {
+			broken = cmp.Or(broken, errLapsed)
+		}
+		if until.After(r.pausedUntil) {
+			r.pausedUntil = until
+		}
+	}
+	done := make(chan error)
+	go func() { done <- f() }()
+	for {
+		select {
+		case <-time.After(lease / 5):
+			renew(lease)
+		case err := <-done:
+			if renew(0); err == nil && broken == nil {
+				renew(r.t.hold)
+			}
+			return cmp.Or(context.Cause(r.ctx), broken, err)
+		}
+	}
+}
+
+// pause stops writes at the origin for a while.
+func (r *round) pause(ctx context.Context, d time.Duration) error {
+	args := []string{"CLIENT", "PAUSE", strconv.FormatInt(d.Milliseconds(), 10), "WRITE"}
+	if r.from.isTarget {
+		args = append(args, "DB", strconv.Itoa(r.from.db))
+	}
+	errs := make([]error, len(r.from.shards))
+	var wg sync.WaitGroup
+	for i, s := range r.from.shards {
+		wg.Go(func() {
+			var l *link
+			if l, errs[i] = r.from.open(ctx, s.addr); errs[i] == nil {
+				_, errs[i] = l.one(args...)
+				l.Close()
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// sitOutHold waits for the end of a short --hold. Scripts rely on the origin taking writes again afterwards.
+func (r *round) sitOutHold(ctx context.Context) {
+	if r.t.hold < 30*time.Second {
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Until(r.pausedUntil)):
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/tools/dbrule"
+)
+
+// Database is a database of the source.
+type Database struct {
+	Unsharded bool
+	Keys      int64
+	// Bytes is the memory of the keys, by the primary of the target that their names belong to.
+	Bytes      map[int]int64
+	IndexBytes int64 // as at the source
+}
+
+// Database returns a database, and adds it if it is new.
+func (c *Contents) Database(db int) *Database {
+	if c.Databases == nil {
+		c.Databases = map[int]*Database{}
+	}
+	if c.Databases[db] == nil {
+		c.Databases[db] = &Database{Bytes: map[int]int64{}}
+	}
+	return c.Databases[db]
+}
+
+// addedDBs is how many databases a Skein cluster can have without a restart.
+const addedDBs = 16
+
+func (t *Target) rules() dbrule.Cluster { return dbrule.Cluster{Nodes: t.Nodes, Do: t.Ask} }
+
+// planRules decides which databases become unsharded. planMemory then chooses their shards.
+func (p *Plan) planRules() error {
+	t, check := p.t, sync.OnceValue(p.t.rules().Check)
+	for _, db := range slices.Sorted(maps.Keys(p.from.Databases)) {
+		if _, pinned := t.Pins[db]; pinned || !t.Cluster || !p.from.Databases[db].Unsharded {
+			continue
+		}
+		const staysSharded = "database %d is unsharded in the source, but will be sharded, because %v"
+		switch err := check(); {
+		case db == 0:
+			note(&p.Warnings, "the keys are unsharded in the source, but database 0 is always sharded")
+		case t.Keys()[db] > 0 && !p.o.Flush:
+			note(&p.Warnings, staysSharded, db, "the target has keys in it")
+		case errors.Is(err, dbrule.ErrUnsupported):
+			note(&p.Warnings, staysSharded, db, err)
+		case err != nil:
+			return fmt.Errorf("database %d is to be unsharded: %w", db, err)
+		case t.incomplete:
+			return fmt.Errorf("database %d is to be unsharded, which needs all nodes of the target to be running", db)
+		default:
+			p.unshard = append(p.unshard, db)
+		}
+	}
+	return nil
+}
+
+// planDatabases checks that the target has the databases, or will have them.
+func (p *Plan) planDatabases() error {
+	last := 0
+	use := func(db int) {
+		if !slices.Contains(p.unshard, db) || db >= addedDBs {
+			last = max(last, db)
+		}
+	}
+	for db, d := range p.from.Databases {
+		if d.Keys > 0 {
+			use(db)
+		}
+	}
+	for _, c := range p.indexCommands {
+		use(c.db)
+	}
+	if last == 0 {
+		return nil
+	}
+	err := p.t.OnPrimaries("SELECT", strconv.Itoa(last))
+	advice := fmt.Sprintf("Start it with databases %d or more", last+1)
+	if !client.Refused(err) {
+		return err
+	} else if p.t.Cluster {
+		// The applications of a cluster already cope with shards. For others, the operator has to choose.
+		if p.from.Cluster && last < addedDBs && p.t.raiseDatabases(0) == nil {
+			p.databases = last + 1
+			note(&p.Steps, "cluster-databases is raised to %d, for database %d", last+1, last)
+			return nil
+		}
+		advice = fmt.Sprintf("Add each database with skein cluster unshard, which keeps its keys together, or set cluster-databases %d on all nodes, which shards them", last+1)
+	}
+	return fmt.Errorf("the source has keys in database %d, which the target lacks: %w. %s. To copy only one database, name it in a URL: redis://HOST:PORT/DB", last, err, advice)
+}
+
+// raiseDatabases gives all nodes at least n databases. With 0, it only finds out whether that is allowed.
+func (t *Target) raiseDatabases(n int) error {
+	const name = "cluster-databases"
+	for _, addr := range t.Nodes {
+		v, err := t.Ask(addr, "CONFIG", "GET", name)
+		if err == nil {
+			_, err = t.Ask(addr, "CONFIG", "SET", name, fmt.Sprint(max(int64(n), client.Number(members(v), name))))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Prepare gives the target its databases and their rules. It comes before the first key.
+func (p *Plan) Prepare() (err error) {
+	if p.databases > 0 {
+		err = p.t.raiseDatabases(p.databases)
+	}
+	for i := 0; i < len(p.unshard) && err == nil; i++ {
+		err = p.t.rules().Set(p.t.ctx, p.unshard[i], int(p.Pins[p.unshard[i]]))
+	}
+	return err
+}

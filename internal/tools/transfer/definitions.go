@@ -1,0 +1,94 @@
+package transfer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/tools/indexcopy"
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+// Definition is an entry of a cluster's catalog that is not in its data, such as a user or a setting.
+// Only the servers know the kinds.
+type Definition struct{ Kind, Name, Text string }
+
+// Export returns the definitions of a cluster. A server without a catalog has none.
+func Export(ask indexcopy.Ask) (all []Definition, err error) {
+	v, err := ask("CLUSTER", "DEFINITIONS", "EXPORT")
+	if lacksCatalog(err) {
+		return nil, nil
+	}
+	for _, e := range v.Elems {
+		if len(e.Elems) >= 3 {
+			all = append(all, Definition{e.Elems[0].Text(), e.Elems[1].Text(), e.Elems[2].Text()})
+		}
+	}
+	return all, err
+}
+
+func lacksCatalog(err error) bool {
+	return client.Is(err, client.UnknownCommand, client.UnknownSubcommand, client.ClusterDisabled)
+}
+
+const definitionLine = "definition %q %q %q\n"
+
+// FormatDefinitions returns the lines that a backup stores.
+func FormatDefinitions(all []Definition) string {
+	var lines []string
+	for _, d := range all {
+		lines = append(lines, fmt.Sprintf(definitionLine, d.Kind, d.Name, d.Text))
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "")
+}
+
+// ParseDefinitions picks the lines of FormatDefinitions out of a text.
+func ParseDefinitions(text string) (all []Definition) {
+	for line := range strings.Lines(text) {
+		var d Definition
+		if _, err := fmt.Sscanf(line, definitionLine, &d.Kind, &d.Name, &d.Text); err == nil {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+func (p *Plan) planDefinitions() error {
+	for _, d := range p.from.Definitions {
+		switch v, err := p.t.askFirst("CLUSTER", "DEFINITIONS", "COMPARE", d.Kind, d.Name, d.Text); {
+		case lacksCatalog(err):
+			note(&p.Warnings, "the %s %q is left out, because the target keeps no cluster-wide definitions", d.Kind, d.Name)
+		case client.Refused(err):
+			note(&p.Warnings, "the %s %q is left out: %v", d.Kind, d.Name, err)
+		case err != nil:
+			return err
+		case v.Text() == "absent":
+			note(&p.Steps, "The %s %q is added after the data", d.Kind, d.Name)
+			p.definitions = append(p.definitions, d)
+		case v.Text() != "same":
+			note(&p.Warnings, "the target has its own %s %q, which differs and is kept", d.Kind, d.Name)
+		}
+	}
+	return nil
+}
+
+// Finish adds the function libraries and the definitions to the target's catalog. It comes after the keys,
+// because a setting may restrict writes. The data is complete, so what the target refuses only gives a warning.
+func (p *Plan) Finish(out *terminal.Progress) error {
+	var all []Definition
+	for i := 0; i < len(p.shared) && p.t.Cluster; i++ {
+		all = append(all, Definition{"function", p.shared[i], p.from.Functions[p.shared[i]]})
+	}
+	for _, d := range append(all, p.definitions...) {
+		switch _, err := p.t.askFirst("CLUSTER", "DEFINITIONS", "SET", d.Kind, d.Name, d.Text); {
+		case lacksCatalog(err):
+		case client.Refused(err):
+			out.Linef("Warning: the %s %q was not made cluster-wide: %v.", d.Kind, d.Name, err)
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+// Package transfer plans what "skein restore" and "skein import" do to a target besides writing keys, and
+// carries that out: databases and their rules, search indexes, function libraries and cluster-wide definitions.
+// It also checks that the data fits. Making a plan changes nothing.
+//
+// Read plan.go and target.go, then the file of each subject. One goroutine uses a Plan.
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/search/indexdefs"
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+// Contents is what a source has. Its databases have the numbers that they get at the target.
+type Contents struct {
+	Cluster     bool // the source is one
+	Databases   map[int]*Database
+	Indexes     indexdefs.Set
+	Functions   map[string]string // sources, by the name of the library
+	Definitions []Definition
+}
+
+// Options say what may happen to the target's own data.
+type Options struct {
+	// With Flush, the caller first empties the databases in Contents, and with FlushAll, the whole target.
+	Flush, FlushAll bool
+	// Replaces reports whether a function library of the target may be replaced.
+	Replaces func(library string) bool
+	// NoEviction says that the target must not make room by evicting its own keys.
+	NoEviction bool
+}
+
+// Plan is what will happen to a target. Its texts are sentences without a full stop.
+type Plan struct {
+	Steps, Warnings []string
+	// Conflicts are indexes, aliases and functions that the target has in another form. It keeps those.
+	Conflicts []string
+	// Pins are the unsharded databases of the target after Prepare.
+	Pins hashslot.Pins
+
+	t             *Target
+	from          Contents
+	o             Options
+	unshard       []int
+	databases     int             // the value to which cluster-databases is raised, or 0
+	fills         map[string]bool // the primaries that get about as much as they can hold, and nothing else
+	indexCommands []indexCommand
+	libraries     []library
+	shared        []string     // the libraries that the cluster is to give to later nodes
+	definitions   []Definition // to be set
+}
+
+// Plan compares a source with the target. The error lists everything that makes the transfer impossible.
+func (t *Target) Plan(from Contents, o Options) (*Plan, error) {
+	p := &Plan{t: t, from: from, o: o, Pins: maps.Clone(t.Pins), fills: map[string]bool{}}
+	var err error
+	for _, step := range []func() error{p.planRules, p.planMemory, p.planIndexes, p.planDatabases, p.planFunctions, p.planDefinitions} {
+		err = errors.Join(err, step())
+	}
+	return p, err
+}
+
+func note(list *[]string, format string, args ...any) {
+	*list = append(*list, fmt.Sprintf(format, args...))
+}
+
+// Print shows the plan.
+func (p *Plan) Print(out *terminal.Progress) {
+	for _, text := range p.Steps {
+		out.Linef("%s.", text)
+	}
+	for _, text := range p.Warnings {
+		out.Linef("Warning: %s.", text)
+	}
+	for _, text := range p.Conflicts {
+		out.Linef("Conflict: %s.", text)
+	}
+}

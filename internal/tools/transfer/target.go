@@ -1,0 +1,131 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strconv"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// Target is one server, or a cluster as it was when the transfer began.
+type Target struct {
+	Login     client.Login
+	Cluster   bool
+	Nodes     []string // primaries and replicas
+	Primaries []Primary
+	Owners    [hashslot.Count]int // indexes of Primaries
+	Pins      hashslot.Pins
+
+	ctx        context.Context
+	incomplete bool // Nodes lacks some that have failed
+}
+
+// Primary is a node that owns slots.
+type Primary struct {
+	Addr string
+	Info map[string]string
+}
+
+// ThroughProxy says what it means that only the proxy port of a target can be reached.
+const ThroughProxy = "Through the proxy port, no database becomes unsharded, and only one shard is checked for memory and restarts"
+
+// OpenTarget inspects the nodes of a cluster or, if there are none, the server at addr.
+func OpenTarget(ctx context.Context, login client.Login, addr string, nodes []client.Node) (*Target, error) {
+	t := &Target{ctx: ctx, Login: login, Cluster: nodes != nil, Pins: hashslot.Pins{}}
+	if !t.Cluster {
+		nodes = []client.Node{{Addr: addr, Slots: [][2]int{{0, hashslot.Count - 1}}}}
+	}
+	assigned := 0
+	for _, n := range nodes {
+		if !n.Failed && n.Addr != "" {
+			t.Nodes = append(t.Nodes, n.Addr)
+		} else {
+			t.incomplete = true
+		}
+		if len(n.Slots) == 0 {
+			continue
+		}
+		for _, span := range n.Slots {
+			for slot := span[0]; slot <= span[1]; slot++ {
+				t.Owners[slot], assigned = len(t.Primaries), assigned+1
+			}
+		}
+		v, err := t.Ask(n.Addr, "INFO")
+		info := client.Fields(v.Text())
+		if err != nil {
+			return nil, err
+		} else if info["role"] != "master" {
+			return nil, fmt.Errorf("%s is a replica; name its primary", n.Addr)
+		} else if info["loading"] == "1" {
+			return nil, fmt.Errorf("%s is loading its data; try again later", n.Addr)
+		}
+		maps.Copy(t.Pins, hashslot.PinsOf(info))
+		t.Primaries = append(t.Primaries, Primary{n.Addr, info})
+	}
+	if assigned < hashslot.Count {
+		return nil, fmt.Errorf("%d slots of the target have no owner; run skein cluster fix %s", hashslot.Count-assigned, addr)
+	}
+	return t, nil
+}
+
+// Keys returns the number of keys in each database that has some.
+func (t *Target) Keys() map[int]int64 {
+	keys := map[int]int64{}
+	for _, p := range t.Primaries {
+		for db, n := range client.Keyspace(p.Info, "keys") {
+			keys[db] += n
+		}
+	}
+	return keys
+}
+
+// Ask sends one command over a new connection, since the user may take long to confirm the plan.
+func (t *Target) Ask(addr string, args ...string) (resp.Reply, error) {
+	return t.AskIn(0, addr, args...)
+}
+
+// AskIn is Ask in a database.
+func (t *Target) AskIn(db int, addr string, args ...string) (v resp.Reply, err error) {
+	c, err := t.Login.Open(t.ctx, addr)
+	if err != nil {
+		return v, err
+	}
+	defer c.Close()
+	if db != 0 {
+		_, err = c.Ask(client.ReplyTime, "SELECT", strconv.Itoa(db))
+	}
+	if err == nil {
+		v, err = c.Ask(10*client.ReplyTime, args...)
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %s: %w", addr, args[0], err)
+	}
+	return v, err
+}
+
+func (t *Target) askFirst(args ...string) (resp.Reply, error) {
+	return t.Ask(t.Primaries[0].Addr, args...)
+}
+
+// OnPrimaries runs a command on each primary.
+func (t *Target) OnPrimaries(args ...string) error {
+	for _, p := range t.Primaries {
+		if _, err := t.Ask(p.Addr, args...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// members reads a reply that has names and values.
+func members(v resp.Reply) map[string]string {
+	m := map[string]string{}
+	for e := v.Elems; len(e) > 1; e = e[2:] {
+		m[e[0].Text()] = e[1].Text()
+	}
+	return m
+}
