@@ -103,7 +103,7 @@ metrics:
 # destination is s3, as s3://bucket/prefix, or claim, which names an existing PersistentVolumeClaim.
 # secret names a Secret with environment variables such as AWS_ACCESS_KEY_ID. flags are passed to
 # "skein backup". The alert fires when the last restorable time is older than maxAge; "" means 1m
-# for a continuous backup, and otherwise 26h.
+# (or twice idleInterval) for a continuous backup, and otherwise 26h.
 backup:
   continuous: false
   schedule: ""

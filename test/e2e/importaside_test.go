@@ -49,6 +49,13 @@ func TestBrokenImportIsSetAside(t *testing.T) {
 				if got := proc.StartNode(t, proc.Skein(t), "--dir", dir).Text("DBSIZE"); got != strconv.Itoa(keys) {
 					t.Errorf("the copy has %s keys, want %d", got, keys)
 				}
+				live := proc.StartNode(t, proc.Skein(t))
+				newer := "{" + tag + "}:0"
+				live.Must("MSET", "other", "kept", newer, "kept")
+				out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "restore", "--yes", "--add", dir, live.Addr())
+				if err != nil || live.Text("DBSIZE") != strconv.Itoa(keys+1) || live.Text("GET", newer) != "kept" {
+					t.Errorf("restore --add has not only added the missing keys: %v\n%s", err, out)
+				}
 			}
 		})
 	}

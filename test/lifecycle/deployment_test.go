@@ -22,7 +22,8 @@ const (
 var appUser = []string{"app", "on", ">secret", "~*", "&*", "+@all"}
 
 // With this busy-reply-threshold, neither a stall nor a busy machine makes a script count as slow.
-var commonArgs = append([]string{"--appendonly", "yes", "--repl-diskless-sync-delay", "0", "--busy-reply-threshold", "60000", "--user"}, appUser...)
+var commonArgs = append([]string{"--appendonly", "yes", "--repl-diskless-sync-delay", "0", "--busy-reply-threshold", "60000",
+	"--user", "backup", "on", ">secret", "+@all", "--user"}, appUser...)
 
 // A deployment is the servers of one layout, with the means of their operator.
 type deployment struct {

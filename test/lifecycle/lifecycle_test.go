@@ -76,12 +76,16 @@ func runEvent(d *deployment, e event) {
 	if len(d.traffic.apps) == 0 {
 		d.t.Fatalf("no workload matches %q", *onlyWorkloads)
 	}
+	backup := startBackup(d)
 	d.traffic.waitProgress(10)
 	e.run(d)
 	d.settle()
 	d.traffic.waitProgress(10)
 	d.traffic.stop()
 	d.t.Logf("errors that clients got: %v", d.traffic.seen)
+	if backup != nil {
+		backup.check()
+	}
 	checkCopies(d)
 }
 

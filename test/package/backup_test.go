@@ -18,6 +18,7 @@ func TestChartBackup(t *testing.T) {
 			[]string{"backup --follow --retain=7d --users" + node + "s3://b/p --fallback=shop-skein-0-1.", "backup metrics --listen=:9122 --max-age=1m s3://b/p"}},
 		{"scheduled", "backup: {schedule: '0 * * * *', claim: backups, maxAge: 2h, retain: 30d}\ntls: {secret: certs}\nmetrics: {monitor: true}",
 			[]string{"--retain=30d --tls", "--max-age=2h /backup/shop-skein"}},
+		{"rare commits", "backup: {continuous: true, s3: 's3://b/p', idleInterval: 5m}", []string{"--idle-interval=5m", "backup metrics --listen=:9122 s3://b/p"}},
 		{"without metrics", "backup: {schedule: '@daily', claim: backups}\nmetrics: {enabled: false}", []string{"backup --retain=7d" + node + "/backup/shop-skein"}},
 		{"settings", "backup: {continuous: true, claim: b, keep: 5, snapshotEvery: 1h, users: true, encryptTo: [age1a]}\nmetrics: {enabled: false}",
 			[]string{"--keep=5 --snapshot-every=1h --users=true --encrypt-to=age1a"}},

@@ -6,7 +6,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
+	"io"
 	"math/big"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -82,4 +85,28 @@ func TestDialerUsesRenewedCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(2)
+}
+
+func TestMismatchOfTLSIsNamed(t *testing.T) {
+	for _, tt := range []struct {
+		secure bool
+		reply  string
+	}{{true, "-ERR unknown command\r\n"}, {true, ""}, {false, ""}, {false, "\x15\x03\x03\x00\x02\x02\x0a"}} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		go func() {
+			if c, err := l.Accept(); err == nil {
+				c.Read(make([]byte, 4096))
+				io.WriteString(c, tt.reply)
+				c.Close()
+			}
+		}()
+		dial, _ := TLS{Enabled: tt.secure}.Dialer()
+		if _, err := (Login{Dial: dial}).Nodes(t.Context(), l.Addr().String()); !errors.As(err, new(TLSError)) {
+			t.Errorf("%+v: %v", tt, err)
+		}
+	}
 }

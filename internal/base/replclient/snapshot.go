@@ -15,7 +15,7 @@ const markLen = 40
 // Snapshot reads the bytes of an RDB, which come as "$SIZE" and that many bytes, or as "$EOF:MARK" and
 // everything before the mark. After io.EOF, the connection is at the start of the stream.
 type Snapshot struct {
-	Size int64 // 0 if it is not known ahead
+	Size int64 // -1 if it is not known ahead
 
 	c    Conn
 	left int64  // bytes that are known to belong to the snapshot
@@ -28,7 +28,7 @@ func OpenSnapshot(c Conn) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	} else if mark, ok := strings.CutPrefix(text, "$EOF:"); ok && len(mark) == markLen {
-		return &Snapshot{c: c, mark: []byte(mark)}, nil
+		return &Snapshot{c: c, Size: -1, mark: []byte(mark)}, nil
 	} else if n, err := strconv.ParseInt(text[1:], 10, 64); text[0] == '$' && err == nil && n >= 0 {
 		return &Snapshot{c: c, Size: n, left: n}, nil
 	}

@@ -36,10 +36,12 @@ func (l *link) fullSync(next *replclient.Sync, s *Settings) error {
 		return fmt.Errorf("repl: waiting for the snapshot: %w", err)
 	}
 	kind := "streamed RDB from master with EOF"
-	if f.syncTotal.Store(snapshot.Size); snapshot.Size > 0 {
+	if snapshot.Size >= 0 {
+		f.syncTotal.Store(snapshot.Size)
 		kind = strconv.FormatInt(snapshot.Size, 10) + " bytes from master"
 	}
 	var body io.Reader = counted{snapshot, f}
+	unframed := false // the parser finds the end itself, so the data need not be searched for the mark
 	endSwap, endKeep := func() {}, func(bool) {}
 	var ancestors changelog.Ancestry // of the snapshot, in case it records none
 	if r.log.History().ID == next.ID {
@@ -48,6 +50,9 @@ func (l *link) fullSync(next *replclient.Sync, s *Settings) error {
 	with := Replacement{Ancestry: ancestors.With(changelog.Point{ID: next.ID, Offset: next.Offset}), Keys: -1}
 	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || s.Swap && r.newTo(next.ID) || r.o.NewSpool == nil {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to parser")
+		if unframed = snapshot.Size < 0; unframed {
+			body = counted{l, f}
+		}
 		if err := l.protect(with); err != nil {
 			return err
 		}
@@ -91,6 +96,9 @@ func (l *link) fullSync(next *replclient.Sync, s *Settings) error {
 	endSwap()
 	r.slog.Info("MASTER <-> REPLICA sync: Loading DB in memory")
 	stats, rest, err := l.load(body)
+	if unframed {
+		l.br, rest, body = newStreamReader(rest, l.br), nil, snapshot
+	}
 	if err == nil {
 		if n, end := io.MultiReader(bytes.NewReader(rest), body).Read(make([]byte, 1)); n > 0 || end != io.EOF {
 			err = errors.New("repl: the snapshot ends before its size, or the Replication stream EOF marker is broken")

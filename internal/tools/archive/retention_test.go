@@ -153,3 +153,19 @@ func TestDamagedSnapshotDoesNotReplaceOlderOnes(t *testing.T) {
 		}
 	}
 }
+
+// Slot 0 moves with 1000 keys. The shards then take their snapshots one after the other.
+func TestMovedKeysAreNoDrop(t *testing.T) {
+	for arrived, lost := range map[int64]bool{1000: false, 0: true} {
+		b := &Backup{From: hour(1), To: hour(9)}
+		b.Layouts = []Layout{
+			{hour(0), []Part{{Shard: 1, Slots: "0-9"}, {Shard: 2, Slots: "10-16383"}}},
+			{hour(2), []Part{{Shard: 1, Slots: "1-9"}, {Shard: 2, Slots: "0,10-16383"}}}}
+		for i, keys := range []int64{1100, 100, 100, 100 + arrived} {
+			b.Snapshots = append(b.Snapshots, Snapshot{Shard: 1 + i%2, Time: hour([]int{1, 1, 3, 4}[i]), Keys: map[int]int64{0: keys}})
+		}
+		if drops := (Policy{Period: 24 * time.Hour}).drops([]*Backup{b}); len(drops) > 0 != lost {
+			t.Errorf("with %d keys at the new shard, the drops are %v", arrived, drops)
+		}
+	}
+}

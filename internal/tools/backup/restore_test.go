@@ -173,7 +173,7 @@ func TestRefusalsBeforeTheTargetIsChanged(t *testing.T) {
 		}
 	}
 	out := must(t, restorer.Command(nil), "--yes", "--merge", "--users", dir, target.Addr())
-	if !strings.Contains(out, "Function libraries with the same names are overwritten") || do(t, target, "FCALL f 0", "DBSIZE") != "2" {
+	if !strings.Contains(out, `The function library "lib" is loaded`) || do(t, target, "FCALL f 0", "DBSIZE") != "2" {
 		t.Errorf("keys %q after:\n%s", target.Keys(), out)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/cmdline"
@@ -105,10 +104,10 @@ func addresses(cmd *cobra.Command, args []string) (addrs []string, putBack func(
 	if cmd.Name() == "call" {
 		args = args[:1]
 	}
-	var flags []*pflag.Flag
+	var flags []string
 	for _, name := range []string{"replica-of", "from", "to"} {
 		if f := cmd.Flags().Lookup(name); f != nil {
-			flags, addrs = append(flags, f), append(addrs, f.Value.String())
+			flags, addrs = append(flags, name), append(addrs, f.Value.String())
 		}
 	}
 	starts := []int{len(addrs)}
@@ -121,8 +120,8 @@ func addresses(cmd *cobra.Command, args []string) (addrs []string, putBack func(
 		starts = append(starts, len(addrs))
 	}
 	return addrs, func() {
-		for i, f := range flags {
-			f.Value.Set(addrs[i]) // any string is valid
+		for i, name := range flags {
+			cmd.Flags().Lookup(name).Value.Set(addrs[i]) // any string is valid
 		}
 		for i := range args {
 			args[i] = strings.Join(addrs[starts[i]:starts[i+1]], ",")

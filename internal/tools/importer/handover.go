@@ -85,7 +85,7 @@ func (r *round) finish() error {
 	if r.t.stopped {
 		return complete()
 	}
-	for lease := firstLease; ; lease *= 4 {
+	for lease := min(max(r.t.hold, firstLease/8), firstLease); ; lease *= 4 {
 		err := r.whilePaused(lease, complete)
 		if !errors.Is(err, errLapsed) || lease > longestLease {
 			return err

@@ -47,7 +47,7 @@ func importWith(act func(), args ...string) (output string, err error) {
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	cmd.SetIn(strings.NewReader(""))
 	cmd.SetOut(o)
-	cmd.SetArgs(append(args, "--now", "--hold=0s"))
+	cmd.SetArgs(append([]string{"--now", "--hold=0s"}, args...))
 	err = cmd.Execute()
 	return o.output, err
 }

@@ -27,8 +27,8 @@ func nextPod(pods []pod, look func(addr string) *health.Picture) (*pod, error) {
 	if p := find(func(p pod) bool { return p.version == "" }); p != nil { // its node may still look healthy
 		return nil, fmt.Errorf("pod %s is terminating or missing", p.name)
 	}
-	// If no old pod can start, the updated ones cannot become ready before those are replaced. They only have to answer then.
-	allBroken := find(func(p pod) bool { return p.ready || p.outdated && p.running }) == nil
+	// If no old pod can start, the updated ones may not become ready before those are replaced. They only have to answer then.
+	allBroken := find(func(p pod) bool { return p.outdated && p.running }) == nil
 	if p := find(func(p pod) bool { return !p.outdated && !p.ready && !(allBroken && p.running && look(p.addr).Cluster) }); p != nil {
 		return nil, fmt.Errorf("pod %s is not ready with the new template, so no other pod is replaced. Correct the template or, if that pod waits for a broken one, delete the broken pod", p.name)
 	}

@@ -1,0 +1,67 @@
+package lifecycle
+
+import (
+	"os/exec"
+	"regexp"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+// A backup is "skein backup --follow", which runs beside the workloads.
+type backup struct {
+	d    *deployment
+	dir  string
+	stop func()
+}
+
+// startBackup returns nil for Redis, which counts a backup as a replica, and waits for it when it shuts down.
+func startBackup(d *deployment) *backup {
+	if !d.program.Skein {
+		return nil
+	}
+	b := &backup{d: d, dir: d.t.TempDir()}
+	cmd := exec.Command(proc.Binary(d.t), "backup", "--follow", "--commit-interval=200ms", "redis://backup:secret@"+d.home().Addr(), b.dir)
+	cmd.Stdout = d.t.Output()
+	cmd.Stderr = cmd.Stdout
+	if err := proc.Start(cmd); err != nil {
+		d.t.Fatal(err)
+	}
+	b.stop = sync.OnceFunc(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	})
+	d.t.Cleanup(b.stop)
+	b.await(time.Time{})
+	return b
+}
+
+var restorable = regexp.MustCompile(`restorable from \S+ to (\S+)`)
+
+// await waits until a time after t can be restored.
+func (b *backup) await(t time.Time) {
+	proc.Wait(b.d.t, patience, "the backup to catch up", func() string {
+		out, _ := proc.Run(b.d.t, patience, "", proc.Binary(b.d.t), "backup", "list", b.dir)
+		for _, match := range restorable.FindAllStringSubmatch(out, -1) {
+			if to, _ := time.Parse(time.RFC3339Nano, match[1]); to.After(t) {
+				return ""
+			}
+		}
+		time.Sleep(100 * time.Millisecond)
+		return "it lists: " + out
+	})
+}
+
+// check restores the backup after the clients have stopped, and checks the invariants there.
+func (b *backup) check() {
+	d := b.d
+	b.await(time.Now())
+	b.await(time.Now()) // a poll that has ended after the last write may have begun before it
+	b.stop()
+	n := proc.StartNode(d.t, d.program, commonArgs...)
+	if out, err := proc.Run(d.t, patience, "", proc.Binary(d.t), "restore", "--yes", b.dir, n.Addr()); err != nil {
+		d.t.Fatalf("restore: %v\n%s", err, out)
+	}
+	checkCopy(d, "the backup", []*proc.Node{n}, func(string) int { return 0 })
+}
