@@ -106,7 +106,7 @@ func TestToolsPrintNoPasswordOfAnAddress(t *testing.T) {
 	t.Parallel()
 	n := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...)
 	for _, addr := range []string{"redis://user:hush@" + n.Addr(), "user:hush@" + n.Addr()} {
-		for _, line := range []string{"ADDR", "status ADDR", "ping ADDR", "ping NODE ADDR", "cluster check ADDR", "cluster fit NODE,ADDR",
+		for _, line := range []string{"ADDR", "status ADDR", "ping --ready ADDR", "backup ADDR " + t.TempDir(), "ping NODE ADDR", "cluster check ADDR", "cluster fit NODE,ADDR",
 			"cluster add --replica-of ADDR NODE NODE", "cli -h ADDR PING", "cli --cluster check ADDR", "cli --cluster del-node ADDR id"} {
 			args := strings.Fields(strings.NewReplacer("ADDR", addr, "NODE", n.Addr()).Replace(line))
 			if out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), args...); err == nil || strings.Contains(out, "hush") {

@@ -247,7 +247,7 @@ func TestImportChecksFirst(t *testing.T) {
 	url := func(login string, n *proc.Node, db string) string { return "redis://" + login + n.Addr() + db }
 	for _, tt := range []struct{ from, to, says string }{
 		{to.Addr(), to.Addr(), "the same server"},
-		{from.Addr(), to.Addr(), "keys in database 3, which the target refuses"},
+		{from.Addr(), to.Addr(), "keys in database 3, which the target lacks"},
 		{from.Addr(), url("", to, "/1"), "also has keys in database 3"},
 		{url("function-list:pw@", from, "/0"), to.Addr(), "--no-functions"},
 		{url("pexpiretime:pw@", from, "/0"), to.Addr(), "PEXPIRETIME"},

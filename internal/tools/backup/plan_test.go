@@ -110,6 +110,19 @@ func TestFullCacheRestoresOnlyWhereItFits(t *testing.T) {
 	wantText(t, err, "The target was not changed")
 }
 
+func TestServerThatRefusesWritesRestoresIntoItsLike(t *testing.T) {
+	t.Parallel()
+	settings := skeintest.Settings{"maxmemory": "8000000"}
+	source, target, dir := skeintest.Server(t, settings), skeintest.Server(t, settings), t.TempDir()
+	c := connect(t, source)
+	for i, err := 0, error(nil); err == nil; i++ {
+		_, err = c.Call("SETRANGE", strconv.Itoa(i), "4000", "x")
+	}
+	must(t, Command(nil), source.Addr(), dir)
+	must(t, restorer.Command(nil), "--yes", dir, target.Addr())
+	wantText(t, replies(t, target, "DBSIZE", "CONFIG GET maxmemory"), replies(t, source, "DBSIZE", "CONFIG GET maxmemory"))
+}
+
 func TestRestoreOfOneDatabase(t *testing.T) {
 	t.Parallel()
 	c, dir := skeintest.Cluster(t, 2, 0), t.TempDir()
@@ -184,8 +197,8 @@ func TestFollowNoticesThatItsSourceHasBecomeACluster(t *testing.T) {
 func TestRestoreAddsTheDefinitionsOfItsTime(t *testing.T) {
 	t.Parallel()
 	source, target, dir := skeintest.Cluster(t, 1, 0), skeintest.Cluster(t, 2, 0), t.TempDir()
-	atProxy(t, source, 0, "ACL SETUSER early on", "CONFIG SET slowlog-max-len 7 hash-max-listpack-entries 9")
-	atProxy(t, target, 0, "CONFIG SET slowlog-max-len 8")
+	atProxy(t, source, 0, "ACL SETUSER early on", "CONFIG SET maxmemory-policy allkeys-lru notify-keyspace-events gE")
+	atProxy(t, target, 0, "CONFIG SET maxmemory-policy allkeys-lfu")
 	start(t, Options{}, client.Dial, source.Addrs()[0], archive.Folder(dir))
 	awaitNow(t, dir)
 	before := latest(t, dir).To
@@ -196,6 +209,6 @@ func TestRestoreAddsTheDefinitionsOfItsTime(t *testing.T) {
 		t.Log(must(t, restorer.Command(nil), "--yes", tt[0], dir, target.Addrs()[0]))
 		wantText(t, replies(t, target.Nodes()[1], "ACL USERS"), tt[1])
 	}
-	wantText(t, replies(t, target.Nodes()[1], "CONFIG GET slowlog-max-len"), `"8"`)
-	wantText(t, replies(t, target.Nodes()[1], "CONFIG GET hash-max-listpack-entries"), `"9"`)
+	wantText(t, replies(t, target.Nodes()[1], "CONFIG GET maxmemory-policy"), "allkeys-lfu")
+	wantText(t, replies(t, target.Nodes()[1], "CONFIG GET notify-keyspace-events"), "gE")
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"strings"
@@ -92,7 +93,7 @@ func (t *tool) action(run func(args []string) error) func(*cobra.Command, []stri
 		problem := cmdline.ResolveAll(ctx, client.Login{User: t.user, Password: t.password, Dial: t.dial}, addrs)
 		if putBack(); errors.Is(problem, client.ErrProxyPort) {
 			return problem
-		} else if err = run(args); err != nil && !errors.As(err, new(client.TLSError)) {
+		} else if err = run(args); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) {
 			return errors.Join(err, problem)
 		}
 		return err

@@ -287,7 +287,7 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source) (users []byt
 		}
 	}
 	r.plan, err = r.target.Plan(n.Contents, transfer.Options{Flush: r.Replace && r.Match == "", FlushAll: r.Replace && whole,
-		NoEviction: r.Add, Replaces: func(string) bool { return whole && !r.Add }})
+		NoEviction: r.Add, LendRoom: true, Replaces: func(string) bool { return whole && !r.Add }})
 	return users, errors.Join(err, r.check())
 }
 
@@ -381,6 +381,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 	if err := r.plan.Define(); err != nil {
 		return err
 	}
+	defer r.plan.LendRoom(r.out)()
 	began := time.Now()
 	for _, overrides := range []bool{r.Add, !r.Add} { // with --add, the first value of a key stays
 		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })

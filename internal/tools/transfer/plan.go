@@ -32,6 +32,8 @@ type Options struct {
 	Replaces func(library string) bool
 	// NoEviction says that the target must not make room by evicting its own keys.
 	NoEviction bool
+	// LendRoom says that the caller uses Plan.LendRoom, so that the data of a full server fits into its like.
+	LendRoom bool
 }
 
 // Plan is what will happen to a target. Its texts are sentences without a full stop.
@@ -48,6 +50,7 @@ type Plan struct {
 	unshard       []int
 	databases     int             // the value to which cluster-databases is raised, or 0
 	fills         map[string]bool // the primaries that get about as much as they can hold, and nothing else
+	lent          []Primary
 	indexCommands []indexCommand
 	libraries     []library
 	shared        []string     // the libraries that the cluster is to give to later nodes
