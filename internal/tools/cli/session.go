@@ -38,6 +38,8 @@ type session struct {
 	conn *client.Conn
 	tx   transaction
 	used time.Time // when the last reply arrived
+
+	answered bool // some command has got a reply
 }
 
 const (
@@ -161,8 +163,9 @@ func (s *session) use(work func(*client.Conn) error) error {
 
 // send sends a command once on the open connection and returns the reply.
 func (s *session) send(args ...string) (v resp.Reply, err error) {
-	name := strings.ToLower(args[0])
+	name, plain := strings.ToLower(args[0]), false
 	err = s.use(func(c *client.Conn) error {
+		_, plain = c.Conn.(*net.TCPConn)
 		if _, err := c.Write(resp.AppendCommandStrings(nil, args...)); err != nil {
 			return err
 		}
@@ -180,7 +183,11 @@ func (s *session) send(args ...string) (v resp.Reply, err error) {
 	})
 	if err != nil && err != errInterrupted {
 		err = fmt.Errorf("lost the connection to %s before the reply to %s, which may or may not have run: %w", s.addr, strings.ToUpper(name), err)
+		if plain && !s.answered {
+			err = fmt.Errorf("%w. If the server requires TLS, add --tls", err)
+		}
 	}
+	s.answered = s.answered || err == nil
 	return v, err
 }
 
