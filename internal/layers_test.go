@@ -139,7 +139,7 @@ const layers = `
 	definitions: clock command config engine model peers
 	definitions/legacy: command config definitions model peers search/*
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
-	proxy: clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
+	proxy: client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
 	commands: bus model command config engine insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	definitions/kinds: acl command config definitions definitions/legacy engine function model search/* unshard

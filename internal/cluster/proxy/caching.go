@@ -86,12 +86,12 @@ func (c *Client) findRedirect(id int64) bool {
 // register gives the stand-ins new options, or moves them to the links of the client's new identity. The invalidations
 // for its own writes then arrive before their replies. It waits briefly for the primaries.
 func (k *caching) register(newOptions bool) {
-	_, known := k.c.p.caches.Swap(k.c.ID, k)
 	k.mu.Lock()
+	_, known := k.c.p.caches.Swap(k.c.ID, k)
 	k.identity = k.c.identity
 	confirmations := k.update(newOptions, !known)
 	k.mu.Unlock()
-	late := time.After(patience)
+	late := time.After(clientsPatience)
 	for _, done := range confirmations {
 		select {
 		case <-done:
@@ -129,7 +129,9 @@ func (k *caching) update(newOptions, cacheEmpty bool) (confirmations []chan stru
 			mode = "noloop"
 		}
 		g, done := r.link.start("", k.trackCall(mode, prefixes...)), make(chan struct{})
-		k.at[n.ID], confirmations = r, append(confirmations, done)
+		if k.at[n.ID] = r; !r.link.stalled.Load() {
+			confirmations = append(confirmations, done)
+		}
 		p.spawn(func() {
 			defer close(done)
 			g.done.Wait()

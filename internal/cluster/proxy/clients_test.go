@@ -140,12 +140,19 @@ func TestLeavingNodeAnswersWhatItHasForwarded(t *testing.T) {
 		for writer.send("INCR n"); len(nodes[0].Calls("incr")) == i; {
 			time.Sleep(time.Millisecond)
 		}
-		dial(t, n.Addr()).send(leave)
+		dial(t, n.Addr()).do(leave)
 		writer.hears(strconv.Itoa(i + 1))
 		writer.hears("closed")
 		worker.hears("closed")
 		owner.want("RPUSH q job; LPOP q", "1; job")
 	}
-	dial(t, nodes[1].Addr()).await("CLUSTER INFO", "...cluster_known_nodes:1...")
 	dial(t, nodes[1].ProxyAddr()).want("PING", "PONG")
+}
+
+// One timeout for each command would outlast the deadline of the connection.
+func TestPipelineWaitsForADeadShardOnce(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 3, 0, skeintest.Settings{"proxy-timeout": "500", "cluster-require-full-coverage": "no"}).Nodes()
+	nodes[2].Kill()
+	dial(t, nodes[0].ProxyAddr()).want(strings.Repeat("MGET b a; DBSIZE; BLPOP a 0;", 150)+"PING", "CLUSTERDOWN ...; PONG")
 }

@@ -58,7 +58,7 @@ func (c *Client) Linger() time.Duration {
 // Dismiss implements engine.Dispatcher.
 func (c *Client) Dismiss() {
 	if c.dismissed.Store(true); c.relayed {
-		c.Kill()
+		time.AfterFunc(lingerTime, c.Kill)
 	}
 	c.conn.Kick()
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
@@ -298,7 +299,7 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name ...string) (conn 
 	if n != v.Myself() {
 		conn, err = p.o.Peers.LogInAs(setup, raw, n.ID, key.user)
 		// A node that does not answer on the bus may have been replaced, or may not know this one yet.
-		if n.Answers && (nodelogin.Unauthorized(err) || errors.Is(err, nodelogin.ErrUnsupported)) {
+		if n.Answers && !client.Is(err, client.TooManyClients) && (nodelogin.Unauthorized(err) || errors.Is(err, nodelogin.ErrUnsupported)) {
 			err = refusedError{fmt.Errorf("cannot log in as user %s: %w", key.user, err)}
 		}
 		if err != nil {

@@ -167,10 +167,11 @@ func (s *Session) Library() string {
 // When KillClients returns, the others run nothing any more. In a transaction it does not wait for
 // that: nothing else runs then, and a command that waits for its locks cannot stop.
 func (s *Session) KillClients(victims []*Session) {
+	caller := s.FindClient(s.ClientID()) // not s, if that is a link
 	for _, v := range victims {
 		if v == s {
 			s.closing = true
-		} else if v.ID == s.ClientID() {
+		} else if v == caller {
 			v.Dismiss()
 		} else {
 			v.Kill()

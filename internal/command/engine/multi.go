@@ -395,7 +395,7 @@ func execRun(c *command.Ctx) {
 			s.noteVolume(big, q.spec, q.argv, s.replied()-mark)
 		}
 		if tooLong = tooLong || c.Overrun(); tooLong { // the other commands run all the same
-			s.out.Buf = s.out.Buf[:m.replyAt]
+			s.out.Buf = s.out.Buf[:min(m.replyAt, len(s.out.Buf))]
 		}
 		if s.special&specialTracking != 0 {
 			s.cache.Remember(&s.ctx)
