@@ -15,8 +15,8 @@ type event struct {
 	evicts  bool              // keys with a TTL may vanish early
 
 	// Behind a balancer:
-	graceful bool // a request without a reply has had no effect
-	kills    bool // a node is killed, which disconnects its clients
+	graceful    bool     // a request without a reply has had no effect
+	proxyErrors []string // like errors
 }
 
 var events = []event{
@@ -29,7 +29,7 @@ var events = []event{
 	{name: "stall-all", run: stallAll, errors: outageErrors},
 	{name: "rolling-restart", run: rollingRestart, graceful: true, errors: outageErrors},
 	{name: "remove-replica", run: removeReplica, needs: balanced, graceful: true, errors: []string{disconnected, "CLUSTERDOWN"}},
-	{name: "lost-replica", run: loseReplica, kills: true, errors: []string{"NOREPLICAS"}},
+	{name: "lost-replica", run: loseReplica, proxyErrors: []string{disconnected}, errors: []string{"NOREPLICAS"}},
 
 	// Slots: slots_test.go.
 	{name: "add-remove-shard", run: addAndRemoveShard, needs: clustered, errors: append([]string{disconnected, "UNBLOCKED", "LOADING"}, moveErrors...)},
@@ -52,7 +52,8 @@ var events = []event{
 	// Administration: changes_test.go.
 	{name: "settings", run: repeat(15, changeSettings), errors: []string{"NOREPLICAS"}},
 	{name: "pause", run: repeat(15, pauseWrites)},
-	{name: "users", run: repeat(10, changeUsers), errors: []string{"NOPERM", "ERR ACL failure in script", disconnected}},
+	{name: "users", run: repeat(10, changeUsers), proxyErrors: []string{"ERR The proxy port cannot use node"}, // only one node loses the user
+		errors: []string{"NOPERM", "ERR ACL failure in script", disconnected}},
 	{name: "scripts", run: repeat(15, changeScripts), errors: []string{"ERR Function not found"}},
 
 	// Credentials: rotations_test.go.

@@ -61,8 +61,8 @@ func runTables(t *testing.T, p proc.Program) {
 func runEvent(d *deployment, e event) {
 	selected := regexp.MustCompile(*onlyWorkloads)
 	d.traffic.expected, d.traffic.evicts = slices.Concat(e.errors, d.layout.errors), e.evicts
-	if d.traffic.graceful = e.graceful && d.layout.balanced; e.kills && d.layout.balanced {
-		d.traffic.expected = append(d.traffic.expected, disconnected)
+	if d.traffic.graceful = e.graceful && d.layout.balanced; d.layout.balanced {
+		d.traffic.expected = append(d.traffic.expected, e.proxyErrors...)
 	}
 	defer d.traffic.stop()
 	if e.before != nil {

@@ -117,7 +117,7 @@ func TestPipelinesTakeFewRoundTrips(t *testing.T) {
 	nodes := skeintest.Cluster(t, 3, 0).Nodes()
 	c, owner := dial(t, nodes[0].ProxyAddr()), dial(t, nodes[2].Addr())
 	hash := c.do(`SCRIPT LOAD "return 1"`)
-	for _, unit := range []string{"MULTI; INCR a; EXEC", "MULTI; EVALSHA $ 1 a; EXEC", "MGET a b c", "EVALSHA $ 1 a; EVALSHA $ 1 b; EVALSHA $ 1 c"} {
+	for _, unit := range []string{"MULTI; INCR a; EXEC", "MULTI; EVALSHA $ 1 a; EXEC", "MGET a b c", "XREAD STREAMS {a}s 0; PING", "EVALSHA $ 1 a; EVALSHA $ 1 b; EVALSHA $ 1 c"} {
 		owner.want("CONFIG RESETSTAT", "OK")
 		c.want(strings.Repeat(strings.ReplaceAll(unit, "$", hash)+";", 100)+"GET a", "...; 100")
 		_, rest, _ := strings.Cut(owner.do("INFO stats"), "total_reads_processed:")

@@ -63,6 +63,9 @@ func (c *Client) plan(b engine.Batch, i int) (end int) {
 		case spec.Proxy == command.MarksCaching && b.Valid(i):
 			marked = marked || c.Cache().Marks(argv[2])
 			continue
+		case spec.Proxy == command.Anywhere && spec.Flags&command.SelectsDB == 0 && len(c.forwarded) > 0:
+			marked = false
+			continue
 		case spec.Proxy == command.BeginsMulti:
 			slot, next = c.plainTransaction(b, i, v)
 		}
@@ -121,7 +124,10 @@ func (c *Client) plainSlot(b engine.Batch, i int) int {
 	if spec == nil {
 		return noSlot
 	}
-	if p := &c.p.policies[spec.ID]; p.local || p.run != nil || p.refuse != "" || spec.Flags&command.Blocking != 0 {
+	if p := &c.p.policies[spec.ID]; p.local || p.run != nil || p.refuse != "" {
+		return noSlot
+	}
+	if spec.Flags&command.Blocking != 0 && (spec.TimeoutArg != command.AfterBlock || c.p.timeLimit(request{spec, argv}).arg != 0) {
 		return noSlot
 	}
 	if slot, ok := b.OnlyKey(i); ok && c.pin == noSlot {
