@@ -21,7 +21,7 @@ const layerFolders = `
 	types: types/*
 	search: search/*
 	durable: insync changelog snapshot persist aof aside repl ack
-	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds ondisk linkauth commands commands/sentinel peers fanout proxy unshard
+	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy unshard
 	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testseed fakepeer labtest
@@ -139,7 +139,8 @@ const layers = `
 	definitions: clock command config engine model peers
 	definitions/legacy: command config definitions model peers search/*
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
-	proxy: client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
+	courier: command engine glob model pubsub resp
+	proxy: courier client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
 	commands: bus model command config engine insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	definitions/kinds: acl command config definitions definitions/legacy engine function model search/* unshard
@@ -179,7 +180,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag disk ondisk engine evict peers fanout proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag disk ondisk engine evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:

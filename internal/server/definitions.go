@@ -44,7 +44,7 @@ func (s *Server) startCatalog() {
 	kinds.Register(kinds.Node{Context: s.ctx, Catalog: s.catalog, Config: c, Log: s.Log, Engine: s.engine, ACL: s.acl,
 		Functions: &s.functions, Search: s.search, View: s.bus.View, Configured: s.configured})
 	s.catalog.Start()
-	s.engine.SetGate(engine.GateCatchUp, len(s.bus.View().Nodes) > 1 && (len(s.catalog.Table()) > 0 || c.ClusterACLSync.Get() || c.ProxyPort.Get()+c.TLSProxyPort.Get() > 0))
+	s.engine.SetGate(engine.GateCatchUp, len(s.bus.View().Nodes) > 1 && (len(s.catalog.Table()) > 0 || c.ClusterACLSync.Get() || s.hasProxyPort()))
 }
 
 func (s *Server) runCatalog(ctx context.Context) {

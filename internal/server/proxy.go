@@ -4,15 +4,30 @@ import (
 	"context"
 	"net"
 
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/courier"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/cluster/proxy"
 	"github.com/skeindb/skein/internal/server/netio"
 )
 
+// newCourier makes the part that takes messages to the subscribers of other nodes' proxy ports.
+func (s *Server) newCourier() {
+	s.courier = courier.New(courier.Options{Broker: &s.engine.PubSub, Log: s.Log, View: s.newestView, NodeTimeout: s.Config.NodeTimeout,
+		Ask: func(ctx context.Context, to model.NodeID, args ...string) (resp.Reply, error) {
+			return s.peers.Ask(ctx, to, peers.Internal, args...)
+		}})
+	if s.engine.PubSub.Cluster = s.courier; s.hasProxyPort() {
+		s.courier.Start()
+	}
+}
+
+func (s *Server) hasProxyPort() bool { return s.Config.ProxyPort.Get()+s.Config.TLSProxyPort.Get() > 0 }
+
 // newProxy makes the part that forwards commands to other nodes, and runs those that they forward.
 func (s *Server) newProxy() *proxy.Proxy {
-	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, ACL: s.acl, Peers: s.peers, RunID: s.RunID,
+	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, ACL: s.acl, Peers: s.peers, Courier: s.courier, RunID: s.RunID,
 		View:      s.bus.View,
 		Moving:    func() bool { return s.mover.Busy() != "" },
 		LogOffset: s.changes.LastWrite,

@@ -31,6 +31,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/commands"
 	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
+	"github.com/skeindb/skein/internal/cluster/courier"
 	"github.com/skeindb/skein/internal/cluster/definitions"
 	"github.com/skeindb/skein/internal/cluster/definitions/legacy"
 	"github.com/skeindb/skein/internal/cluster/fanout"
@@ -110,6 +111,7 @@ type Server struct {
 	shards     *fanout.Shards       // nil outside a cluster
 	catalog    *definitions.Catalog // likewise
 	proxy      *proxy.Proxy         // likewise
+	courier    *courier.Courier     // likewise
 	unsharded  *unshard.Keeper      // likewise
 	logins     *nodelogin.Logins    // likewise
 	peers      *peers.Peers         // likewise
@@ -259,6 +261,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 		s.newMover()
 		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Peers: s.peers, Context: s.ctx})
 		s.cmdEnv.Shards = s.shards
+		s.newCourier()
 		s.proxy = s.newProxy()
 	}
 	s.search = ft.New(s.engine, cfg)
@@ -398,6 +401,9 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.wg.Go(s.peers.Run)
 		s.wg.Go(func() { s.unsharded.Run(ctx) })
 		s.wg.Go(func() { s.runCatalog(ctx) })
+		if s.hasProxyPort() {
+			go s.courier.Learn() // scripts cannot wait for that
+		}
 	} else {
 		s.aside.Settled()
 	}
@@ -431,6 +437,7 @@ func (s *Server) closeServices() {
 	if s.mover != nil {
 		s.mover.Close()
 		s.proxy.Close()
+		s.courier.Close()
 	}
 	if s.bus != nil {
 		s.bus.Close()

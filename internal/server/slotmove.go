@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/commands"
 	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
+	"github.com/skeindb/skein/internal/cluster/courier"
 	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -126,7 +127,7 @@ func (s *Server) clusterSpecs() []*command.Spec {
 	i := slices.IndexFunc(specs, func(c *command.Spec) bool { return c.Name == "cluster" })
 	specs[i].Subs = append(specs[i].Subs, s.catalogCommands().Specs()...)
 	specs[i].Subs = append(specs[i].Subs, byslot.Specs(s.mover)...)
-	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), peers.Spec(s.acl), proxy.Spec(s.proxy), unshard.Spec(s.unsharded))
+	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), peers.Spec(s.acl), proxy.Spec(s.proxy), courier.Spec(s.courier), unshard.Spec(s.unsharded))
 	if s.bus != nil {
 		specs = append(specs, sentinel.Spec(s.cluster, s.Config))
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/skeindb/skein/test/proc"
 )
 
-var proxyArgs = []string{"--proxy-port", proc.OwnProxyPort}
+var proxyArgs = []string{"--proxy-port", proc.OwnProxyPort, "--notify-keyspace-events", "Kz"}
 
 func balanced(l layout) bool { return l.balanced }
 

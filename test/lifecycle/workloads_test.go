@@ -38,6 +38,7 @@ var workloads = []workloadRow{
 	{name: "queue", clients: producers + 3, create: newQueue},
 	{name: "cache", clients: cacheClients, create: newCache},
 	{name: "caching", clients: 1, needs: balanced, create: newCaching},
+	{name: "subscribers", clients: 1, needs: balanced, create: newSubscribers},
 }
 
 // Workload i has its tagged keys in slot i. These are the home slots. They stay together in one

@@ -231,7 +231,7 @@ func (b *Bus) handle(ev event, waiting []event) []event {
 		b.m.Step(now, in)
 		if in.Msg.Pub != nil {
 			if v := b.view.Load(); v.Node(in.Msg.Sender) != nil {
-				b.deliver(in.Msg)
+				b.deliver(in.Msg.Sender, in.Msg)
 			}
 		}
 	case model.Done:
@@ -244,8 +244,8 @@ func (b *Bus) handle(ev event, waiting []event) []event {
 	return waiting
 }
 
-func (b *Bus) deliver(msg *model.Message) {
-	b.opt.Engine.PubSub.Deliver(msg.Type == model.TypePublishShard, msg.Pub.Channel, msg.Pub.Payload)
+func (b *Bus) deliver(from model.NodeID, msg *model.Message) {
+	b.opt.Engine.PubSub.Deliver(from, msg.Type == model.TypePublishShard, msg.Pub.Channel, msg.Pub.Payload)
 }
 
 // local returns the facts about the node's own data.

@@ -387,8 +387,8 @@ func (l *link) receive(dec *wire.Decoder, frame []byte, peer, local string) bool
 		select {
 		case b.events <- event{call: func(m *protocol.Machine, now model.Times) {
 			m.Step(now, model.Heard{Link: l.id})
-			if _, ok := m.LinkNode(l.id); ok && msg.Pub != nil {
-				b.deliver(msg)
+			if from, ok := m.LinkNode(l.id); ok && msg.Pub != nil {
+				b.deliver(from, msg)
 			}
 		}}:
 		case <-b.quit:

@@ -51,6 +51,8 @@ func (o *owner) lacksRight(argv [][]byte) string {
 func (c *Client) refusedListener(r request) (failure reply) {
 	if r.spec.Proxy == command.Monitors {
 		_, _, failure = c.readAll(c.p.trial(r))
+	} else if r.spec.Flags&command.Subscribes != 0 && !r.spec.HasKeys() && namesEvents(r) {
+		failure = c.refusedElsewhere(r)
 	} else if r.spec.Channels == command.AllAreChannels {
 		r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) {
 			if failure == nil {

@@ -217,7 +217,7 @@ func (c *Client) single(b engine.Batch, i int) {
 		c.answer(spec, c.enqueue(r))
 	case spec.Proxy == command.Tracks:
 		c.track(b, i)
-	case p.local && p.run == nil:
+	case p.local && p.run == nil, c.p.knowsSubscribers(spec):
 		if p.listens && c.feeds != nil {
 			c.feeds.catchUp()
 		}
@@ -231,7 +231,7 @@ func (c *Client) single(b engine.Batch, i int) {
 			c.updateFeeds(r)
 		}
 	default:
-		if c.noteLocalWrites(b) {
+		if c.noteLocalWrites(b) || b.Published() {
 			b.Flush()
 		}
 		for b.Show(i); c.pausedHere(r) && !b.Stopped(); {
@@ -254,7 +254,7 @@ func (c *Client) single(b engine.Batch, i int) {
 // execute runs any command that does not change the connection's session, over links. It does not block.
 func (c *Client) execute(r request) reply {
 	p := &c.p.policies[r.spec.ID]
-	if p.run != nil && (!p.onDB || c.pin == noSlot) {
+	if p.run != nil && !c.p.knowsSubscribers(r.spec) && (!p.onDB || c.pin == noSlot) {
 		return p.run(c, r)
 	}
 	switch slot := c.slotOf(r); {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/command/pubsub"
 )
 
-// feeds bring a client what stays within a shard: keyspace events, shard messages and the lines of MONITOR.
+// feeds bring a client the lines of MONITOR, and the keyspace events and shard messages of primaries without package courier.
 // Each is a connection to a primary. If one fails, or a needed primary has none, the client may have missed
 // something. It is then closed, which is how a standalone server's clients learn of such a gap.
 type feeds struct {
@@ -26,10 +25,10 @@ type feeds struct {
 	cancel context.CancelFunc
 	conns  map[model.NodeID]*feed
 
-	mu         sync.Mutex     // for check; a leaf
-	nodes      []model.NodeID // that have a subscription
-	everywhere bool           // each primary with slots must have one
-	checked    *model.View
+	mu      sync.Mutex     // for check; a leaf
+	nodes   []model.NodeID // that have a subscription
+	wanted  []subscription
+	checked *model.View
 }
 
 type feed struct {
@@ -48,12 +47,14 @@ type subscription struct {
 // monitoring stands for MONITOR among a client's subscriptions.
 var monitoring = subscription{kind: pubsub.Shard + 1}
 
-// mayBeEvent reports whether a channel or pattern can match the channel of a keyspace event.
-func mayBeEvent(name string, pattern bool) bool {
-	wild := strings.IndexAny(name, `*?[\`)
-	return slices.ContainsFunc([]string{"__keyspace@", "__keyevent@", "__subkey"}, func(prefix string) bool {
-		return strings.HasPrefix(name, prefix) || pattern && wild >= 0 && strings.HasPrefix(prefix, name[:wild])
-	})
+// lacksCourier reports whether a node is known to be an older release, or another server.
+func (p *Proxy) lacksCourier(n *model.NodeView) bool {
+	return !n.Catalog && n.Login != model.LoginUnknown && n.ID != p.o.View().Myself().ID
+}
+
+// namesEvents reports whether a command subscribes to keyspace events, or may end such a subscription.
+func namesEvents(r request) bool {
+	return slices.ContainsFunc(r.argv[1:], func(name []byte) bool { return pubsub.MayBeEvent(string(name), true) })
 }
 
 // Listens reports whether the client is exempt from the idle timeout.
@@ -69,7 +70,7 @@ func (c *Client) monitor(r request) reply {
 // updateFeeds makes the feeds match the subscriptions, after a command that may have changed these. The
 // client gets that command's reply afterwards, and so misses nothing that happens later.
 func (c *Client) updateFeeds(r request) {
-	if c.feeds == nil && !c.monitors.Load() && !r.spec.HasKeys() && !slices.ContainsFunc(r.argv[1:], func(name []byte) bool { return mayBeEvent(string(name), true) }) {
+	if c.feeds == nil && !c.monitors.Load() && !((r.spec.HasKeys() || namesEvents(r)) && slices.ContainsFunc(c.p.o.View().Nodes, c.p.lacksCourier)) {
 		return
 	}
 	var wanted []subscription
@@ -77,7 +78,7 @@ func (c *Client) updateFeeds(r request) {
 		wanted = append(wanted, monitoring)
 	}
 	c.Subscriber().Each(func(kind pubsub.Kind, name string) {
-		if kind == pubsub.Shard || mayBeEvent(name, kind == pubsub.Pattern) {
+		if kind == pubsub.Shard || pubsub.MayBeEvent(name, kind == pubsub.Pattern) {
 			wanted = append(wanted, subscription{kind, name})
 		}
 	})
@@ -114,7 +115,7 @@ func (f *feeds) update(wanted []subscription) bool {
 	for _, n := range v.Nodes {
 		want := map[subscription]bool{}
 		for _, s := range wanted {
-			if hasSlots(n) && (s.kind != pubsub.Shard || n.Slots.Has(int(hashslot.Slot([]byte(s.name))))) {
+			if f.needs(n, s) {
 				want[s] = true
 			}
 		}
@@ -130,8 +131,13 @@ func (f *feeds) update(wanted []subscription) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.nodes, f.checked = nodes, nil
-	f.everywhere = slices.ContainsFunc(wanted, func(s subscription) bool { return s.kind != pubsub.Shard })
+	f.wanted = wanted
 	return v.State == model.StateOK
+}
+
+// needs reports whether a subscription needs a feed from a node.
+func (f *feeds) needs(n *model.NodeView, s subscription) bool {
+	return hasSlots(n) && (s == monitoring || f.c.p.lacksCourier(n)) && (s.kind != pubsub.Shard || n.Slots.Has(int(hashslot.Slot([]byte(s.name)))))
 }
 
 func (f *feeds) connect(node model.NodeID) bool {
@@ -227,7 +233,7 @@ func (f *feeds) check(v *model.View) {
 	f.checked = v
 	for _, n := range v.Nodes {
 		fed := slices.Contains(f.nodes, n.ID)
-		if fed && !(reachable(n) && n.Flags.Has(model.FlagPrimary)) || !fed && f.everywhere && hasSlots(n) {
+		if fed && !(reachable(n) && n.Flags.Has(model.FlagPrimary)) || !fed && slices.ContainsFunc(f.wanted, func(s subscription) bool { return f.needs(n, s) }) {
 			f.c.Kill()
 		}
 	}

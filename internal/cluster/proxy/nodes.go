@@ -2,19 +2,17 @@ package proxy
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 )
 
-// Scripts and subscribers belong to nodes, replicas too, and not to slots.
+// Scripts belong to nodes, replicas too, and not to slots.
 
 // patience is how long a count waits for a node that hangs, and is not suspected yet.
 const patience = time.Second
@@ -111,58 +109,6 @@ func (c *Client) scriptExists(r request) reply {
 		}
 	}
 	return arrayReply(found...)
-}
-
-// publish sends a message from this node, and counts the subscribers of all nodes. It counts first,
-// because a subscriber may leave as soon as it has the message.
-func (c *Client) publish(r request) reply {
-	var others int64
-	me := c.p.o.View().Myself().ID
-	for _, n := range c.askSome(c.p.request("cluster", "forward", "listeners", string(r.argv[1])), patience, func(n *model.NodeView) bool { return n.ID != me }) {
-		others += n.int()
-	}
-	one := newCall(r, noSlot)
-	switch c.sharedLink(me).do("", one); {
-	case !one.settled():
-		return errorReply("ERR The message was not published: " + one.why())
-	case one.state == unknown || one.reply.failed():
-		return one.result()
-	}
-	return intReply(one.reply.int() + others)
-}
-
-func (c *Client) channels(r request) reply {
-	replies := c.askNodes(r)
-	if first := pick(replies, true, okReply()); first.failed() {
-		return first
-	}
-	return arrayReply(union(replies)...)
-}
-
-func (c *Client) numPat(request) reply {
-	return intReply(int64(len(union(c.askNodes(c.p.request("cluster", "forward", "patterns"))))))
-}
-
-// digest stands for a pattern, which the user may count but not see.
-func digest(pattern string) []byte {
-	sum := sha256.Sum256([]byte(pattern))
-	return sum[:16]
-}
-
-func (c *Client) numSub(r request) reply {
-	counts := make([]int64, len(r.argv)-2)
-	for _, one := range c.askNodes(r) {
-		if e := one.elems(); len(e) == 2*len(counts) {
-			for i := range counts {
-				counts[i] += e[2*i+1].int()
-			}
-		}
-	}
-	var pairs []reply
-	for i, n := range counts {
-		pairs = append(pairs, resp.AppendBulk(nil, r.argv[2+i]), intReply(n))
-	}
-	return arrayReply(pairs...)
 }
 
 // info returns the INFO of the primary of this node's shard, in standalone mode, with the keys of all shards.

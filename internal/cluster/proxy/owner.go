@@ -307,6 +307,7 @@ func (p *Proxy) accept(c *command.Ctx) {
 	}
 	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), standing: standing, forward: c.Spec, self: self, current: has(flagCurrent)}
 	if has(flagRelay) {
+		s.Subscriber().SetRole(pubsub.Proxied)
 		s.LogOffset = p.o.LogOffset() // WAIT covers the client's earlier writes
 		far := &Client{Session: s, p: p, conn: s.Conn().(Conn), relayed: true, forward: c.Spec}
 		if d = far; len(c.Argv) > 7 {
@@ -368,7 +369,7 @@ func (o *owner) serve(c *command.Ctx) {
 		}
 		c.OK()
 	case is("listeners", 1) && may("publish", string(c.Arg(3)), ""):
-		c.Int(int64(e.PubSub.Listeners(false, c.Arg(3))))
+		c.Int(int64(e.PubSub.Listeners(pubsub.Message{Channel: c.Arg(3)})))
 	case is("patterns", 0) && may("pubsub", "numpat"):
 		patterns := e.PubSub.Patterns()
 		c.Array(len(patterns))

@@ -66,6 +66,9 @@ func (c *Client) plan(b engine.Batch, i int) (end int) {
 		case spec.Proxy == command.Anywhere && spec.Flags&command.SelectsDB == 0 && len(c.forwarded) > 0:
 			marked = false
 			continue
+		case c.p.knowsSubscribers(spec) && b.Valid(i):
+			local, marked = true, false
+			continue
 		case spec.Proxy == command.BeginsMulti:
 			slot, next = c.plainTransaction(b, i, v)
 		}

@@ -32,6 +32,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/cluster/courier"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/acl"
@@ -40,12 +41,13 @@ import (
 
 // Options are what a Proxy needs from its node.
 type Options struct {
-	Config *config.Config
-	Clock  *clock.Clock // for the timeouts of blocking commands
-	Engine *engine.Engine
-	ACL    *acl.ACL
-	Peers  *peers.Peers
-	RunID  string
+	Config  *config.Config
+	Clock   *clock.Clock // for the timeouts of blocking commands
+	Engine  *engine.Engine
+	ACL     *acl.ACL
+	Peers   *peers.Peers
+	Courier *courier.Courier
+	RunID   string
 
 	View      func() *model.View // the view that commands go by
 	Moving    func() bool        // whether this node takes part in an atomic slot migration

@@ -401,7 +401,7 @@ func TestMessagesAndEvents(t *testing.T) {
 	monitor.want("MONITOR", "OK")
 	c.want("GET a", "1")
 	monitor.hears(`... "GET" "a"`)
-	nodes[4].Failover()
+	nodes[1].Kill()
 	sub.hears("closed")
 }
 

@@ -18,8 +18,9 @@ import (
 // subscriberConn is a session as package pubsub sees it.
 type subscriberConn struct{ *Session }
 
-func (s subscriberConn) Push(b []byte)  { s.push(b) }
-func (s subscriberConn) MessagesFirst() { s.pushesFirst() }
+func (s subscriberConn) Push(b []byte)     { s.push(b) }
+func (s subscriberConn) MessagesFirst()    { s.pushesFirst() }
+func (s subscriberConn) AtProxyPort() bool { return s.Dispatcher() != nil }
 
 func (s subscriberConn) BeforeChange(joining bool) {
 	s.sendMessages()
@@ -37,6 +38,7 @@ func (s subscriberConn) Await(due []<-chan struct{}) {
 }
 
 func (s subscriberConn) AfterChange() {
+	s.touched |= command.PubSubFlag | command.RepliesByPush
 	if s.ctx.Subscriber = s.subscriber.Any(); s.ctx.Subscriber {
 		s.special |= specialSub
 		s.conn.SetClass(ClassPubSub)
@@ -50,11 +52,12 @@ func (s subscriberConn) AfterChange() {
 func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 	e, c, b := s.e, &s.ctx, &s.e.PubSub
 	e.Stats.PubSubMessages.Add(1)
+	s.touched |= command.PubSubFlag
 	m := pubsub.Message{Shard: shard, Channel: channel, Text: text, Forward: b.Forward != nil}
 	if s.era != 0 && (s.usedData() || s.multi.running) { // the message may tell of an unconfirmed write
 		m.Channel, m.Text = slices.Clone(channel), slices.Clone(text)
 		s.sendConfirmed(m)
-		return b.Listeners(shard, channel)
+		return b.Listeners(m)
 	}
 	m.Forward = m.Forward && s.special&specialPrimary == 0
 	if c.LogOn && b.Forward == nil {
@@ -72,6 +75,20 @@ func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 	}
 	return b.Send(m)
 }
+
+// awaitOtherNodes holds the replies of a batch until the other nodes have its messages and subscriptions. At an ordinary
+// port only subscriptions wait, briefly, so that the proxy ports count them.
+func (s *Session) awaitOtherNodes() {
+	proxied, subscribed := s.Dispatcher() != nil, s.touched&command.RepliesByPush != 0
+	if c := s.e.PubSub.Cluster; c != nil && (proxied || subscribed) {
+		if c.Await(!proxied); proxied && subscribed {
+			s.subscriber.Confirm()
+		}
+	}
+}
+
+// Published reports whether the batch has messages that other nodes may not have until Flush.
+func (b Batch) Published() bool { return b.s.touched&command.PubSubFlag != 0 }
 
 // sendConfirmed sends a message once the writes of the batch are confirmed.
 func (s *Session) sendConfirmed(m pubsub.Message) {
@@ -187,7 +204,7 @@ func (s *Session) keepMessage(m pubsub.Message) int {
 		batch = k.batch
 	}
 	held, n := s.e.PubSub.Hold(&batch, m)
-	if n > 0 || m.Forward {
+	if n > 0 || m.Forward || m.Wanted {
 		s.kept().batch = batch
 		s.keep(keptMessage{Held: held}, held.Size())
 	}

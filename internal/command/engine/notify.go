@@ -145,13 +145,21 @@ func (e *Engine) notifyFields(by *Session, f uint32, ch *command.Change) {
 
 // announce publishes a keyspace event. It keeps channel.
 func (e *Engine) announce(by *Session, channel, text []byte) {
+	m := pubsub.Message{Channel: channel, Text: text, Event: true}
+	if c := e.PubSub.Cluster; c != nil {
+		m.Repeated = by == nil && e.View().Replica || by != nil && by.special&(specialPrimary|specialImport) != 0
+		if m.Wanted = !m.Repeated && c.Wants(m); m.Wanted && by != nil {
+			by.touched |= command.PubSubFlag
+		}
+	}
 	switch safe := e.safeFor(by); {
 	case !safe && by != nil && by.multi.running:
-		by.keepMessage(pubsub.Message{Channel: channel, Text: text, Event: true})
+		by.keepMessage(m)
 	case !safe:
-		e.PubSub.Send(pubsub.Message{Channel: channel, Text: text, Event: true})
-	case e.PubSub.EventListeners(channel) > 0:
-		text := bytes.Clone(text)
-		e.hold(by, notice{send: func() { e.PubSub.Send(pubsub.Message{Channel: channel, Text: text, Event: true}) }})
+		e.PubSub.Send(m)
+	case m.Wanted || e.PubSub.Listeners(m) > 0:
+		m.Text = bytes.Clone(text)
+		held := m
+		e.hold(by, notice{send: func() { e.PubSub.Send(held) }})
 	}
 }

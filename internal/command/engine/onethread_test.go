@@ -48,7 +48,7 @@ func TestNoMessageAfterUnsubscribe(t *testing.T) {
 	l.Store.Lock(slot)
 	c.send("SUNSUBSCRIBE c")
 	l.awaitLockWait()
-	l.PubSub.Deliver(true, []byte("c"), []byte("m"))
+	l.PubSub.Deliver([40]byte{}, true, []byte("c"), []byte("m"))
 	l.Store.Unlock(slot)
 	c.wantRaw(message + "*3\r\n$12\r\nsunsubscribe\r\n$1\r\nc\r\n:0\r\n")
 }

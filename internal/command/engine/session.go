@@ -474,6 +474,9 @@ func (s *Session) sendReplies() {
 		s.out.Buf = s.out.Buf[:0]
 		s.closing = true
 	}
+	if s.touched&command.PubSubFlag != 0 {
+		s.awaitOtherNodes()
+	}
 	s.wrote, s.touched = false, 0
 	s.flush()
 }

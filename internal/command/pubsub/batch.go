@@ -36,12 +36,12 @@ func (h *Held) Size() int {
 // EndBatch.
 func (b *Broker) Hold(batch *Batch, m Message) (h Held, receivers int) {
 	if m.Shard {
-		receivers = b.Listeners(true, m.Channel)
+		receivers = b.Listeners(m)
 	} else {
-		h.to = b.choose(batch, m.Channel, m.Event)
+		h.to = b.choose(batch, m.Channel, m.audience())
 		receivers = len(h.to)
 	}
-	if receivers > 0 || m.Forward {
+	if receivers > 0 || m.Forward || m.Wanted {
 		h.Message = m
 		h.Channel, h.Text = slices.Clone(m.Channel), slices.Clone(m.Text)
 	}
@@ -49,7 +49,7 @@ func (b *Broker) Hold(batch *Batch, m Message) (h Held, receivers int) {
 }
 
 // choose returns who listens to a channel now.
-func (b *Broker) choose(batch *Batch, channel []byte, event bool) (to []receiver) {
+func (b *Broker) choose(batch *Batch, channel []byte, who audience) (to []receiver) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	direct := b.listeners[Channel][string(channel)]
@@ -65,7 +65,7 @@ func (b *Broker) choose(batch *Batch, channel []byte, event bool) (to []receiver
 			}
 		}
 	}
-	to = slices.DeleteFunc(to, func(r receiver) bool { return !r.s.hears(event) })
+	to = slices.DeleteFunc(to, func(r receiver) bool { return !r.s.hears(who) })
 	if len(to) > 0 && batch.sent == nil {
 		batch.sent = make(chan struct{})
 		b.openMu.Lock()
@@ -82,8 +82,9 @@ func (b *Broker) choose(batch *Batch, channel []byte, event bool) (to []receiver
 func (b *Broker) SendHeld(h *Held) {
 	if h.Shard {
 		b.Send(h.Message)
-	} else if b.deliverHeld(h); h.Forward {
-		b.Forward(false, h.Channel, h.Text)
+	} else {
+		b.deliverHeld(h)
+		b.passOn(h.Message)
 	}
 }
 

@@ -2,7 +2,7 @@
 // each connection has one Subscriber. The engine decides when a message may be sent: at once, at the
 // end of a transaction (Batch), or when a write is confirmed.
 //
-// Read broker.go, subscriber.go, batch.go, commands.go, relay.go.
+// Read broker.go, subscriber.go, batch.go, commands.go, cluster.go, relay.go.
 package pubsub
 
 import (
@@ -19,6 +19,8 @@ type Broker struct {
 	// Forward, when set, carries a message to the other nodes of a cluster. Set it before the
 	// first client connects.
 	Forward func(shard bool, channel, text []byte)
+	// Cluster is set together with Forward.
+	Cluster Cluster
 	// Sent, when set, is told how many bytes a message on a shard channel has taken.
 	Sent func(channel []byte, bytes int)
 	// Publishing is held while a client's message is delivered and passed to replicas and other
@@ -26,7 +28,8 @@ type Broker struct {
 	Publishing sync.Mutex
 
 	mu        sync.RWMutex
-	listeners [kinds]map[string]map[*Subscriber]struct{}
+	listeners [Kinds]map[string]map[*Subscriber]struct{}
+	changed   func(kind Kind, name string, proxied bool, change int) // see Watch
 
 	// order is held while a message is delivered, so that all subscribers see all messages in
 	// the same order. It is taken under mu.
@@ -44,7 +47,7 @@ const (
 	Channel Kind = iota
 	Pattern
 	Shard
-	kinds
+	Kinds // their number
 )
 
 // Message is a published message or a keyspace event.
@@ -53,25 +56,38 @@ type Message struct {
 	Shard         bool
 	Event         bool // a keyspace event
 	Forward       bool // it goes to the other nodes too
+	Wanted        bool // it goes to their proxy ports, at least
+	Repeated      bool // it is a shard message or an event that another node has sent first
 }
 
 // Send delivers a message, forwards it if it says so, and returns how many local subscribers
 // got it.
 func (b *Broker) Send(m Message) int {
-	n := b.deliver(m.Shard, m.Shard || m.Event, m.Channel, m.Text)
-	if m.Forward {
-		b.Forward(m.Shard, m.Channel, m.Text)
-	}
+	n := b.deliver(m.Shard, m.audience(), m.Channel, m.Text)
+	b.passOn(m)
 	return n
 }
 
-// Deliver sends a message to this node's subscribers and returns how many got it. Any
-// goroutine may call it, holding any locks but leaf ones.
-func (b *Broker) Deliver(shard bool, channel, text []byte) int {
-	return b.deliver(shard, shard, channel, text)
+func (b *Broker) passOn(m Message) {
+	if m.Forward {
+		b.Forward(m.Shard, m.Channel, m.Text)
+	}
+	if b.Cluster != nil && (m.Forward || m.Wanted) {
+		b.Cluster.Send(m)
+	}
 }
 
-func (b *Broker) deliver(shard, inShard bool, channel, text []byte) int {
+// Deliver sends a message from the bus to this node's subscribers and returns how many got it. Any
+// goroutine may call it, holding any locks but leaf ones.
+func (b *Broker) Deliver(from [40]byte, shard bool, channel, text []byte) int {
+	who := (&Message{Repeated: shard}).audience()
+	if b.Cluster != nil && b.Cluster.Carries(from) {
+		who &^= 1 << Proxied
+	}
+	return b.deliver(shard, who, channel, text)
+}
+
+func (b *Broker) deliver(shard bool, who audience, channel, text []byte) int {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	word, direct := "message", b.listeners[Channel][string(channel)]
@@ -87,7 +103,7 @@ func (b *Broker) deliver(shard, inShard bool, channel, text []byte) int {
 	turn.next()
 	n, bytes := 0, 0
 	for s := range direct {
-		if s.hears(inShard) {
+		if s.hears(who) {
 			bytes += turn.push(s, word, nil, channel, text)
 			n++
 		}
@@ -102,7 +118,7 @@ func (b *Broker) deliver(shard, inShard bool, channel, text []byte) int {
 		if glob.Match([]byte(pattern), channel, false) {
 			turn.next()
 			for s := range subs {
-				if s.hears(inShard) {
+				if s.hears(who) {
 					turn.push(s, "pmessage", []byte(pattern), channel, text)
 					n++
 				}
@@ -133,22 +149,18 @@ func (b *Broker) DeliverEach(channel []byte, text func(Conn) []byte) {
 	}
 }
 
-// Listeners returns how many subscribers Deliver would reach.
-func (b *Broker) Listeners(shard bool, channel []byte) int { return b.count(shard, shard, channel) }
-
-// EventListeners returns how many subscribers a keyspace event would reach.
-func (b *Broker) EventListeners(channel []byte) int { return b.count(false, true, channel) }
-
-func (b *Broker) count(shard, inShard bool, channel []byte) int {
+// Listeners returns how many of this node's subscribers Send would reach.
+func (b *Broker) Listeners(m Message) int {
+	shard, channel, who := m.Shard, m.Channel, m.audience()
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if shard {
-		return hearing(b.listeners[Shard][string(channel)], true)
+		return hearing(b.listeners[Shard][string(channel)], who)
 	}
-	n := hearing(b.listeners[Channel][string(channel)], inShard)
+	n := hearing(b.listeners[Channel][string(channel)], who)
 	for pattern, subs := range b.listeners[Pattern] {
 		if glob.Match([]byte(pattern), channel, false) {
-			n += hearing(subs, inShard)
+			n += hearing(subs, who)
 		}
 	}
 	return n
@@ -165,10 +177,14 @@ func (b *Broker) Counts() (channels, patterns, shard int) {
 func (b *Broker) Each(visit func(c Conn, kind Kind, name string)) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
+	b.each(func(s *Subscriber, kind Kind, name string) { visit(s.conn, kind, name) })
+}
+
+func (b *Broker) each(visit func(*Subscriber, Kind, string)) {
 	for kind, byName := range b.listeners {
 		for name, subs := range byName {
 			for s := range subs {
-				visit(s.conn, Kind(kind), name)
+				visit(s, Kind(kind), name)
 			}
 		}
 	}

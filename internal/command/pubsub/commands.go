@@ -93,7 +93,8 @@ func confirm(w *resp.Writer, word string, name []byte, count int) {
 }
 
 func publish(c *command.Ctx, s *Subscriber, kind Kind) {
-	c.Int(int64(s.conn.Publish(kind == Shard, c.Arg(1), c.Arg(2))))
+	others := s.Elsewhere(Message{Shard: kind == Shard, Channel: c.Arg(1)}) // first, because one may leave once it has the message
+	c.Int(int64(others + s.conn.Publish(kind == Shard, c.Arg(1), c.Arg(2))))
 }
 
 func listChannels(c *command.Ctx, s *Subscriber, kind Kind) {
@@ -101,10 +102,7 @@ func listChannels(c *command.Ctx, s *Subscriber, kind Kind) {
 		c.Error(c.BadSubcommand())
 		return
 	}
-	b := s.broker
-	b.mu.RLock()
-	names := slices.Sorted(maps.Keys(b.listeners[kind]))
-	b.mu.RUnlock()
+	names := s.allNames(kind)
 	mark, n := c.Defer(), 0
 	for _, name := range names {
 		if len(c.Argv) == 2 || glob.Match(c.Arg(2), []byte(name), false) {
@@ -122,11 +120,34 @@ func countSubscribers(c *command.Ctx, s *Subscriber, kind Kind) {
 	c.Array(2 * (len(c.Argv) - 2))
 	for _, name := range c.Argv[2:] {
 		c.Bulk(name)
-		c.Int(int64(hearing(b.listeners[kind][string(name)], kind == Shard)))
+		n := hearing(b.listeners[kind][string(name)], 1<<Direct|1<<Proxied)
+		if s.seesCluster() {
+			n += b.Cluster.Subscribers(kind, name)
+		} else if kind == Shard && b.Cluster != nil && !s.conn.AtProxyPort() {
+			n += s.Elsewhere(Message{Shard: true, Channel: name})
+		}
+		c.Int(int64(n))
 	}
 }
 
+// allNames returns the names that have subscribers, sorted.
+func (s *Subscriber) allNames(kind Kind) (names []string) {
+	b := s.broker
+	if s.seesCluster() {
+		names = b.Cluster.Names(kind)
+	}
+	b.mu.RLock()
+	names = slices.AppendSeq(names, maps.Keys(b.listeners[kind]))
+	b.mu.RUnlock()
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 func countNames(c *command.Ctx, s *Subscriber, kind Kind) {
+	if s.seesCluster() {
+		c.Int(int64(len(s.allNames(kind))))
+		return
+	}
 	s.broker.mu.RLock()
 	defer s.broker.mu.RUnlock()
 	c.Int(int64(len(s.broker.listeners[kind])))

@@ -1,27 +1,37 @@
 package pubsub
 
-// In a cluster, a published message reaches every node, but keyspace events and shard messages stay in
-// their shard. A client of the proxy port gets these two kinds through a subscriber at each primary.
-
 // Role says which messages a Subscriber gets from its own broker.
 type Role uint8
 
 // The roles.
 const (
-	Direct  Role = iota // all
-	Proxied             // those that reach every node; the others come by Relay
-	Feed                // the others, for a Proxied subscriber
+	Direct  Role = iota // at an ordinary port
+	Proxied             // at the proxy port; it gets the messages of other nodes through Cluster
+	Feed                // it fetches keyspace events and shard messages for a Proxied subscriber, if one of the two nodes is of release 0.4.0
 )
 
 // SetRole sets the role, before the first subscription.
 func (s *Subscriber) SetRole(r Role) { s.role = r }
 
-func (s *Subscriber) hears(inShard bool) bool { return s.role == Direct || inShard == (s.role == Feed) }
+// audience is a set of roles.
+type audience uint8
+
+func (m *Message) audience() audience {
+	switch {
+	case m.Repeated:
+		return 1<<Direct | 1<<Feed
+	case m.Shard || m.Event:
+		return 1<<Direct | 1<<Proxied | 1<<Feed
+	}
+	return 1<<Direct | 1<<Proxied
+}
+
+func (s *Subscriber) hears(who audience) bool { return who&(1<<s.role) != 0 }
 
 // hearing returns how many of the subscribers get a message.
-func hearing(subs map[*Subscriber]struct{}, inShard bool) (n int) {
+func hearing(subs map[*Subscriber]struct{}, who audience) (n int) {
 	for s := range subs {
-		if s.hears(inShard) {
+		if s.hears(who) {
 			n++
 		}
 	}
@@ -54,7 +64,7 @@ func (s *Subscriber) Relay(kind Kind, name, channel, text []byte) {
 	b.order.Lock()
 	defer b.order.end()
 	b.order.next()
-	b.order.push(s, [kinds]string{"message", "pmessage", "smessage"}[kind], name, channel, text)
+	b.order.push(s, [Kinds]string{"message", "pmessage", "smessage"}[kind], name, channel, text)
 }
 
 // Patterns returns the patterns that have subscribers.

@@ -5,9 +5,10 @@ import "sync/atomic"
 // Conn is a client connection, as this package needs it.
 type Conn interface {
 	// Push sends b outside of the order of replies. It does not keep b, and never blocks. Any
-	// goroutine may call Push and RESP3; the other methods are called by the client's commands.
+	// goroutine may call Push, RESP3 and Kill; the other methods are called by the client's commands.
 	Push(b []byte)
 	RESP3() bool
+	Kill()
 
 	// Publish sends a message as soon as that is allowed, and returns the number of its receivers.
 	Publish(shard bool, channel, text []byte) int
@@ -22,6 +23,8 @@ type Conn interface {
 	AfterChange()
 	// InTransaction reports whether the command holds the locks of a transaction, and so cannot wait.
 	InTransaction() bool
+	// AtProxyPort reports whether the command comes from the proxy port of some node.
+	AtProxyPort() bool
 }
 
 // Subscriber holds the subscriptions of one connection. Only the connection's goroutine changes
@@ -29,10 +32,12 @@ type Conn interface {
 type Subscriber struct {
 	broker  *Broker
 	conn    Conn
-	names   [kinds]map[string]struct{}
+	names   [Kinds]map[string]struct{}
 	bytes   atomic.Int64
 	role    Role
 	leaving bool // it waits for the batches of a subscription that has ended; under the broker's lock
+
+	confirmed bool // see Confirm; under the broker's lock
 }
 
 // subscriptionBytes is roughly what a subscription takes in three maps, besides its name.
@@ -105,6 +110,7 @@ func (s *Subscriber) join(kind Kind, name string) int {
 	}
 	if _, listed := subs[s]; !listed {
 		subs[s] = struct{}{}
+		s.report(kind, name, 1)
 		s.bytes.Add(int64(len(name) + subscriptionBytes))
 	}
 	return s.count(kind)
@@ -141,6 +147,7 @@ func (s *Subscriber) unlist(kind Kind, name string) {
 	byName := s.broker.listeners[kind]
 	if _, ok := byName[name][s]; ok {
 		delete(byName[name], s)
+		s.report(kind, name, -1)
 		s.bytes.Add(-int64(len(name) + subscriptionBytes))
 	}
 	if len(byName[name]) == 0 {

@@ -1,0 +1,89 @@
+package courier
+
+import (
+	"errors"
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// hear takes the header of a peer's batch or answer, and reports whether it has dropped messages. The caller holds mu.
+func (c *Courier) hear(p *peer, h header) (gap bool) {
+	if h.session != p.told.session {
+		p.informed, p.late = p.informed && p.told.session == "", true // one that has restarted knows nothing
+		p.told, p.interest, p.known, p.mute = header{session: h.session}, interest{}, false, false
+	}
+	gap, p.told.gaps = h.gaps > p.told.gaps, max(h.gaps, p.told.gaps)
+	if p.owed || !p.informed {
+		c.ping(p)
+	}
+	p.heard, p.behind, p.owed, p.lost, p.gone = time.Now(), p.node == nil, false, false, h.leaving
+	return gap
+}
+
+// acknowledged takes the answer to a batch. whole is that of the batch.
+func (c *Courier) acknowledged(p *peer, h header, whole bool) {
+	p.receiving.Lock()
+	defer p.receiving.Unlock()
+	c.mu.Lock()
+	gap := c.hear(p, h)
+	if whole {
+		gap, p.late = gap || p.late && h.skipped, p.late && !p.informed
+	}
+	if c.mu.Unlock(); gap {
+		c.disconnect(false, "messages of another node were dropped")
+	}
+}
+
+// receive takes a batch, and returns the answer once the subscribers have its messages.
+func (c *Courier) receive(args [][]byte) (answer header, err error) {
+	from, h, b, err := decode(args)
+	if err != nil {
+		return answer, err
+	}
+	c.Start()
+	c.lock()
+	p := c.find(from)
+	if c.mu.Unlock(); p == nil {
+		return answer, errors.New("the sender is not known")
+	}
+	p.receiving.Lock()
+	defer p.receiving.Unlock()
+
+	c.mu.Lock()
+	gap := c.hear(p, h)
+	if h.batch <= p.told.batch { // it was sent again, or has been given up
+		b = batch{}
+	}
+	// After a stall the senders have stopped waiting, so their batches may be in any order.
+	gap = gap || len(b.messages) > 0 && time.Since(c.ticked) > patience
+	if p.told.batch, answer = max(p.told.batch, h.batch), p.own; b.whole {
+		p.interest, p.known = interest{}, true
+		c.progress.Broadcast()
+	}
+	err = eachCount(b.counts, p.interest.set)
+	if c.mu.Unlock(); gap {
+		c.disconnect(false, "messages of another node were dropped")
+	}
+	return answer, errors.Join(err, eachMessage(b.messages, c.o.Broker.DeliverProxied))
+}
+
+// Spec returns the subcommand of CLUSTER. c is nil in standalone mode.
+func Spec(c *Courier) *command.Spec {
+	return &command.Spec{Name: "deliver", Group: command.Cluster, Since: "8.0.0", Arity: -5,
+		Flags: command.Session | command.NoScript | command.NoMulti | command.Loading | command.Stale | command.AllowBusy | command.AllowPaused |
+			command.SkipMonitor | command.SkipSlowlog | command.Peers | command.Internal,
+		Complexity: "O(N) with the messages and their subscribers.", Summary: "Used between nodes for the subscribers of the proxy port.",
+		Run: func(ctx *command.Ctx) {
+			if c == nil {
+				ctx.Error(command.ErrNoCluster)
+			} else if !engine.SessionOf(ctx).IsInternal() {
+				ctx.Error("ERR This command is only allowed for other nodes")
+			} else if answer, err := c.receive(ctx.Argv[2:]); err != nil {
+				ctx.Error("ERR " + err.Error())
+			} else {
+				ctx.BulkString(answer.String())
+			}
+		}}
+}

@@ -1,0 +1,93 @@
+package courier
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+const (
+	tick       = 100 * time.Millisecond
+	probeEvery = 500 * time.Millisecond
+)
+
+// watch asks the nodes that are behind or silent, and disconnects subscribers if it cannot tell whether they miss messages.
+func (c *Courier) watch() {
+	ticks := time.NewTicker(tick)
+	defer ticks.Stop()
+	var w watcher
+	for {
+		select {
+		case <-c.ctx.Done():
+			return
+		case <-ticks.C:
+		}
+		c.lock()
+		why, onlyEvents := w.check(c, time.Now())
+		c.progress.Broadcast()
+		if c.mu.Unlock(); why != "" {
+			c.disconnect(onlyEvents, why)
+		}
+	}
+}
+
+// watcher is what watch remembers between ticks.
+type watcher struct {
+	last    time.Time
+	older   bool                    // the cluster has a node of 0.4.0
+	member  bool                    // the node has known others
+	serving map[model.NodeID]string // the sessions of the primaries that have slots
+}
+
+// check returns why subscribers must be disconnected, or "". The caller holds mu.
+func (w *watcher) check(c *Courier, now time.Time) (why string, onlyEvents bool) {
+	stalled := now.Sub(w.last) > patience
+	if w.last = now; !stalled { // so that the batches which have waited during a stall still notice it
+		c.ticked = now
+	}
+	limit, reached, failed := max(c.o.NodeTimeout(), 2*patience), len(c.peers) < len(c.view.Nodes)-1, false
+	if w.serving == nil {
+		w.serving = map[model.NodeID]string{}
+	}
+	for _, p := range c.peers {
+		if c.proxied == 0 || p.gone || stalled {
+			p.heard = now
+		}
+		// A node with subscribers is asked too, so that they are no longer counted when it has died.
+		due := p.owed && !p.gone || (c.proxied > 0 || !p.interest.empty()) && now.Sub(p.asked) > limit/4
+		if (due || !p.node.Answers && !p.behind && p.known) && now.Sub(p.asked) > probeEvery {
+			c.ping(p)
+		}
+		if !p.lost && now.Sub(p.heard) > limit {
+			if p.lost = true; p.node.Catalog { // otherwise it has been away since this node started
+				why = "node " + p.id.String() + " does not answer"
+			}
+		}
+		reached = reached || !p.lost
+
+		session, served := w.serving[p.id]
+		if delete(w.serving, p.id); !p.node.Slots.Empty() {
+			if failed = failed || served && (p.gone || session != p.told.session); !p.gone && p.known {
+				w.serving[p.id] = p.told.session
+			}
+		}
+	}
+	w.member = w.member || len(c.view.Nodes) > 1
+	wasOlder := w.older
+	switch w.older = c.view.HasOlderSkein(); {
+	case c.proxied == 0:
+	case w.older && !wasOlder:
+		return "a node of an older release has joined", false
+	case w.member && !reached && c.view.Mine.Empty():
+		return "this node has been removed from its cluster, or is cut off", false
+	case why == "" && failed:
+		return "a primary has stopped, perhaps before it sent all keyspace events", true
+	}
+	return why, false
+}
+
+func (c *Courier) disconnect(onlyEvents bool, why string) {
+	if n := c.o.Broker.DisconnectProxied(onlyEvents); n > 0 {
+		c.o.Log.Warn("Subscribers at the proxy port were disconnected, because they may have missed messages", "clients", n, "cause", why)
+	}
+}
