@@ -26,6 +26,8 @@ type Env struct {
 	ReplyLimit, SubscriberReplyLimit atomic.Int64
 	// ContainerRoom is how many bytes the memory limit of the container leaves for data, 0: no limit.
 	ContainerRoom atomic.Int64
+	// Transient is how many bytes of the heap will be freed without deleting keys, so that none is evicted for them.
+	Transient atomic.Int64
 	// Headroom returns how many more bytes the process can take at once before it reaches the limit of its
 	// container. It must be set if ContainerRoom is.
 	Headroom func() int64

@@ -202,8 +202,8 @@ func TestSearchCursorsCountAsMemory(t *testing.T) {
 		t.Helper()
 		proc.Wait(t, proc.Patience, "used_memory", func() string { return want(fmt.Sprint(n.InfoInt("memory", "used_memory") > before+8<<20), counted) })
 	}
-	const open = "FT.AGGREGATE i * LOAD 1 t WITHCURSOR COUNT 1"
-	cursor := n.Must("FT.AGGREGATE", "i", "*", "LOAD", 1, "t", "WITHCURSOR", "COUNT", 1).([]any)[1]
+	const open = "FT.AGGREGATE i * LOAD 1 t LIMIT 0 120 WITHCURSOR COUNT 1"
+	cursor := n.Must("FT.AGGREGATE", "i", "*", "LOAD", 1, "t", "LIMIT", 0, 120, "WITHCURSOR", "COUNT", 1).([]any)[1]
 	awaitCounted("true")
 	sayTo(t, n, open, "OOM", fmt.Sprint("FT.CURSOR DEL i ", cursor), "OK", open+" MAXIDLE 1", "xxx", "DBSIZE", "120")
 	awaitCounted("false")

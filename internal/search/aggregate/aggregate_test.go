@@ -3,6 +3,7 @@ package aggregate
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -113,7 +114,7 @@ func TestPipelines(t *testing.T) {
 	}
 }
 
-// However the documents are spread over shards, the rows are those of one server, in order and to the last bit.
+// However the documents are spread over shards and pages, the rows are those of one server, in order and to the last bit.
 func TestShardsEqualOneServer(t *testing.T) {
 	def, limits := newFixture(t).def, Limits{Bytes: maxBytes}
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -141,7 +142,14 @@ func TestShardsEqualOneServer(t *testing.T) {
 		}
 		var parts []Partial
 		for _, in := range shards {
-			parts = append(parts, must(p.Partial(in, limits)))
+			rnd.Shuffle(len(in), func(i, j int) { in[i], in[j] = in[j], in[i] })
+			stream := p.NewStream(limits)
+			for page := range slices.Chunk(in, 1+rnd.IntN(8)) {
+				if must(0, stream.Add(page)); rnd.IntN(2) == 0 {
+					stream.fold()
+				}
+			}
+			parts = append(parts, must(stream.End()))
 		}
 		if got, want := fmt.Sprint(p.Finish(parts, limits)), fmt.Sprint(p.Run(all, limits)); got != want || !p.Splits() {
 			t.Fatalf("%s:\ngot  %s\nwant %s", command, got, want)

@@ -51,11 +51,7 @@ func (g *grouping) addColumn(name string) {
 }
 
 func (g *grouping) run(e *execution) {
-	states := make([]State, 1)
-	g.finish(e, g.collect(e), func(reducer int, members []*Row) []State {
-		states[0] = g.reducers[reducer].summarize(e, members)
-		return states
-	})
+	g.finish(e, g.collect(e), func(reducer int, members []*Row) State { return g.reducers[reducer].summarize(e, members) })
 }
 
 // summarize is a shard's half of run. It leaves a row for each group, with the keys and the states of the reducers.
@@ -71,19 +67,24 @@ func (g *grouping) summarize(e *execution) {
 	}
 }
 
-// combine is the other half, for the rows of all shards.
-func (g *grouping) combine(e *execution) {
+// regroup groups rows that summarize has made.
+func (g *grouping) regroup(e *execution) []group {
 	table := groupTable{byKey: map[string]int{}}
 	for i := range e.rows {
 		table.add(e, e.rows[i].Cells, &e.rows[i])
 	}
+	return table.groups
+}
+
+// combine is the other half of run, for the rows of all shards.
+func (g *grouping) combine(e *execution) {
 	var states []State
-	g.finish(e, table.groups, func(reducer int, members []*Row) []State {
+	g.finish(e, g.regroup(e), func(reducer int, members []*Row) State {
 		states = states[:0]
 		for _, r := range members {
 			states = append(states, r.States[reducer])
 		}
-		return states
+		return g.reducers[reducer].merge(e, states)
 	})
 }
 
@@ -95,13 +96,13 @@ func (g *grouping) collect(e *execution) []group {
 	return table.groups
 }
 
-func (g *grouping) finish(e *execution, groups []group, states func(reducer int, members []*Row) []State) {
+func (g *grouping) finish(e *execution, groups []group, state func(reducer int, members []*Row) State) {
 	e.rows, e.total = make([]Row, len(groups)), len(groups)
 	for i, group := range groups {
 		cells := e.newCells(&g.out)
 		results := cells[copy(cells, group.keys):]
 		for j, r := range g.reducers {
-			results[j] = r.finish(e, states(j, group.members))
+			results[j] = r.finish(e, state(j, group.members))
 			e.spend(results[j].Bytes())
 		}
 		e.rows[i].Cells = cells

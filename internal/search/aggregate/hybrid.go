@@ -66,8 +66,8 @@ func ParseHybrid(def *schema.Index, arguments [][]byte) (_ *Hybrid, err error) {
 	h.metric = def.Fields[def.Field(v.field)].Vector.Metric
 
 	if p.addScores = true; !p.hasLoad {
-		p.load(keyName, keyName)
-		p.load(scoreName, scoreName)
+		p.load(keyName, keyName, true)
+		p.load(scoreName, scoreName, true)
 	}
 	for side, name := range [...]string{textSide: textAs, vectorSide: v.as} {
 		if name != "" {

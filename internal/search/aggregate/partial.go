@@ -29,7 +29,7 @@ func (o Origin) compare(other Origin) int {
 // Splits reports whether Partial and Finish can replace Run. There is no need if the search itself limits the hits,
 // and no way if scores are relative to the best of all shards.
 func (p *Plan) Splits() bool {
-	return len(p.steps) > 0 && p.Limit < 0 && p.Query.KNN == nil && p.Scorer != index.BM25StdNorm
+	return (len(p.steps) > 0 || p.Cursor) && p.Limit < 0 && p.Query.KNN == nil && p.Scorer != index.BM25StdNorm
 }
 
 // split returns the leading steps that look at one row at a time, the next step or nil, and the others.
@@ -47,11 +47,11 @@ func (p *Plan) Partial(in []Input, limits Limits) (part Partial, err error) {
 	defer query.Catch(&err)
 	leading, next, _ := p.split()
 	e := p.begin(in, limits)
+	defer e.release()
 	e.run(leading)
 	switch next := next.(type) {
 	case *arrangement:
-		best := arrangement{keys: next.keys, count: next.offset + next.count}
-		best.run(e)
+		next.best().run(e)
 	case *grouping:
 		next.summarize(e)
 	}
@@ -70,11 +70,11 @@ func (p *Plan) Finish(parts []Partial, limits Limits) (rows [][]Pair, total int,
 		e.total, e.rows = e.total+part.Total, append(e.rows, part.Rows...)
 	}
 	for _, r := range e.rows {
-		if e.spend(list(r.Cells).Bytes()); len(r.Cells) != cells || len(r.States) != states {
+		if e.spend(96); len(r.Cells) != cells || len(r.States) != states {
 			query.Fail("A shard has sent rows that do not fit the aggregation")
 		}
 	}
-	e.rows = sortStable(e, e.rows, func(a, b *Row) int { return a.compare(b.Origin) })
+	e.sortByOrigin()
 	switch next := next.(type) {
 	case *arrangement:
 		next.run(e)

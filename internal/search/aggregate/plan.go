@@ -2,7 +2,7 @@
 // arguments. The caller runs the plan's query on all shards, loads the fields that the plan names, and
 // passes them to Run. In a cluster, each shard can run Partial instead, and one node Finish.
 //
-// Read plan.go, run.go, group.go, reducers.go, sums.go, partial.go and hybrid.go.
+// Read plan.go, run.go, group.go, reducers.go, sums.go, partial.go, stream.go and hybrid.go.
 package aggregate
 
 import (
@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/search/index"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
+	"github.com/skeindb/skein/internal/search/text"
 )
 
 const (
@@ -36,21 +37,54 @@ type Plan struct {
 	Dialect                int
 	TimeoutMs              int // -1 if not given
 	Cursor                 bool
-	CursorCount, MaxIdleMs int // 0 if not given
+	CursorCount, MaxIdleMs int      // 0 if not given
+	Pageable               bool     // the caller lets a Stream keep only the keys of a cursor's rows
+	Page                   [][]byte // the keys that follow PageOption
 
 	first, last *layout
 	sources     []source
 	steps       []step
+	filters     bool
 }
+
+// PageOption is followed by a count and keys. A node adds it to the command of a cursor to read the rows of these keys.
+const PageOption = "_PAGE"
 
 // A Load is a value to read from each document.
 type Load struct {
 	Path  string // a field of the hash, or a JSONPath
 	Field int    // the position in the definition, or -1
+
+	column  int  // -1 once APPLY has replaced the value
+	indexed bool // the index has the same value
+}
+
+// IndexedLoads returns the fields of Loads if the index has all their values, and otherwise nil.
+func (p *Plan) IndexedLoads() (fields []int) {
+	for _, l := range p.Loads {
+		if fields = append(fields, l.Field); !l.indexed || p.LoadAll {
+			return nil
+		}
+	}
+	return fields
+}
+
+// ShowArrays repeats Loads, for the arrays of all values that dialect 3 replies with. Steps work on the first values.
+func (p *Plan) ShowArrays() {
+	p.first.shown = map[int]int{}
+	for _, l := range p.Loads {
+		if i, column := len(p.Loads), len(p.first.names); l.column >= 0 && p.last == p.first {
+			p.Loads, p.first.names, p.first.shown[l.column] = append(p.Loads, l), append(p.first.names, ""), column
+			p.sources = append(p.sources, source{column, func(in *Input) expr.Value { return in.Values[i] }})
+		}
+	}
 }
 
 // A layout names the columns of rows. Each GROUPBY begins a new one.
-type layout struct{ names []string }
+type layout struct {
+	names []string
+	shown map[int]int // the last columns, by those in whose place replies show them
+}
 
 func (l *layout) column(name string) int {
 	if i := slices.Index(l.names, name); i >= 0 {
@@ -126,9 +160,10 @@ func (p *planner) readOptions(command string) {
 		case p.accept("APPLY"):
 			src := p.next("APPLY")
 			name := p.alias("AS", src)
-			p.later(func() { p.steps = append(p.steps, apply(p.compile(src), p.last.column(name))) })
+			p.later(func() { p.addApply(p.compile(src), p.last.column(name)) })
 		case p.accept("FILTER"):
 			src := p.next("FILTER")
+			p.filters = true
 			p.later(func() { p.steps = append(p.steps, filter(p.compile(src))) })
 		case p.accept("GROUPBY"):
 			p.readGroupBy()
@@ -143,6 +178,8 @@ func (p *planner) readOptions(command string) {
 			p.CursorCount = p.count("COUNT")
 		case p.Cursor && p.accept("MAXIDLE"):
 			p.MaxIdleMs = p.count("MAXIDLE")
+		case p.Cursor && p.accept(PageOption):
+			p.Page = p.counted(PageOption)
 		case p.accept("TIMEOUT"):
 			p.TimeoutMs = p.count("TIMEOUT")
 		case p.accept("PARAMS"):
@@ -173,6 +210,15 @@ func (p *planner) readOptions(command string) {
 	}
 }
 
+func (p *planner) addApply(x *expr.Expr, column int) {
+	p.steps = append(p.steps, apply(x, column))
+	for i := range p.Loads {
+		if p.Loads[i].column == column {
+			p.Loads[i].column = -1
+		}
+	}
+}
+
 func (p *planner) readParams() {
 	a := p.counted("PARAMS")
 	if len(a)%2 != 0 || p.options.Params != nil {
@@ -200,7 +246,7 @@ func (p *planner) readLoad() {
 		for a.more() {
 			name := a.property("LOAD")
 			if as := a.alias("AS", name); !slices.Contains(p.first.names, as) {
-				p.load(name, as)
+				p.load(name, as, true)
 			}
 		}
 	})
@@ -214,8 +260,9 @@ func (p *planner) addSource(name string, get func(*Input) expr.Value) int {
 	return column
 }
 
-// load adds a column for an attribute, or for any field or path of the documents.
-func (p *planner) load(name, as string) (column int) {
+// load adds a column for an attribute, or for any field or path of the documents. Unless LOAD names it, a SORTABLE
+// attribute of a hash has the value by which it is sorted, as in RediSearch.
+func (p *planner) load(name, as string, named bool) (column int) {
 	if as != name {
 		p.renamed = append(p.renamed, as)
 	}
@@ -225,12 +272,20 @@ func (p *planner) load(name, as string) (column int) {
 	case name == scoreName && p.addScores:
 		return p.addSource(as, score)
 	}
-	l, i := Load{name, p.def.Field(name)}, len(p.Loads)
+	l, i, lower := Load{Path: name, Field: p.def.Field(name), column: p.first.column(as)}, len(p.Loads), false
 	if l.Field >= 0 {
-		l.Path = p.def.Fields[l.Field].Path
+		f := &p.def.Fields[l.Field]
+		normalized := !p.def.JSON && f.Sortable && f.Type != schema.Numeric && !f.Unnormalized && !f.CaseSensitive
+		lower = normalized && !named && !p.LoadAll
+		l.Path, l.indexed = f.Path, !p.def.JSON && index.CanSort(f) && lower == normalized
 	}
 	p.Loads = append(p.Loads, l)
-	return p.addSource(as, func(in *Input) expr.Value { return p.typed(l.Field, in.Values[i]) })
+	return p.addSource(as, func(in *Input) expr.Value {
+		if v := in.Values[i]; lower && v.Kind == expr.String {
+			return expr.Str(string(text.AppendLower(make([]byte, 0, 64), []byte(v.Str))))
+		}
+		return p.typed(l.Field, in.Values[i])
+	})
 }
 
 // typed converts the text of a NUMERIC field.
@@ -255,7 +310,7 @@ func (p *planner) resolve(name string, inExpression bool) int {
 		query.Fail("Property `%.64s` not loaded nor in pipeline", name)
 	case name == keyName, name == scoreName && p.addScores,
 		field >= 0 && (!p.LoadAll || !inExpression || p.def.Fields[field].Sortable):
-		return p.load(name, name)
+		return p.load(name, name, false)
 	case field >= 0 && p.def.JSON:
 		query.Fail("Property `%.64s` not loaded nor in pipeline", name)
 	case !p.LoadAll:
@@ -290,6 +345,9 @@ func (p *planner) arrangement() *arrangement {
 	}
 	return p.arranging
 }
+
+// CountsMatches reports whether the total is that of the search, because the search has applied a limit and no later step counts rows.
+func (p *Plan) CountsMatches() bool { return p.Limit >= 0 && !p.filters && p.last == p.first }
 
 // pushDown leaves the work of a first step to the shards, so that they load only the rows that it keeps.
 func (p *planner) pushDown(a *arrangement) {

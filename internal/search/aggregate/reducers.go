@@ -11,10 +11,11 @@ import (
 )
 
 // A reducer computes a value from the rows of a group. summarize gets those of one shard, at least one and in order.
-// finish gets the states of all shards that have some.
+// merge makes one state of several, and finish the result of that.
 type reducer struct {
 	summarize func(e *execution, rows []*Row) State
-	finish    func(e *execution, states []State) expr.Value
+	merge     func(e *execution, states []State) State
+	finish    func(e *execution, s State) expr.Value
 }
 
 // A State is what a reducer needs to know about some rows. Each reducer uses only a part of it.
@@ -53,7 +54,8 @@ func (p *planner) reducer(function string, a *args) reducer {
 	case "COUNT":
 		return reducer{
 			func(_ *execution, rows []*Row) State { return State{Count: len(rows)} },
-			func(_ *execution, states []State) expr.Value { return expr.Num(count(states)) },
+			mergeSums,
+			func(_ *execution, s State) expr.Value { return expr.Num(float64(s.Count)) },
 		}
 	case "SUM":
 		return ofSums(column(), false, math.NaN(), sum)
@@ -151,11 +153,11 @@ func ofSums(column int, withSquares bool, ifNone float64, f func(*execution, []S
 	return reducer{func(e *execution, rows []*Row) (s State) {
 		s.Count = e.eachNumber(rows, column, func(x float64) { s.add(x, withSquares) })
 		return s
-	}, func(e *execution, states []State) expr.Value {
-		if count(states) == 0 {
+	}, mergeSums, func(e *execution, s State) expr.Value {
+		if s.Count == 0 {
 			return expr.Num(ifNone)
 		}
-		return expr.Num(f(e, states))
+		return expr.Num(f(e, []State{s}))
 	}}
 }
 
@@ -164,12 +166,14 @@ func extreme(column int, ifNone float64, pick func(x, y float64) float64) reduce
 		best := ifNone
 		e.eachNumber(rows, column, func(x float64) { best = pick(best, x) })
 		return State{Tallies: []Tally{{Number: best}}}
-	}, func(_ *execution, states []State) expr.Value {
+	}, func(_ *execution, states []State) State {
 		best := ifNone
 		for _, t := range allTallies(states) {
 			best = pick(best, t.Number)
 		}
-		return expr.Num(best)
+		return State{Tallies: []Tally{{Number: best}}}
+	}, func(_ *execution, s State) expr.Value {
+		return expr.Num(s.Tallies[0].Number)
 	}}
 }
 
@@ -185,9 +189,17 @@ func quantile(column int, q float64) reducer {
 			s.Tallies[len(s.Tallies)-1].Count++
 		}
 		return s
-	}, func(e *execution, states []State) expr.Value {
-		rank := int(math.Ceil(q * count(states)))
+	}, func(e *execution, states []State) (s State) {
 		for _, t := range sortStable(e, allTallies(states), func(a, b *Tally) int { return cmp.Compare(a.Number, b.Number) }) {
+			if s.Count += t.Count; len(s.Tallies) == 0 || cmp.Less(s.Tallies[len(s.Tallies)-1].Number, t.Number) {
+				s.Tallies = append(s.Tallies, Tally{Number: t.Number})
+			}
+			s.Tallies[len(s.Tallies)-1].Count += t.Count
+		}
+		return s
+	}, func(_ *execution, s State) expr.Value {
+		rank := int(math.Ceil(q * float64(s.Count)))
+		for _, t := range s.Tallies {
 			if rank -= t.Count; rank <= 0 {
 				return expr.Num(t.Number)
 			}
@@ -222,13 +234,15 @@ func ofDistinct(column int, ordered bool, f func([]Item) expr.Value) reducer {
 			}
 		})
 		return s
-	}, func(e *execution, states []State) expr.Value {
+	}, func(e *execution, states []State) State {
 		items := allItems(e, states)
 		if len(states) > 1 {
 			repeated := repeats(e)
 			items = slices.DeleteFunc(items, func(item Item) bool { return repeated(item.Value) })
 		}
-		return f(items)
+		return State{Items: slices.Clone(items)}
+	}, func(_ *execution, s State) expr.Value {
+		return f(s.Items)
 	}}
 }
 
@@ -245,9 +259,11 @@ func sample(column, n int) reducer {
 			}
 		})
 		return State{Items: best(e, items)}
-	}, func(e *execution, states []State) expr.Value {
+	}, func(e *execution, states []State) State {
 		items := allItems(e, states)
-		return listOf(items[:min(n, len(items))])
+		return State{Items: slices.Clone(items[:min(n, len(items))])}
+	}, func(_ *execution, s State) expr.Value {
+		return listOf(s.Items)
 	}}
 }
 
@@ -262,16 +278,18 @@ func firstValue(column int, by *sortKey) reducer {
 			key = first.Cells[by.column]
 		}
 		return State{Items: []Item{{first.Origin, first.Cells[column], key}}}
-	}, func(e *execution, states []State) expr.Value {
+	}, func(e *execution, states []State) State {
 		var first Item
 		for i, item := range allItems(e, states) {
 			if i == 0 || by != nil && by.compare(item.SortKey, first.SortKey) < 0 {
 				first = item
 			}
 		}
-		if first.Value.IsNull() {
+		return State{Items: []Item{first}}
+	}, func(_ *execution, s State) expr.Value {
+		if s.Items[0].Value.IsNull() {
 			return null
 		}
-		return first.Value
+		return s.Items[0].Value
 	}}
 }

@@ -34,10 +34,10 @@ type Row struct {
 // An execution is the state of one Run.
 type execution struct {
 	index.Timer
-	rows   []Row
-	total  int
-	limits Limits
-	bytes  int64
+	rows         []Row
+	total        int
+	limits       Limits
+	bytes, taken int64 // taken from the account
 }
 
 type step interface{ run(*execution) }
@@ -51,6 +51,13 @@ func (s rowStep) run(e *execution) { s(e) }
 type Limits struct {
 	Deadline time.Time // none if zero
 	Bytes    int64     // of the values that it creates; at most maxBytes counts
+	Account  *index.Account
+}
+
+func (l *Limits) check(bytes int64) {
+	if most := min(l.Bytes, maxBytes); bytes > most {
+		query.Fail("Aggregation needs more than %d MB of memory", most>>20)
+	}
 }
 
 const maxBytes = 1 << 30
@@ -61,11 +68,21 @@ func newExecution(limits Limits) *execution {
 
 // spend counts a unit of work that has created values of some size.
 func (e *execution) spend(bytes int) {
-	most := min(e.limits.Bytes, maxBytes)
-	if e.bytes += int64(bytes); e.bytes > most {
-		query.Fail("Aggregation needs more than %d MB of memory", most>>20)
+	if e.bytes += int64(bytes); e.bytes-e.taken > 1<<16 || e.bytes > e.limits.Bytes {
+		e.limits.check(e.bytes)
+		e.limits.Account.Take(e.bytes - e.taken)
+		e.taken = e.bytes
 	}
 	e.Work(bytes)
+}
+
+// release gives back what the execution has taken.
+func (e *execution) release() { e.limits.Account.Add(-e.taken) }
+
+func (in *Input) origin() Origin { return Origin{in.Hit.Score, in.Hit.Key} }
+
+func (e *execution) sortByOrigin() {
+	e.rows = sortStable(e, e.rows, func(a, b *Row) int { return a.compare(b.Origin) })
 }
 
 func (e *execution) newCells(l *layout) []expr.Value {
@@ -86,7 +103,7 @@ func (p *Plan) begin(in []Input, limits Limits) *execution {
 	e := newExecution(limits)
 	e.rows, e.total = make([]Row, len(in)), len(in)
 	for i := range in {
-		e.rows[i] = Row{Origin: Origin{in[i].Hit.Score, in[i].Hit.Key}, Cells: e.newCells(p.first), All: in[i].All}
+		e.rows[i] = Row{Origin: in[i].origin(), Cells: e.newCells(p.first), All: in[i].All}
 		for _, s := range p.sources {
 			e.rows[i].Cells[s.column] = s.get(&in[i])
 		}
@@ -110,7 +127,10 @@ func (p *Plan) output(e *execution) [][]Pair {
 
 func (l *layout) pairs(r Row) []Pair {
 	pairs := make([]Pair, 0, len(r.Cells)+len(r.All))
-	for i, v := range r.Cells {
+	for i, v := range r.Cells[:len(r.Cells)-len(l.shown)] {
+		if column, ok := l.shown[i]; ok {
+			v = r.Cells[column]
+		}
 		if v.Kind != expr.Missing {
 			pairs = append(pairs, Pair{l.names[i], v})
 		}
@@ -173,6 +193,11 @@ func (k sortKey) compare(x, y expr.Value) int {
 		x, y = y, x
 	}
 	return expr.Compare(x, y)
+}
+
+// best returns the step that keeps all rows which a can keep of more.
+func (a *arrangement) best() *arrangement {
+	return &arrangement{keys: a.keys, count: a.offset + a.count}
 }
 
 func (a *arrangement) run(e *execution) {

@@ -31,6 +31,19 @@ func (s *Sums) add(x float64, withSquare bool) {
 	}
 }
 
+func mergeSums(_ *execution, states []State) (all State) {
+	for _, s := range states {
+		all.Count, all.NotFinite, all.Extremes = all.Count+s.Count, all.NotFinite+s.NotFinite, append(all.Extremes, s.Extremes...)
+		for _, x := range s.Terms {
+			all.Terms = expand(all.Terms, x)
+		}
+		for _, x := range s.Squares {
+			all.Squares = expand(all.Squares, x)
+		}
+	}
+	return all
+}
+
 func finite(x float64) bool { return math.Abs(x) <= math.MaxFloat64 }
 
 // expand adds x to an expansion.

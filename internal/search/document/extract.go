@@ -37,7 +37,7 @@ func NewExtractor(def *schema.Index) (x *Extractor, err error) {
 		}
 	}
 	if x = (&Extractor{def: def}); def.Filter != "" {
-		x.filter, err = expr.Compile(def.Filter, func(name string) (int, error) {
+		x.filter, err = expr.CompileCondition(def.Filter, func(name string) (int, error) {
 			if i := slices.Index(x.columns, name); i >= 0 {
 				return i, nil
 			}
@@ -105,7 +105,7 @@ func (x *Extractor) passes(r *reader) (bool, error) {
 		}
 	})
 	if budget < 0 {
-		return false, err
+		return false, errCostlyFilter
 	}
 	return err == nil && v.True(), nil
 }
@@ -172,6 +172,7 @@ type reader struct {
 	clock    command.Ctx // tells package hash the time
 	selector json.Selector
 	err      error
+	typed    bool // see Projection
 
 	doc                      index.Doc
 	path, digits             []byte
@@ -183,7 +184,7 @@ var readers = sync.Pool{New: func() any { return new(reader) }}
 
 func newReader(o *store.Obj, nowMs int64) *reader {
 	r := readers.Get().(*reader)
-	r.o, r.clock.Now, r.err = o, nowMs, nil
+	r.o, r.clock.Now, r.err, r.typed = o, nowMs, nil, false
 	r.digits, r.found, r.strings, r.numbers = r.digits[:0], r.found[:0], r.strings[:0], r.numbers[:0]
 	return r
 }

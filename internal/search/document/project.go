@@ -16,11 +16,13 @@ type Projection struct {
 	All   bool
 	// Arrays makes a JSONPath yield an array of all its values instead of the first, as in dialect 3.
 	Arrays bool
+	Single int  // so many of the first paths yield the first value all the same
+	Typed  bool // numbers and booleans in JSON yield numbers instead of strings
 }
 
 // A Row is a copy of what a Projection selects.
 type Row struct {
-	Values []expr.Value // for each path a string, null or nothing
+	Values []expr.Value // for each path a string, a number, null or nothing
 	All    []string     // names and values in turn
 	Err    error        // why a path could not be followed
 }
@@ -33,18 +35,23 @@ func (p *Projection) Read(o *store.Obj, nowMs, maxBytes int64) Row {
 	r := newReader(o, nowMs)
 	defer r.close()
 	read := r.first
+	r.typed = p.Typed
 	if p.Arrays && o.Type() == json.TypeID {
 		read = r.array
 	}
 	row := Row{Values: make([]expr.Value, len(p.Paths))}
 	for i := 0; i < len(p.Paths) && maxBytes >= 0; i++ {
-		row.Values[i] = read(p.Paths[i])
+		if i < p.Single {
+			row.Values[i] = r.first(p.Paths[i])
+		} else {
+			row.Values[i] = read(p.Paths[i])
+		}
 		maxBytes -= int64(len(row.Values[i].Str))
 	}
 	switch {
 	case !p.All:
 	case o.Type() == json.TypeID:
-		row.All = []string{"$", read("$").Str}
+		row.All = []string{"$", read("$").String()}
 	default:
 		var digits [20]byte
 		row.All = make([]string, 0, 2*o.Len())
@@ -76,19 +83,23 @@ func (r *reader) first(path string) expr.Value {
 	if len(values) == 0 {
 		return expr.Value{}
 	}
+	text := values[0]
 	if r.o.Type() == json.TypeID {
 		switch values[0][0] {
 		case '"':
 			return expr.Str(string(json.Unquote(values[0])))
 		case 't':
-			return expr.Str("1")
+			text = []byte("1")
 		case 'f':
-			return expr.Str("0")
+			text = []byte("0")
 		case 'n':
 			return expr.Value{Kind: expr.Null}
 		}
+		if r.typed && text[0] != '[' && text[0] != '{' {
+			return expr.SpeltNum(string(text))
+		}
 	}
-	return expr.Str(string(values[0]))
+	return expr.Str(string(text))
 }
 
 func (r *reader) array(path string) expr.Value {

@@ -27,11 +27,19 @@ type input struct {
 type evaluator func(row input) Value
 
 // Compile compiles src. column returns the position in a row of each operand that src names.
-func Compile(src string, column func(name string) (int, error)) (_ *Expr, err error) {
+func Compile(src string, column func(name string) (int, error)) (*Expr, error) {
+	return compile(parser{src: src, column: column})
+}
+
+// CompileCondition is Compile for the FILTER of an index. There, either side of || or && can decide even if the other fails.
+func CompileCondition(src string, column func(name string) (int, error)) (*Expr, error) {
+	return compile(parser{src: src, column: column, condition: true})
+}
+
+func compile(p parser) (_ *Expr, err error) {
 	defer query.Catch(&err)
-	p := parser{src: src, column: column}
 	eval := p.binary(0)
-	if p.peek(); p.at < len(src) {
+	if p.peek(); p.at < len(p.src) {
 		p.syntaxError()
 	}
 	return &Expr{eval}, nil
@@ -50,6 +58,7 @@ type parser struct {
 	column              func(string) (int, error)
 	at, depth, operands int
 	mayBeMissing        bool // within exists
+	condition           bool
 }
 
 func (p *parser) syntaxError() {
@@ -94,9 +103,23 @@ func (p *parser) binary(level int) evaluator {
 		}
 		if op := levels[level][i]; op == "^" { // groups to the right
 			left = operator(op, left, p.binary(level))
+		} else if p.condition && (op == "||" || op == "&&") {
+			left = eitherDecides(op == "||", left, p.binary(level+1))
 		} else {
 			left = operator(op, left, p.binary(level+1))
 		}
+	}
+}
+
+func eitherDecides(decisive bool, a, b evaluator) evaluator {
+	return func(row input) Value {
+		v, err := (&Expr{a}).Eval(row.cells, row.work)
+		if err == nil && v.True() == decisive || b(row).True() == decisive {
+			return boolean(decisive)
+		} else if err != nil {
+			panic(err)
+		}
+		return boolean(!decisive)
 	}
 }
 

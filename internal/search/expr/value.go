@@ -25,7 +25,7 @@ const (
 type Value struct {
 	Kind Kind
 	Num  float64
-	Str  string
+	Str  string // of a Number: how its document spells it, if FormatNumber does not
 	List []Value
 }
 
@@ -33,6 +33,23 @@ var null = Value{Kind: Null}
 
 // Num returns a number.
 func Num(x float64) Value { return Value{Kind: Number, Num: x} }
+
+// SpeltNum returns a number that replies show as it is written, because it may have more digits than they usually do.
+func SpeltNum(text string) Value {
+	x, _ := strconv.ParseFloat(text, 64)
+	if FormatNumber(x) == text {
+		return Num(x)
+	}
+	return Value{Kind: Number, Num: x, Str: text}
+}
+
+// identity returns the text that tells v from other values. Only very large numbers need one.
+func (v Value) identity() string {
+	if v.Kind == Number && math.Abs(v.Num) < 1<<53 {
+		return ""
+	}
+	return v.String()
+}
 
 // Str returns a string.
 func Str(s string) Value { return Value{Kind: String, Str: s} }
@@ -48,7 +65,7 @@ func boolean(b bool) Value {
 func (v Value) IsNull() bool { return v.Kind <= Null }
 
 // True reports whether v is neither null, zero nor empty.
-func (v Value) True() bool { return v.Num != 0 || v.Str != "" || len(v.List) > 0 }
+func (v Value) True() bool { return v.Num != 0 || v.Kind == String && v.Str != "" || len(v.List) > 0 }
 
 // Float returns a number, or the number that a string spells. The empty string is 0.
 func (v Value) Float() (_ float64, ok bool) {
@@ -61,7 +78,7 @@ func (v Value) Float() (_ float64, ok bool) {
 
 // String returns a number or a string as it stands in replies, and "" for other kinds.
 func (v Value) String() string {
-	if v.Kind == Number {
+	if v.Kind == Number && v.Str == "" {
 		return FormatNumber(v.Num)
 	}
 	return v.Str
@@ -80,7 +97,7 @@ func FormatNumber(x float64) string {
 
 // Compare orders any two values for sorting: by kind, then by content.
 func Compare(a, b Value) int {
-	return cmp.Or(cmp.Compare(max(a.Kind, Null), max(b.Kind, Null)), cmp.Compare(a.Num, b.Num), strings.Compare(a.Str, b.Str),
+	return cmp.Or(cmp.Compare(max(a.Kind, Null), max(b.Kind, Null)), cmp.Compare(a.Num, b.Num), strings.Compare(a.identity(), b.identity()),
 		slices.CompareFunc(a.List, b.List, Compare))
 }
 
@@ -88,7 +105,7 @@ func Compare(a, b Value) int {
 func (v Value) AppendKey(dst []byte) []byte {
 	dst = append(dst, byte(max(v.Kind, Null)))
 	if v.Kind == Number {
-		return append(strconv.AppendFloat(dst, v.Num+0, 'b', -1, 64), 0) // adding 0 turns -0 into 0
+		return append(append(strconv.AppendFloat(dst, v.Num+0, 'b', -1, 64), v.identity()...), 0) // adding 0 turns -0 into 0
 	}
 	dst = append(binary.AppendUvarint(dst, uint64(len(v.Str)+len(v.List))), v.Str...)
 	for _, e := range v.List {

@@ -5,9 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/search/aggregate"
-	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
-	"github.com/skeindb/skein/internal/search/indexing"
 	"github.com/skeindb/skein/internal/search/merge"
 	"github.com/skeindb/skein/internal/search/schema"
 )
@@ -17,23 +15,20 @@ func (s *Search) parseAggregate(def *schema.Index, args [][]byte, dialect int) (
 	if err != nil {
 		return nil, err
 	}
-	t := pipelineTask(def, plan, index.Request{Query: plan.Query, Order: plan.Order, Limit: plan.Limit, Scorer: plan.Scorer})
+	t := s.pipelineTask(def, plan, index.Request{Query: plan.Query, Order: plan.Order, Limit: plan.Limit, Scorer: plan.Scorer})
 	if plan.Splits() {
-		t.reduce = func(c *command.Ctx, a merge.Answer, deadline time.Time) merge.Answer {
-			part, err := plan.Partial(inputs(&a), aggregate.Limits{Deadline: deadline, Bytes: indexing.Room(c)})
-			if err != nil {
-				return merge.Answer{Error: err.Error()}
-			}
-			return merge.Answer{Partials: []aggregate.Partial{part}}
-		}
+		t.Stream, t.Searches[0].Only = plan, plan.Page
+		plan.Pageable = plan.Cursor && plan.Page == nil && !s.hasOlderNodes()
 	}
 	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
-		rows, total, err := runPlan(plan, &answers[0], aggregate.Limits{Deadline: deadline, Bytes: indexing.Room(c)})
+		rows, keys, total, err := runPlan(plan, &answers[0], t.Limits(deadline))
 		switch most := int(s.config.SearchMaxAggregateResults.Get()); {
 		case err != nil:
 			return err
-		case most >= 0 && len(rows) > most:
+		case most >= 0 && len(rows)+len(keys) > most:
 			return schema.Errorf("ERR The result has more than %d rows, the limit of search-max-aggregate-results", most)
+		case keys != nil:
+			return s.openCursorOnKeys(c, def.Name, plan, keys)
 		case plan.Cursor:
 			return s.openCursor(c, def.Name, plan, rows, total)
 		}
@@ -43,19 +38,23 @@ func (s *Search) parseAggregate(def *schema.Index, args [][]byte, dialect int) (
 	return t, nil
 }
 
-// runPlan does what the shards have left of an aggregation.
-func runPlan(plan *aggregate.Plan, a *merge.Answer, limits aggregate.Limits) (rows [][]aggregate.Pair, total int, err error) {
+// runPlan does what the shards have left of an aggregation. For a large cursor it returns keys instead of rows.
+func runPlan(plan *aggregate.Plan, a *merge.Answer, limits aggregate.Limits) (rows [][]aggregate.Pair, keys []string, total int, err error) {
 	if len(a.Partials) == 0 {
-		if rows, total, err = plan.Run(inputs(a), limits); plan.Limit >= 0 { // the shards have applied it
+		if rows, total, err = plan.Run(inputs(a), limits); plan.CountsMatches() {
 			total = a.Total
 		}
-		return rows, total, err
+		return rows, nil, total, err
 	}
 	moving, err := plan.Partial(inputs(a), limits) // the documents of moving slots come one by one, so that each counts once
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, 0, err
 	}
-	return plan.Finish(append(a.Partials, moving), limits)
+	parts := append(a.Partials, moving)
+	if keys = plan.OnlyKeys(parts); keys == nil {
+		rows, total, err = plan.Finish(parts, limits)
+	}
+	return rows, keys, total, err
 }
 
 func (s *Search) parseHybrid(def *schema.Index, args [][]byte, _ int) (*task, error) {
@@ -66,9 +65,9 @@ func (s *Search) parseHybrid(def *schema.Index, args [][]byte, _ int) (*task, er
 	} else if h.Cursor {
 		return nil, schema.Unsupported("WITHCURSOR in FT.HYBRID")
 	}
-	t := pipelineTask(def, &h.Plan, h.Text, h.Vector)
+	t := s.pipelineTask(def, &h.Plan, h.Text, h.Vector)
 	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
-		rows, total, err := h.Fuse(inputs(&answers[0]), inputs(&answers[1]), aggregate.Limits{Deadline: deadline, Bytes: indexing.Room(c)})
+		rows, total, err := h.Fuse(inputs(&answers[0]), inputs(&answers[1]), t.Limits(deadline))
 		if err != nil {
 			return err
 		}
@@ -90,22 +89,18 @@ func (s *Search) parseHybrid(def *schema.Index, args [][]byte, _ int) (*task, er
 }
 
 // pipelineTask returns a task that loads what a plan needs.
-func pipelineTask(def *schema.Index, plan *aggregate.Plan, searches ...index.Request) *task {
+func (s *Search) pipelineTask(def *schema.Index, plan *aggregate.Plan, searches ...index.Request) *task {
 	t := &task{timeoutMs: plan.TimeoutMs}
 	t.Def, t.Searches, t.Projection.All, t.Dialect = def, searches, plan.LoadAll, plan.Dialect
+	p := &t.Projection
+	if p.Typed = !s.hasOlderNodes(); p.Typed && def.JSON && plan.Dialect >= 3 {
+		p.Arrays, p.Single = true, len(plan.Loads)
+		plan.ShowArrays()
+	}
 	for _, load := range plan.Loads {
 		t.Projection.Paths = append(t.Projection.Paths, load.Path)
 	}
 	return t
 }
 
-func inputs(a *merge.Answer) []aggregate.Input {
-	in := make([]aggregate.Input, len(a.Hits))
-	for i, row := range a.Rows {
-		in[i] = aggregate.Input{Hit: a.Hits[i], Values: row.Values}
-		for all := row.All; len(all) > 0; all = all[2:] {
-			in[i].All = append(in[i].All, aggregate.Pair{Name: all[0], Value: expr.Str(all[1])})
-		}
-	}
-	return in
-}
+func inputs(a *merge.Answer) []aggregate.Input { return merge.Inputs(a.Hits, a.Rows) }

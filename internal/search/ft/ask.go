@@ -9,6 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/search/index"
 	"github.com/skeindb/skein/internal/search/indexdefs"
+	"github.com/skeindb/skein/internal/search/indexing"
 	"github.com/skeindb/skein/internal/search/merge"
 	"github.com/skeindb/skein/internal/search/schema"
 	"github.com/skeindb/skein/internal/search/shard"
@@ -18,8 +19,6 @@ import (
 type task struct {
 	shard.Job
 	timeoutMs int // as the client has given it; negative if it has not
-	// reduce, if set, runs on each shard of a cluster. It shrinks the answer about the slots that no other node has keys of.
-	reduce func(c *command.Ctx, a merge.Answer, deadline time.Time) merge.Answer
 	// reply gets one answer for each of Searches.
 	reply func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error
 }
@@ -71,6 +70,7 @@ func (s *Search) find(c *command.Ctx, missing func([]byte) error) (*indexdefs.Re
 func (s *Search) run(c *command.Ctx, parse parser, missing func([]byte) error) (err error) {
 	// This node's definition is nearly always the latest. If it is not, a shard says so.
 	record := s.Catalog.Definitions().Find(c.Client.DBIndex(), string(c.Arg(1)))
+	building := false
 	for began, startMs := time.Now(), c.Now; ; c.Now = startMs + time.Since(began).Milliseconds() {
 		latest := record == nil
 		if latest {
@@ -90,10 +90,11 @@ func (s *Search) run(c *command.Ctx, parse parser, missing func([]byte) error) (
 		if t.timeoutMs >= 0 {
 			q.TimeoutMs, patience = t.timeoutMs, cmp.Or(time.Duration(t.timeoutMs)*time.Millisecond, buildWait)
 		}
-		answers, failed := s.gather(c, t, q)
+		failed, err := s.attempt(c, t, q, building)
+		building = failed != nil && failed.Building
 		switch waited := time.Since(began); {
 		case failed == nil:
-			return t.reply(c, answers, shard.Deadline(q.TimeoutMs))
+			return err
 		case failed.Stale && (c.Global || latest && waited > syncWait):
 			return schema.Error("TRYAGAIN The shards have different definitions of the index")
 		case failed.Stale:
@@ -107,6 +108,26 @@ func (s *Search) run(c *command.Ctx, parse parser, missing func([]byte) error) (
 		}
 		time.Sleep(retryAfter + time.Since(began)/50)
 	}
+}
+
+// attempt runs a task and replies, or returns what the shards have said. With probe set, it first asks whether all can answer.
+func (s *Search) attempt(c *command.Ctx, t *task, q merge.Question, probe bool) (failed *merge.Answer, err error) {
+	s.openAccount(c, t)
+	defer t.Memory.Close()
+	for q.OnlyStats = true; probe && q.Part < len(t.Searches); q.Part++ {
+		if a := s.ask(c, t, &q); !a.Complete() {
+			return &a, nil
+		}
+	}
+	answers, failed := s.gather(c, t, q)
+	if failed == nil {
+		err = t.reply(c, answers, shard.Deadline(q.TimeoutMs))
+	}
+	return failed, err
+}
+
+func (s *Search) openAccount(c *command.Ctx, t *task) {
+	t.Memory.Shared, t.Memory.Limit = &s.queryBytes, indexing.Room(c)
 }
 
 func (s *Search) question(c *command.Ctx, r *indexdefs.Record) merge.Question {
@@ -147,6 +168,9 @@ func (s *Search) ask(c *command.Ctx, t *task, q *merge.Question) merge.Answer {
 	}
 	parts := make([]merge.Answer, len(found))
 	for i, f := range found {
+		if !t.Memory.Add(int64(len(f.Data))) {
+			return merge.Answer{Error: index.ErrTooLarge.Error()}
+		}
 		if merge.Decode(f.Data, &parts[i]) != nil || !parts[i].Fits(r, &t.Projection) {
 			return merge.Answer{Error: merge.ErrMalformed.Error()}
 		}
@@ -168,13 +192,12 @@ func (s *Search) serve(here *command.Search, parse parser) (errText string) {
 		} else if q.Part < 0 || q.Part >= len(t.Searches) {
 			return merge.ErrMalformed.Error()
 		}
+		s.openAccount(here.Ctx(), t)
+		defer t.Memory.Close()
 		answers = s.shard.Answer(here.Ctx(), &t.Job, &q, func() command.Scope {
 			scoped = true
 			return here.Scope()
 		})
-		if t.reduce != nil && len(answers[0].Hits) > 0 {
-			answers[0] = t.reduce(here.Ctx(), merge.Answers(&t.Searches[q.Part], answers[:1]), shard.Deadline(q.TimeoutMs))
-		}
 	}
 	if !scoped {
 		here.Scope() // a refusal is an answer for the slots too

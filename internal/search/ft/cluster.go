@@ -24,6 +24,8 @@ type Cluster interface {
 // JoinCluster is called on a cluster node, before clients connect.
 func (s *Search) JoinCluster(c Cluster) { s.cluster, s.Catalog.Flushed = c, s.flushed }
 
+func (s *Search) hasOlderNodes() bool { return s.cluster != nil && s.cluster.HasOlderNodes() }
+
 // Adopt merges the records of other nodes and discards some of this node's, if it may write now. The caller holds no locks.
 func (s *Search) Adopt(records, discard indexdefs.Set) error {
 	e := s.e
@@ -48,7 +50,7 @@ func (s *Search) Adopt(records, discard indexdefs.Set) error {
 
 // logged returns the command for the change log.
 func (s *Search) logged(before, news, discard indexdefs.Set) [][]byte {
-	if s.cluster.HasOlderNodes() {
+	if s.hasOlderNodes() {
 		before = nil // they need whole records
 	}
 	return before.MergeArgs(news, discard)

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/glob"
@@ -31,11 +32,13 @@ type Search struct {
 	config  *config.Config
 	shard   *shard.Shard
 	cursors cursors
+
+	queryBytes atomic.Int64 // of all running queries
 }
 
 // New returns the Search of an engine.
 func New(e *engine.Engine, cfg *config.Config) *Search {
-	s := &Search{Catalog: indexing.New(e), e: e, config: cfg, cursors: cursors{heap: e.Store.Heap}}
+	s := &Search{Catalog: indexing.New(e), e: e, config: cfg, cursors: cursors{heap: e.Store.Heap, transient: &e.Env.Transient}}
 	s.shard = shard.New(s.Catalog)
 	return s
 }
@@ -61,6 +64,11 @@ func newSpec(name string, arity int, flags command.Flags, run func(*command.Ctx)
 		}}
 }
 
+func inCategory(name string, spec *command.Spec) *command.Spec {
+	spec.Categories = append(spec.Categories, name)
+	return spec
+}
+
 func container(name, summary string, subs ...*command.Spec) *command.Spec {
 	help := newSpec("help", 2, command.Session|command.Loading|command.Stale, func(c *command.Ctx) error {
 		var lines []string
@@ -82,15 +90,15 @@ func (s *Search) Specs() []*command.Spec {
 		s.querySpec("ft.search", -3, s.parseSearch, noSuchIndex, "index query [option...]", "Returns the documents that match a query."),
 		s.querySpec("ft.aggregate", -3, s.parseAggregate, noSuchIndex, "index query [step...]", "Groups, transforms and sorts the documents that match a query."),
 		s.querySpec("ft.hybrid", -7, s.parseHybrid, noSuchIndex, "index SEARCH query VSIM field vector [option...]", "Combines a text query and a vector query."),
-		s.querySpec("ft.tagvals", 3, parseTagValues, unknownIndex, "index field", "Returns the distinct values of a TAG field."),
+		inCategory("dangerous", s.querySpec("ft.tagvals", 3, parseTagValues, unknownIndex, "index field", "Returns the distinct values of a TAG field.")),
 		s.querySpec("ft.info", 2, s.parseInfo, unknownIndex, "index", "Returns the definition and the statistics of an index."),
 		newSpec("ft.explain", -3, reads, s.explain((*command.Ctx).BulkString), "index query [option...]", "Shows how a query is understood."),
 		newSpec("ft.explaincli", -3, reads, s.explain(replyLines), "index query [option...]", "Shows how a query is understood, as a list of lines."),
-		newSpec("ft._list", 1, reads, s.list, "", "Returns the names of the database's indexes."),
+		inCategory("admin", newSpec("ft._list", 1, reads, s.list, "", "Returns the names of the database's indexes.")),
 		newSpec("ft.aliaslist", 2, reads, s.listAliases, "index", "Returns the aliases of an index."),
 		newSpec("ft.syndump", 2, reads, s.listSynonyms, "index", "Returns the synonyms of an index."),
 		container("ft.cursor", "Commands on the cursors of FT.AGGREGATE.",
-			newSpec("read", -4, onCursor, s.readCursor, "index cursor:integer [COUNT count:integer]", "Returns the next rows of a cursor.").Proxied(command.UsesCursor),
+			newSpec("read", -4, reads, s.readCursor, "index cursor:integer [COUNT count:integer]", "Returns the next rows of a cursor.").Proxied(command.UsesCursor),
 			newSpec("del", 4, onCursor, s.deleteCursor, "index cursor:integer", "Deletes a cursor.").Proxied(command.UsesCursor)),
 		container("ft.config", "The search directives under their older names.",
 			newSpec("get", 3, command.Admin|command.Session|command.NoScript, s.getConfig, "option", "Returns search directives."),
@@ -107,7 +115,10 @@ func (s *Search) Specs() []*command.Spec {
 		if cmd.Replayed {
 			flags |= command.Internal
 		}
-		specs = append(specs, newSpec(cmd.Name, cmd.Arity, flags, func(c *command.Ctx) error { return s.define(c, &cmd) }, cmd.Syntax, cmd.Summary))
+		spec := newSpec(cmd.Name, cmd.Arity, flags, func(c *command.Ctx) error { return s.define(c, &cmd) }, cmd.Syntax, cmd.Summary)
+		if specs = append(specs, spec); cmd.Dangerous {
+			inCategory("dangerous", spec)
+		}
 	}
 	return append(specs, unsupported("ft.profile", command.ReadOnly), unsupported("ft.spellcheck", command.ReadOnly),
 		unsupported("ft.dictadd", command.Write), unsupported("ft.dictdel", command.Write), unsupported("ft.dictdump", command.ReadOnly))
@@ -156,10 +167,10 @@ func (s *Search) Collect(set *stats.Set) {
 	}
 	var bytes, building, failures int64
 	for _, x := range s.Catalog.Indexes() {
-		bytes, building, failures = bytes+x.Info().Bytes, building+command.BoolInt(!x.Complete()), failures+int64(x.Failures().Count)
+		bytes, building, failures = bytes+x.Info().Bytes, building+command.BoolInt(!x.Built()), failures+int64(x.Failures().Count)
 	}
 	set.Gauge("search_number_of_indexes", stats.Int(len(s.Catalog.Definitions().Visible())), "Search indexes in all databases.")
-	set.Gauge("search_indexes_building", stats.Int(building), "Search indexes that cannot answer yet, because existing keys are being indexed.")
+	set.Gauge("search_indexes_building", stats.Int(building), "Search indexes that are indexing existing keys, or linking their vectors.")
 	set.Gauge("search_indexing_failures", stats.Int(failures), "Documents that the present search indexes have left out because of a bad value.")
 	set.Gauge("search_used_memory_indexes", stats.Int(bytes), "Bytes that search indexes take.")
 }

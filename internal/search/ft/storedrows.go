@@ -8,7 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/search/merge"
 )
 
-// storedRows are the rows of a cursor. They are in the heap of the data, so that they count towards maxmemory.
+// storedRows are the rows of a cursor. They are in the heap of the data, so that they count in used_memory.
 type storedRows struct {
 	ref    mem.Ref
 	bytes  int64
@@ -16,9 +16,10 @@ type storedRows struct {
 }
 
 // encodeRows stops once it has more than room bytes.
-func encodeRows(rows [][]aggregate.Pair, room int64) (b []byte) {
-	for i := 0; i < len(rows) && int64(len(b)) <= room; i++ {
-		row := merge.Encode((*merge.Pairs)(&rows[i]))
+func encodeRows(from, to int, rowAt func(int) []aggregate.Pair, room int64) (b []byte) {
+	for i := from; i < to && int64(len(b)) <= room; i++ {
+		pairs := merge.Pairs(rowAt(i))
+		row := merge.Encode(&pairs)
 		b = append(binary.AppendUvarint(b, uint64(len(row))), row...)
 	}
 	return b

@@ -39,6 +39,8 @@ type Value struct {
 // A Batch collects changes that queries will see all at once. It does the analysis of documents, without
 // any lock. One goroutine uses it, until Commit.
 type Batch struct {
+	Park bool // its vectors are left for Index.Link
+
 	x                    *Index
 	changes              []change
 	table                []uint32 // open addressing, for the terms of the last change: a position plus 1
@@ -75,7 +77,7 @@ var batches = sync.Pool{New: func() any { return new(Batch) }}
 // NewBatch returns an empty batch.
 func (x *Index) NewBatch() *Batch {
 	b := batches.Get().(*Batch)
-	b.x = x
+	b.x, b.Park = x, false
 	return b
 }
 

@@ -37,11 +37,11 @@ func (b *Batch) Commit() (version uint64, err error) {
 	for i := range b.changes {
 		c := &b.changes[i]
 		if c.put = c.put && err == nil; c.put && len(c.vectors) > 0 {
-			x.addVectors(c)
+			x.addVectors(c, b.Park)
 		}
 	}
 	x.lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	x.version++
 	for i := range b.changes {
 		if c := &b.changes[i]; !c.skipped {
@@ -85,7 +85,7 @@ func (b *Batch) estimateBytes() (n int64) {
 
 // addVectors puts a document's vectors into their graphs, or takes them over from its previous version.
 // Queries go on during the search for their neighbours, and ignore them until they have an owner.
-func (x *Index) addVectors(c *change) {
+func (x *Index) addVectors(c *change, park bool) {
 	old, vectors := x.findDoc(c.key), c.vectors
 	for f := range x.fields {
 		set := x.fields[f].vectors
@@ -102,9 +102,16 @@ func (x *Index) addVectors(c *change) {
 				nodes[i] = had[i]
 				continue
 			}
+			if park && set.HNSW {
+				x.lock()
+				nodes[i] = set.Park(v)
+				x.mu.Unlock()
+				continue
+			}
 			place := set.Locate(v)
 			x.lock()
 			nodes[i] = set.Insert(v, &place)
+			set.Repair() // so that replacing vectors does not pile up dead ones
 			x.mu.Unlock()
 		}
 		vectors = vectors[len(nodes):]
@@ -276,12 +283,10 @@ func (x *Index) eraseRemoved(n int) bool {
 // sweep erases the documents that were kept for a query that has ended. It lets others in between.
 func (x *Index) sweep() {
 	for more := true; more; {
-		x.writer.Lock()
-		x.lock()
-		more = x.eraseRemoved(8)
-		x.shrink()
-		x.mu.Unlock()
-		x.writer.Unlock()
+		x.change(func() {
+			more = x.eraseRemoved(8)
+			x.shrink()
+		})
 	}
 }
 

@@ -3,7 +3,7 @@
 // from any goroutine.
 //
 // Read index.go and record.go (the data), batch.go (analysis), commit.go (changes), reader.go (snapshots), search.go,
-// then the clauses in match.go, terms.go, proximity.go, numbers.go and vectors.go, and score.go.
+// then the clauses in match.go, terms.go, proximity.go, numbers.go and vectors.go, score.go, pages.go and upkeep.go.
 //
 // # Design
 //
@@ -22,6 +22,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -70,6 +71,10 @@ type Index struct {
 
 	live, expiring, words, postings int
 	length                          int64 // of all live documents
+
+	spareSum *atomic.Int64 // see ReportSpare
+	spare    int64
+	allSpare bool
 
 	pausedMu sync.Mutex
 	paused   map[*reader]struct{} // running queries that have paused at least once
@@ -156,6 +161,9 @@ func (x *Index) Has(key []byte) bool {
 	return x.findDoc(key) != 0
 }
 
+// HasFields reports whether the index has the fields at these positions.
+func (x *Index) HasFields(positions []int) bool { return slices.Max(positions) < len(x.fields) }
+
 // Info has the sizes of an index.
 type Info struct {
 	Docs, Terms, Records int   // documents, distinct words, and postings of all terms
@@ -166,6 +174,10 @@ type Info struct {
 func (x *Index) Info() Info {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
+	return x.info()
+}
+
+func (x *Index) info() Info {
 	info := Info{Docs: x.live, Terms: x.words, Records: x.postings}
 	for i := range x.fields {
 		if v := x.fields[i].vectors; v != nil {
@@ -181,7 +193,7 @@ func (x *Index) Close() {
 	x.writer.Lock()
 	defer x.writer.Unlock()
 	x.lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	x.closed = true
 	x.free()
 }

@@ -13,6 +13,9 @@ type Scope struct {
 	Slot func(int) bool
 	Key  func([]byte) bool
 
+	Only [][]byte // unless it is nil, the only keys that are tested; not with KNN
+
+	Memory        *Account
 	Deadline      time.Time // none if zero
 	MinPrefix     int       // shorter prefixes and suffixes match nothing; 2 if 0
 	MaxExpansions int       // a pattern that matches more terms is an error; 200 if 0
@@ -25,6 +28,7 @@ type reader struct {
 	Scope
 	version uint64
 	lastDoc uint32
+	only    []uint32 // the documents of Only
 	pauses  int
 	noPause bool
 	work    int
@@ -53,6 +57,7 @@ func (x *Index) read(s Scope, f func(*reader)) (err error) {
 		return ErrClosed
 	}
 	defer query.Catch(&err)
+	r.findOnly()
 	f(r)
 	return nil
 }
@@ -94,18 +99,22 @@ func (r *reader) proceed(work int) bool {
 	return r.err == nil
 }
 
-func (r *reader) pause() {
+func (r *reader) pause() { r.pauseFor(func() {}) }
+
+func (r *reader) pauseFor(f func()) {
 	if r.pauses++; r.pauses == 1 {
 		r.pausedMu.Lock()
 		r.paused[r] = struct{}{}
 		r.pausedMu.Unlock()
 	}
 	r.mu.RUnlock()
-	r.mu.RLock() // queues behind the waiting writer
+	defer r.mu.RLock() // queues behind a waiting writer
+	f()
 }
 
 // hold counts memory that the query keeps until it ends.
 func (r *reader) hold(bytes int) {
+	r.Memory.Take(int64(bytes))
 	if r.held += bytes; r.held > maxHeldBytes+heldPerDoc*int(r.lastDoc) {
 		query.Fail("Query needs too much memory: use fewer ranges and patterns")
 	}
@@ -128,6 +137,10 @@ func (r *reader) allowed(d *document) bool {
 
 // each visits the visible documents that match, in the order of their numbers, until visit returns false.
 func (r *reader) each(m matcher, visit func(id uint32, d *document, score float64) bool) {
+	if r.Only != nil {
+		r.eachOfKeys(m, visit)
+		return
+	}
 	terms := make([]*termMatcher, 0, 8)
 	if r.scorer != DisMax && eachTerm(m, func(t *termMatcher) { terms = append(terms, t) }) && (len(terms) > 1 || m.estimate() > rareTerm) {
 		r.eachOfTerms(terms, visit)

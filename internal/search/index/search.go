@@ -132,11 +132,7 @@ func (r *reader) hit(req *Request, c *candidate, sortField int) Hit {
 		}
 	}
 	if sortField >= 0 {
-		if x, text := r.sortValue(c.doc, sortField); text != nil {
-			h.Sort = SortValue{Present: true, IsText: true, Text: string(text[1:])}
-		} else if !math.IsNaN(x) {
-			h.Sort = SortValue{Present: true, Number: x}
-		}
+		h.Sort = r.copySortValue(c.doc, sortField)
 	}
 	return h
 }
@@ -179,6 +175,10 @@ func (k *ranking) excludes(rank float64) bool {
 }
 
 func (k *ranking) offer(c candidate) {
+	const step, hitBytes = 1024, 256 // with its candidate and its key
+	if len(k.all)%step == step-1 && len(k.all) != k.limit {
+		k.r.Memory.Take(step * hitBytes)
+	}
 	if len(k.all) == k.limit {
 		if k.before(&c, &k.all[0]) {
 			k.all[0] = c

@@ -62,7 +62,8 @@ func (p *probe) scanIsBetter(docs, effort int) bool {
 	const alwaysExact, distancesPerResult = 1000, 8
 	all := float64(p.set.Graph.Count)
 	n := min(float64(docs), all)
-	return !p.set.HNSW || n <= alwaysExact || n <= all/20 || n <= distancesPerResult*float64(effort)*all/n
+	parked, _ := p.set.Pending()
+	return !p.set.HNSW || parked > 0 || n <= alwaysExact || n <= all/20 || n <= distancesPerResult*float64(effort)*all/n
 }
 
 // walk searches the graph for effort vectors of visible documents that pass a filter, which may be nil.

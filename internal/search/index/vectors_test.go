@@ -51,9 +51,21 @@ func TestRecall(t *testing.T) {
 	for metric, radius := range map[string]string{"L2": "3", "IP": "0", "COSINE": "0.2"} {
 		r, options := rand.New(rand.NewPCG(1, 1)), " TYPE FLOAT32 DIM 8 DISTANCE_METRIC "+metric
 		x := newIndex(t, "n NUMERIC flat VECTOR FLAT 6"+options+" graph VECTOR HNSW 10 EF_CONSTRUCTION 40 EF_RUNTIME 30"+options)
-		for range 4000 {
+		for i := range 4000 {
 			v, first := randomVector(r)
-			put(x, newDoc(fmt.Sprint(r.IntN(3500)), fmt.Sprint(first), v, v))
+			b := x.NewBatch()
+			b.Park = i%3 != 2
+			b.Put(newDoc(fmt.Sprint(r.IntN(3500)), fmt.Sprint(first), v, v))
+			if must(b.Commit()); i%50 == 10 {
+				x.Link(4)
+			}
+		}
+		v, _ := randomVector(r)
+		if got, want := keys(search(x, request(x, "*=>[KNN 30 @graph $v]", v))), keys(search(x, request(x, "*=>[KNN 30 @flat $v]", v))); !slices.Equal(got, want) {
+			t.Errorf("%s: with parked vectors: %v, want %v", metric, got, want)
+		}
+		for x.Backlog().Parked > 0 {
+			x.Link(4)
 		}
 		for _, q := range []string{"*=>[KNN 10 @%s $v]", "@n:[0 inf]=>[KNN 10 @%s $v]", "@n:[2 inf]=>[KNN 10 @%s $v]",
 			"(-@n:[-inf 2.5])=>[KNN 10 @%s $v]", "@%s:[VECTOR_RANGE " + radius + " $v]"} {
@@ -115,7 +127,10 @@ func TestConcurrentBatchesAreSeenWhole(t *testing.T) {
 			}
 		})
 	}
-	if wg.Wait(); x.fields[1].vectors.Graph.Count != 2*pairs {
+	for wg.Wait(); x.Backlog().Dead > 0; {
+		x.Repair()
+	}
+	if x.fields[1].vectors.Graph.Count != 2*pairs {
 		t.Errorf("%d vectors are left, want %d", x.fields[1].vectors.Graph.Count, 2*pairs)
 	}
 }

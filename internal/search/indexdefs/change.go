@@ -27,9 +27,10 @@ func Conflict(err error) bool {
 
 // A Command changes definitions.
 type Command struct {
-	Name    string
-	Arity   int  // as in COMMAND INFO
-	Deletes bool // it needs no memory
+	Name      string
+	Arity     int  // as in COMMAND INFO
+	Deletes   bool // it needs no memory
+	Dangerous bool // it can delete documents
 	// Replayed marks the forms that Redis sends to replicas, for which a Conflict is no error.
 	Replayed        bool
 	Syntax, Summary string
@@ -51,8 +52,8 @@ func Commands() []Command {
 		{Name: "ft.create", Arity: -5, plan: (*planner).create, Summary: "Creates a search index.",
 			Syntax: "index [ON <type: HASH | JSON>] [PREFIX count:integer prefix...] [option...] SCHEMA field..."},
 		{Name: "ft.alter", Arity: -6, plan: (*planner).alter, Syntax: "index SCHEMA ADD field...", Summary: "Adds fields to an index."},
-		{Name: "ft.dropindex", Arity: -2, Deletes: true, plan: (*planner).dropIndex, Syntax: "index [DD]", Summary: "Deletes an index, and with DD its documents."},
-		{Name: "ft.drop", Arity: -2, Deletes: true, plan: (*planner).drop, Syntax: "index [KEEPDOCS]", Summary: "Deletes an index, and without KEEPDOCS its documents."},
+		{Name: "ft.dropindex", Arity: -2, Deletes: true, Dangerous: true, plan: (*planner).dropIndex, Syntax: "index [DD]", Summary: "Deletes an index, and with DD its documents."},
+		{Name: "ft.drop", Arity: -2, Deletes: true, Dangerous: true, plan: (*planner).drop, Syntax: "index [KEEPDOCS]", Summary: "Deletes an index, and without KEEPDOCS its documents."},
 		{Name: "ft.aliasadd", Arity: 3, plan: (*planner).addAlias, Syntax: "alias index", Summary: "Gives an index another name."},
 		{Name: "ft.aliasdel", Arity: 2, Deletes: true, plan: (*planner).deleteAlias, Syntax: "alias", Summary: "Deletes an alias."},
 		{Name: "ft.aliasupdate", Arity: 3, plan: (*planner).updateAlias, Syntax: "alias index", Summary: "Adds an alias, or moves it to another index."},

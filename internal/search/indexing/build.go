@@ -1,123 +1,138 @@
 package indexing
 
 import (
-	"context"
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// build is the scan that adds existing keys to an index. Keys that change meanwhile are indexed as usual.
-type build struct {
-	first          bool // the index has never been complete
-	running        atomic.Bool
-	lost           atomic.Bool   // a document has not fitted into memory, so the scan must be repeated
-	cursor         atomic.Uint64 // as in store.CursorOf; changes under the lock of its slot
-	scanned, total atomic.Int64  // keys
+// A scan adds the existing keys of a database to the indexes that begin together, as after a restart. Keys that change
+// meanwhile are indexed as usual. An index that turns out to be large moves to a later scan, so that the small ones answer first.
+// The fields that are not atomic change under the lock of the cursor's slot.
+type scan struct {
+	db      *store.DB
+	after   *scan // must end first
+	later   *scan
+	members int
+	limit   int // of the documents of one member
+
+	cursor  atomic.Uint64 // as in store.CursorOf
+	scanned atomic.Int64
+	total   int
+	done    atomic.Bool
 }
 
-func (b *build) start(db *store.DB) {
-	b.cursor.Store(0)
-	b.scanned.Store(0)
-	b.total.Store(int64(db.Keys()))
-	b.running.Store(true)
-	b.lost.Store(false)
+const smallIndex, largerBy = 1000, 32
+
+func newScan(db *store.DB) *scan { return &scan{db: db, limit: smallIndex, total: int(db.Keys())} }
+
+// join makes x a member of a scan that has not begun.
+func (x *Index) join(s *scan) {
+	s.members++
+	x.added.Store(0)
+	x.scan.Store(s)
 }
 
-// Complete reports whether x has all documents.
-func (x *Index) Complete() bool { return !x.build.lost.Load() && !x.build.running.Load() }
+// nextScan returns the scan that x waits for, or nil.
+func (x *Index) nextScan() *scan {
+	if x.lost.Load() {
+		x.mu.Lock()
+		if x.lost.Load() {
+			x.join(newScan(x.db))
+			x.lost.Store(false)
+		}
+		x.mu.Unlock()
+	}
+	s := x.scan.Load()
+	if s == nil || s.done.Load() {
+		return nil
+	}
+	for s.after != nil && !s.after.done.Load() {
+		s = s.after
+	}
+	return s
+}
 
-// Progress returns the share of the keys that were indexed, which is 1 only if x is complete.
+// Complete reports whether x has all documents, and so can answer.
+func (x *Index) Complete() bool {
+	lost, s := x.lost.Load(), x.scan.Load()
+	return !lost && (s == nil || s.done.Load() && x.scan.Load() == s)
+}
+
+// Built reports whether x is complete, and its vectors are linked.
+func (x *Index) Built() bool { return x.Complete() && x.Backlog().Parked == 0 }
+
+// Progress returns the share of the work that is done, which is 1 only if x is built.
 func (x *Index) Progress() float64 {
-	if x.Complete() {
+	if x.Built() {
 		return 1
 	}
-	return min(float64(x.build.scanned.Load())/float64(x.build.total.Load()+1), 0.99)
+	b, share := x.Backlog(), 0.99
+	if s := x.scan.Load(); s != nil {
+		share = min(float64(s.scanned.Load())/float64(s.total+1), share)
+	}
+	return share * max(1-0.9*float64(b.Parked)/float64(b.Docs+1), 0.1)
 }
 
 // Starved reports whether the scan of x is waiting for memory. An index that fitted before a restart is rebuilt whatever
 // maxmemory says, as its keys are loaded.
 func (cat *Catalog) Starved(x *Index) bool {
-	return !x.Complete() && (cat.e.Store.Full() || x.build.first && cat.e.Gate(engine.GateOOM))
+	return !x.Complete() && (cat.e.Store.Full() || x.created && cat.e.Gate(engine.GateOOM))
 }
 
-// Run builds indexes until ctx ends.
-func (cat *Catalog) Run(ctx context.Context) {
-	const recheck, stepsPerCheck = 200 * time.Millisecond, 64 // of memory
-	for {
-		var later <-chan time.Time
-		if len(cat.Indexes()) > 0 {
-			later = time.After(recheck)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-cat.work:
-		case <-later:
-		}
-		if cat.stepAll(ctx) {
-			turns := yield.New()
-			for steps := 1; cat.stepAll(ctx); steps++ {
-				if turns.Pass(); steps%stepsPerCheck == 0 && cat.e.Gate(engine.GateCheckOOM) && !cat.e.Gate(engine.GateRecovery) && !cat.unverified() {
-					cat.e.Evictor.Run()
-				}
-			}
-			turns.End()
-		}
-	}
-}
-
-// stepAll advances each scan that can go on, and reports whether there was one.
-func (cat *Catalog) stepAll(ctx context.Context) (worked bool) {
-	stopped := func() bool { return ctx.Err() != nil }
-	for _, x := range cat.Indexes() {
-		slot, _ := store.SplitCursor(x.build.cursor.Load())
-		if x.Complete() || cat.Starved(x) || stopped() || !cat.e.Store.LockUnless(slot, stopped) {
-			continue
-		}
-		if now, _ := store.SplitCursor(x.build.cursor.Load()); now == slot && !x.closed.Load() {
-			x.step(cat.now())
-		}
-		cat.e.Store.Unlock(slot)
-		worked = true
-	}
-	return worked
-}
-
-// Build advances the scan of x until it is complete or the time is up. The caller holds the global lock.
+// Build works on x until it is complete or the time is up, and links its vectors if they are few. The caller holds the global lock.
 func (cat *Catalog) Build(x *Index, most time.Duration) {
-	for end := time.Now().Add(most); !x.Complete() && !cat.Starved(x) && time.Now().Before(end); {
-		x.step(cat.now())
+	const few = 32
+	for end := time.Now().Add(most); !cat.Starved(x) && time.Now().Before(end); {
+		if s := x.nextScan(); s != nil {
+			cat.step(s)
+		} else if parked := x.Backlog().Parked; parked > 0 && parked <= few {
+			x.Link(1)
+		} else {
+			return
+		}
 	}
 }
 
 // step indexes a few keys. The caller holds the lock of the cursor's slot.
-func (x *Index) step(nowMs int64) {
-	b := &x.build
-	if b.lost.Load() {
-		b.start(x.db)
-		return
-	} else if !b.running.Load() {
-		return
-	}
-	slot, pos := store.SplitCursor(b.cursor.Load())
-	if x.db.SlotLen(slot) == 0 {
+func (cat *Catalog) step(s *scan) {
+	slot, pos := store.SplitCursor(s.cursor.Load())
+	if st, now := cat.state.Load(), cat.now(); s.db.SlotLen(slot) == 0 {
 		pos = 0
 	} else {
-		pos = x.db.ScanSlot(slot, pos, 1, func(o *store.Obj) {
-			if b.scanned.Add(1); x.extractor.Fits(o) && x.def.Covers(o.Key()) {
-				x.update([]changedKey{{x.db, slot, o.Key()}}, nowMs)
+		pos = s.db.ScanSlot(slot, pos, 1, func(o *store.Obj) {
+			var few [4]*Index
+			s.scanned.Add(1)
+			for _, x := range st.covering(few[:0], s.db, o.Key()) {
+				if x.scan.Load() == s && x.extractor.Fits(o) {
+					s.add(x, changedKey{s.db, slot, o.Key()}, now)
+				}
 			}
 		})
 	}
 	if pos != 0 {
-		b.cursor.Store(store.CursorOf(slot, pos))
-	} else if next := x.db.NextOccupied(int(slot) + 1); next < store.Slots {
-		b.cursor.Store(store.CursorOf(uint16(next), 0))
+		s.cursor.Store(store.CursorOf(slot, pos))
+	} else if next := s.db.NextOccupied(int(slot) + 1); next < store.Slots {
+		s.cursor.Store(store.CursorOf(uint16(next), 0))
 	} else {
-		b.running.Store(false)
+		s.done.Store(true)
+	}
+}
+
+func (s *scan) add(x *Index, k changedKey, nowMs int64) {
+	if x.original != nil && x.def.SkipInitialScan && !x.original.Has(k.name) {
+		return
+	}
+	if x.put([]changedKey{k}, nowMs, true); x.added.Add(1) > int64(s.limit) && (s.members > 1 || s.later != nil) {
+		if s.members--; s.later == nil {
+			s.later = newScan(s.db)
+			s.later.after, s.later.limit = s, s.limit*largerBy
+		}
+		x.setFailures(Failures{}) // the later scan counts them again
+		if x.join(s.later); s.members == 0 {
+			s.done.Store(true)
+		}
 	}
 }

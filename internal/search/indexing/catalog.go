@@ -2,13 +2,14 @@
 //
 // The engine reports changed keys while their locks are held (engine.Indexer). The catalog reads each key again, and
 // commits one batch to each index for a whole command or transaction. Keys that existed before an index are added in the
-// background (build.go). A query takes no slot lock while it searches an index, and then reads its documents as they
+// background (build.go, background.go). A query takes no slot lock while it searches an index, and then reads its documents as they
 // were at that moment (reader.go).
 //
 // Definitions change only under the global lock. The locks of an index and of its readers come after slot locks.
 package indexing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,12 +41,6 @@ type Catalog struct {
 	work       chan struct{} // wakes Run
 }
 
-// state never changes.
-type state struct {
-	definitions indexdefs.Set
-	indexes     []*Index
-}
-
 // New returns the empty catalog of an engine that has yet to load its data.
 func New(e *engine.Engine) *Catalog {
 	cat := &Catalog{e: e, loading: true, work: make(chan struct{}, 1)}
@@ -61,12 +56,7 @@ func (cat *Catalog) Indexes() []*Index { return cat.state.Load().indexes }
 
 // Index returns the index of the record with an ID, or nil.
 func (cat *Catalog) Index(id uint64) *Index {
-	for _, x := range cat.Indexes() {
-		if x.id == id {
-			return x
-		}
-	}
-	return nil
+	return cat.state.Load().byID[id]
 }
 
 // Merge adds records to the definitions, and creates and drops indexes to match. The caller holds the global lock.
@@ -110,7 +100,8 @@ func (cat *Catalog) merge(records, discard indexdefs.Set) error {
 }
 
 func (cat *Catalog) install(definitions indexdefs.Set) {
-	old, next := cat.state.Load(), &state{definitions: definitions}
+	old, next := cat.state.Load(), &state{definitions: definitions, seconds: map[uint64]*Index{}}
+	rebuilds := map[*store.DB]*scan{}
 	for _, r := range definitions.Visible() {
 		if cat.loading {
 			break
@@ -118,17 +109,21 @@ func (cat *Catalog) install(definitions indexdefs.Set) {
 		if r.DB >= cat.e.Store.MaxDBs() {
 			continue
 		}
-		x := cat.Index(r.ID)
+		x, second := old.byID[r.ID], old.seconds[r.ID]
 		if x == nil || !slices.Equal(x.def.Fields, r.Def.Fields) {
-			x = newIndex(cat.e.Store, r, old.definitions.ByID(r.ID) == nil)
+			if second = cmp.Or(old.former(r.ID), x); second != nil && second.precedes(r.Def) && cat.roomForSecond(second) {
+				second.ReportSpare(&cat.e.Env.Transient, true)
+			} else {
+				second = nil
+			}
+			x = cat.begin(r, old.definitions.ByID(r.ID) == nil, rebuilds)
 		}
-		next.indexes = append(next.indexes, x)
+		if next.indexes = append(next.indexes, x); second != nil {
+			next.seconds[r.ID] = second
+		}
 	}
-	cat.state.Store(next)
-	for _, x := range old.indexes {
-		if !slices.Contains(next.indexes, x) {
-			x.close()
-		}
+	for _, x := range cat.publish(next) {
+		x.Close()
 	}
 	if len(next.indexes) == 0 {
 		cat.postponed = nil
@@ -140,6 +135,23 @@ func (cat *Catalog) install(definitions indexdefs.Set) {
 	case cat.work <- struct{}{}:
 	default:
 	}
+}
+
+// begin returns an empty index with its scan. created says that it is new. Those that are rebuilt share a scan for each database.
+func (cat *Catalog) begin(r *indexdefs.Record, created bool, rebuilds map[*store.DB]*scan) *Index {
+	x := newIndex(r.ID, r.Def, cat.e.Store.DB(r.DB))
+	x.ReportSpare(&cat.e.Env.Transient, false)
+	switch x.created = created; {
+	case x.db.Empty() || created && r.Def.SkipInitialScan:
+	case created:
+		x.join(newScan(x.db))
+	default:
+		if rebuilds[x.db] == nil {
+			rebuilds[x.db] = newScan(x.db)
+		}
+		x.join(rebuilds[x.db])
+	}
+	return x
 }
 
 // Flush implements engine.Indexer.

@@ -35,7 +35,7 @@ func (cat *Catalog) DeleteDocuments(c *command.Ctx, x *Index, cursor uint64) (ne
 			return
 		}
 		if !x.Complete() {
-			x.update([]changedKey{{x.db, o.Slot(), o.Key()}}, c.Now)
+			x.put([]changedKey{{x.db, o.Slot(), o.Key()}}, c.Now, true)
 		}
 		if key := bytes.Clone(o.Key()); x.Has(key) {
 			c.Delete(o)

@@ -2,13 +2,13 @@ package indexing
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/search/document"
 	"github.com/skeindb/skein/internal/search/index"
-	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/search/schema"
 )
 
@@ -23,8 +23,15 @@ type Index struct {
 	db        *store.DB
 	extractor *document.Extractor
 	closed    atomic.Bool // set under the global lock
-	build     build
 	expiring  expiringFields
+	prefixes  []string
+
+	created   bool   // it is new, and not being rebuilt
+	original  *Index // of which it is a compact copy, until that is replaced
+	scan      atomic.Pointer[scan]
+	added     atomic.Int64 // documents, by that scan
+	lost      atomic.Bool  // a document has not fitted into memory, so the scan must be repeated
+	deletions deletions
 
 	mu       sync.Mutex
 	readers  atomic.Pointer[[]*Reader] // replaced under mu
@@ -37,24 +44,37 @@ type Failures struct {
 	LastError, LastKey string
 }
 
-// newIndex returns an empty index. created says that it is new, and not one that is being rebuilt.
-func newIndex(st *store.Store, r *indexdefs.Record, created bool) *Index {
-	extractor, err := document.NewExtractor(r.Def)
+// newIndex returns an empty index.
+func newIndex(id uint64, def *schema.Index, db *store.DB) *Index {
+	extractor, err := document.NewExtractor(def)
 	if err != nil {
-		panic(fmt.Sprintf("catalog: package indexdefs has accepted the index %q: %v", r.Def.Name, err))
+		panic(fmt.Sprintf("catalog: package indexdefs has accepted the index %q: %v", def.Name, err))
 	}
-	x := &Index{Index: index.New(r.Def, st.Heap), id: r.ID, def: r.Def, db: st.DB(r.DB), extractor: extractor}
+	x := &Index{Index: index.New(def, db.Store().Heap), prefixes: shortestPrefixes(def.Prefixes), id: id, def: def, db: db, extractor: extractor}
 	x.readers.Store(new([]*Reader))
-	x.build.first = created
-	if !x.db.Empty() && !(created && r.Def.SkipInitialScan) {
-		x.build.start(x.db)
-	}
 	return x
 }
 
-func (x *Index) close() {
-	x.closed.Store(true)
-	x.Close()
+// emptyCopy returns an index that will have the documents of x, without the room of those that were deleted.
+func (x *Index) emptyCopy() *Index {
+	compact := newIndex(x.id, x.def, x.db)
+	compact.original = x
+	compact.join(newScan(x.db))
+	return compact
+}
+
+// succeed takes over the statistics of an index.
+func (x *Index) succeed(old *Index) {
+	x.original = nil
+	x.Uses.Store(old.Uses.Load())
+	x.Dialects.Store(old.Dialects.Load())
+	x.setFailures(old.Failures())
+}
+
+// precedes reports whether x can answer for the first fields of a definition.
+func (x *Index) precedes(def *schema.Index) bool {
+	n := len(x.def.Fields)
+	return x.Complete() && !x.def.SkipInitialScan && n < len(def.Fields) && slices.Equal(x.def.Fields, def.Fields[:n])
 }
 
 func (x *Index) covers(k changedKey) bool { return k.db == x.db && x.def.Covers(k.name) }
@@ -68,9 +88,12 @@ func (x *Index) find(k changedKey, o *store.Obj) bool {
 }
 
 // update indexes those of the keys that x covers, in one batch. The caller holds their locks.
-func (x *Index) update(keys []changedKey, nowMs int64) {
+func (x *Index) update(keys []changedKey, nowMs int64) { x.put(keys, nowMs, false) }
+
+func (x *Index) put(keys []changedKey, nowMs int64, park bool) {
 	b, o := x.NewBatch(), cursors.Get().(*store.Obj)
 	defer cursors.Put(o)
+	b.Park = park
 	for _, k := range keys {
 		if !x.covers(k) {
 			continue
@@ -88,7 +111,7 @@ func (x *Index) update(keys []changedKey, nowMs int64) {
 	}
 	version, err := b.Commit()
 	if err != nil {
-		x.build.lost.Store(true)
+		x.lost.Store(true)
 	}
 	for _, r := range *x.readers.Load() {
 		for _, k := range keys {
@@ -103,6 +126,12 @@ func (x *Index) noteFailure(key []byte, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.failures = Failures{x.failures.Count + 1, err.Error(), string(key)}
+}
+
+func (x *Index) setFailures(f Failures) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.failures = f
 }
 
 // Failures returns the failures since the index was last built.

@@ -25,10 +25,12 @@ type Reader struct {
 	x          *Index
 	projection *document.Projection
 	nowMs      int64
-	room       atomic.Int64 // bytes
+	memory     *index.Account
+	over       atomic.Bool // it has run out of memory, or is closed
 
-	mu     sync.Mutex
-	copies map[string]*rowCopy // the latest of each key
+	mu      sync.Mutex
+	copies  map[string]*rowCopy // the latest of each key
+	passing int64               // bytes of the rows that the last Rows has read and not kept
 }
 
 type rowCopy struct {
@@ -43,21 +45,20 @@ var ErrChanged = errors.New("catalog: a document has changed since the search")
 // Errors that end a query.
 const (
 	ErrBusy     = schema.Error(command.ErrBusy)
-	ErrTooLarge = schema.Error("OOM The query needs too much memory. Ask for fewer documents or fields")
+	ErrTooLarge = index.ErrTooLarge
 )
 
 // NewReader opens a Reader for a command, which must close it.
-func (x *Index) NewReader(c *command.Ctx, p *document.Projection) *Reader {
-	r := &Reader{x: x, projection: p, nowMs: c.Now}
+func (x *Index) NewReader(c *command.Ctx, p *document.Projection, memory *index.Account) *Reader {
+	r := &Reader{x: x, projection: p, nowMs: c.Now, memory: memory}
 	if !p.Empty() {
 		r.copies = map[string]*rowCopy{}
-		r.room.Store(Room(c))
 		x.changeReaders(func(all []*Reader) []*Reader { return append(all, r) })
 	}
 	return r
 }
 
-// Room returns how many bytes the documents of a query may take.
+// Room returns how many bytes all queries together may take.
 func Room(c *command.Ctx) int64 {
 	room := c.MaxExpansion()
 	if c.Env.ContainerRoom.Load() != 0 {
@@ -70,6 +71,9 @@ func Room(c *command.Ctx) int64 {
 // Close ends the copying.
 func (r *Reader) Close() {
 	if !r.projection.Empty() {
+		r.mu.Lock()
+		r.over.Store(true)
+		r.mu.Unlock()
 		r.x.changeReaders(func(all []*Reader) []*Reader {
 			return slices.DeleteFunc(all, func(other *Reader) bool { return other == r })
 		})
@@ -84,7 +88,18 @@ func (x *Index) changeReaders(change func([]*Reader) []*Reader) {
 }
 
 // Rows returns the documents of hits that a search has found in a version of the index.
-func (r *Reader) Rows(c *command.Ctx, hits []index.Hit, version uint64, deadline time.Time) (rows []document.Row, err error) {
+func (r *Reader) Rows(c *command.Ctx, hits []index.Hit, version uint64, deadline time.Time) ([]document.Row, error) {
+	return r.rows(c, hits, version, deadline, false)
+}
+
+// Page is Rows for a caller that no longer needs the last page. With keep, the rows stay for another search.
+func (r *Reader) Page(c *command.Ctx, p *index.Page, keep bool) ([]document.Row, error) {
+	r.memory.Add(-r.passing)
+	return r.rows(c, p.Hits, p.Version, time.Time{}, keep)
+}
+
+func (r *Reader) rows(c *command.Ctx, hits []index.Hit, version uint64, deadline time.Time, keep bool) (rows []document.Row, err error) {
+	r.passing = 0
 	if rows = make([]document.Row, len(hits)); r.projection.Empty() {
 		return rows, nil
 	}
@@ -100,6 +115,7 @@ func (r *Reader) Rows(c *command.Ctx, hits []index.Hit, version uint64, deadline
 		found := r.latest(hits[i].Key)
 		if fromStore[i] = found == nil; fromStore[i] {
 			rows[i] = r.read(k, c.Obj(0))
+			r.passing += r.count(k, &rows[i])
 		}
 		c.Unlock()
 		for found != nil && found.version > version {
@@ -110,14 +126,14 @@ func (r *Reader) Rows(c *command.Ctx, hits []index.Hit, version uint64, deadline
 		} else if !fromStore[i] {
 			err = ErrChanged // the other keys are read all the same, for the next attempt
 		}
-		if r.room.Load() < 0 {
+		if r.over.Load() {
 			return nil, ErrTooLarge
 		} else if rows[i].Err != nil {
 			return nil, schema.Errorf("ERR %v", rows[i].Err)
 		}
 	}
-	for i := 0; i < len(hits) && err != nil; i++ {
-		if fromStore[i] {
+	for i := 0; i < len(hits) && (keep || err != nil); i++ {
+		if r.passing = 0; fromStore[i] {
 			r.keepOriginal(hits[i].Key, rows[i])
 		}
 	}
@@ -143,19 +159,30 @@ func (r *Reader) keepOriginal(key string, row document.Row) {
 func (r *Reader) read(k changedKey, o *store.Obj) document.Row {
 	row := document.Row{Err: ErrChanged} // of a deleted key, which no search finds in this version
 	if r.x.find(k, o) {
-		row = r.projection.Read(o, r.nowMs, r.room.Load())
+		row = r.projection.Read(o, r.nowMs, r.memory.Limit)
 	}
-	r.room.Add(-row.Bytes() - int64(len(k.name)))
 	return row
+}
+
+func (r *Reader) count(k changedKey, row *document.Row) int64 {
+	bytes := row.Bytes() + int64(len(k.name))
+	if !r.memory.Add(bytes) {
+		r.over.Store(true)
+	}
+	return bytes
 }
 
 // changed takes a writer's copy of a key.
 func (r *Reader) changed(k changedKey, version uint64, o *store.Obj) {
-	if r.room.Load() < 0 {
+	if r.over.Load() {
 		return // the query fails
 	}
 	latest := &rowCopy{row: r.read(k, o), version: version}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.over.Load() {
+		return
+	}
+	r.count(k, &latest.row)
 	latest.older, r.copies[string(k.name)] = r.copies[string(k.name)], latest
 }

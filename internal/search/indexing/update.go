@@ -21,10 +21,11 @@ func (k changedKey) same(other changedKey) bool {
 
 // appendCovered appends those of the changed keys that some index covers.
 func (cat *Catalog) appendCovered(keys []changedKey, changes []command.Change) []changedKey {
+	var few [4]*Index
 	for i := range changes {
 		ch := &changes[i]
 		k := changedKey{cat.e.Store.DB(ch.DB), ch.Slot, ch.Key}
-		if !ch.OnlyEvent() && slices.ContainsFunc(cat.Indexes(), func(x *Index) bool { return x.covers(k) }) {
+		if !ch.OnlyEvent() && len(cat.state.Load().covering(few[:0], k.db, k.name)) > 0 {
 			keys = append(keys, k)
 		}
 	}
@@ -80,10 +81,14 @@ func (cat *Catalog) update(keys []changedKey) {
 	for _, k := range keys {
 		cat.e.Store.FlushDeferred(k.slot) // a query must not find what is not in the log
 	}
-	now := cat.now()
-	for _, x := range cat.Indexes() {
-		if slices.ContainsFunc(keys, x.covers) {
-			x.update(keys, now)
+	var few, fewDone [4]*Index
+	st, now, done := cat.state.Load(), cat.now(), fewDone[:0]
+	for i, k := range keys {
+		for _, x := range st.covering(few[:0], k.db, k.name) {
+			if !slices.Contains(done, x) {
+				x.update(keys[i:], now)
+				done = append(done, x)
+			}
 		}
 	}
 }

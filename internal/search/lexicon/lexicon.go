@@ -60,6 +60,11 @@ func (l *Lexicon) Name(id uint32) []byte {
 // Docs returns the number of a term's postings.
 func (l *Lexicon) Docs(id uint32) int { return int(l.terms.At(id).docs) }
 
+// Entries returns the number of terms, and for how many more there is room that removed ones have left.
+func (l *Lexicon) Entries() (used, unused int) {
+	return l.terms.Len(), int(l.terms.Last()) - l.terms.Len()
+}
+
 // Link returns a number that the caller may keep with a term. It is 0 at first.
 func (l *Lexicon) Link(id uint32) *uint32 { return &l.terms.At(id).link }
 

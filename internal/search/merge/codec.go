@@ -128,7 +128,17 @@ func (c *codec) value(v *expr.Value) {
 }
 
 func (c *codec) scalar(v *expr.Value) {
-	switch numbers(c, &v.Kind); v.Kind {
+	const spelt = expr.List + 1 // a number with its text
+	kind := v.Kind
+	if kind == expr.Number && v.Str != "" {
+		kind = spelt
+	}
+	numbers(c, &kind)
+	switch v.Kind = kind; kind {
+	case spelt:
+		v.Kind = expr.Number
+		c.float(&v.Num)
+		c.text(&v.Str)
 	case expr.Number:
 		c.float(&v.Num)
 	case expr.String:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/search/aggregate"
 	"github.com/skeindb/skein/internal/search/document"
+	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
 )
 
@@ -107,4 +108,16 @@ func (a *Answer) Fits(r *index.Request, p *document.Projection) bool {
 		}
 	}
 	return true
+}
+
+// Inputs returns hits with their rows, for an aggregation.
+func Inputs(hits []index.Hit, rows []document.Row) []aggregate.Input {
+	in := make([]aggregate.Input, len(hits))
+	for i, row := range rows {
+		in[i] = aggregate.Input{Hit: hits[i], Values: row.Values}
+		for all := row.All; len(all) > 0; all = all[2:] {
+			in[i].All = append(in[i].All, aggregate.Pair{Name: all[0], Value: expr.Str(all[1])})
+		}
+	}
+	return in
 }

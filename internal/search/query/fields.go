@@ -19,6 +19,11 @@ func (p *parser) fieldClause() *Node {
 		p.accept("@")
 		names = append(names, p.letters())
 	}
+	for _, name := range names {
+		if p.Dialect > 1 && p.q.def.Field(name) < 0 {
+			Fail("Unknown field at offset %d near %.64s", start, name)
+		}
+	}
 	if len(names) == 1 && p.Dialect > 1 && !p.sees(":") {
 		return p.comparison(names[0])
 	}
@@ -35,9 +40,6 @@ func (p *parser) fieldClause() *Node {
 	p.in = []int{}
 	for _, name := range names {
 		i := p.field(name, schema.Text)
-		if i < 0 && p.Dialect > 1 {
-			Fail("Unknown field at offset %d near %.64s", start, name)
-		}
 		if i >= 0 && (outer == nil || slices.Contains(outer, i)) && !slices.Contains(p.in, i) {
 			p.in = append(p.in, i)
 		}

@@ -254,7 +254,7 @@ func (p *parser) isStopWord(word string) bool {
 
 func (p *parser) wordNode(kind Kind, s string) *Node {
 	n := p.node(kind)
-	if n.Text, n.In = text.Fold(s), p.in; kind != Term {
+	if n.Text, n.In, n.word = text.Fold(s), p.in, true; kind != Term {
 		p.countCostly()
 	}
 	return n

@@ -104,6 +104,7 @@ type Node struct {
 	Yield    string  // VectorRange: the name of the distance, if not empty
 
 	openMin, openMax bool // how the range was written
+	word             bool // In applies
 }
 
 // IsWord reports whether the node looks for words of TEXT fields.
@@ -167,4 +168,18 @@ func Catch(err *error) {
 	default:
 		panic(v)
 	}
+}
+
+// Within reports whether the query looks only at the first fields of its index.
+func (q *Query) Within(fields int) bool {
+	var beyond func(*Node) bool
+	beyond = func(n *Node) bool {
+		for i := fields; n.word && i < len(q.def.Fields); i++ {
+			if q.def.Fields[i].Type == schema.Text && n.Covers(i) {
+				return true
+			}
+		}
+		return n.Field >= fields || slices.ContainsFunc(n.Children, beyond)
+	}
+	return (q.KNN == nil || q.KNN.Field < fields) && (q.Root == nil || !beyond(q.Root))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/search/aggregate"
 	"github.com/skeindb/skein/internal/search/document"
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
@@ -27,6 +28,13 @@ type Job struct {
 	Keys       map[string]bool // the only keys that count; nil: all
 	Field      int             // of TagValues
 	Dialect    int
+	Stream     *aggregate.Plan // if set, the shard runs its start on the slots that no other node has keys of
+	Memory     index.Account
+}
+
+// Limits returns those of the job's aggregation.
+func (j *Job) Limits(deadline time.Time) aggregate.Limits {
+	return aggregate.Limits{Deadline: deadline, Bytes: j.Memory.Limit, Account: &j.Memory}
 }
 
 // Kind says what a job returns.
@@ -56,7 +64,7 @@ var errRestart = errors.New("shard: start again")
 func (s *Shard) Answer(c *command.Ctx, job *Job, q *merge.Question, scope func() command.Scope) []merge.Answer {
 	r := &run{Shard: s, c: c, job: job, q: q, request: job.Searches[q.Part]}
 	r.request.Stats = q.Stats
-	r.request.Scope = index.Scope{NowMs: c.Now, Key: keyFilter(job.Keys, q.Patterns, engine.SessionOf(c).KeyPatterns(false)), Deadline: Deadline(q.TimeoutMs),
+	r.request.Scope = index.Scope{NowMs: c.Now, Memory: &job.Memory, Only: r.request.Only, Key: keyFilter(job.Keys, q.Patterns, engine.SessionOf(c).KeyPatterns(false)), Deadline: Deadline(q.TimeoutMs),
 		MinPrefix: q.MinPrefix, MaxExpansions: q.MaxExpansions}
 	for {
 		answers, err := r.attempt(scope)
@@ -106,6 +114,11 @@ func (r *run) late() bool {
 	return !r.request.Deadline.IsZero() && time.Now().After(r.request.Deadline)
 }
 
+// fits reports whether the job needs no more than the first fields of the index.
+func (r *run) fits(fields int) bool {
+	return r.job.Kind != Figures && max(r.job.Field, r.job.Def.Field(r.request.Order.By)) < fields && r.request.Query.Within(fields)
+}
+
 func (r *run) attempt(scope func() command.Scope) (answers []merge.Answer, err error) {
 	if r.c.Global {
 		r.catalog.Expose()
@@ -114,7 +127,7 @@ func (r *run) attempt(scope func() command.Scope) (answers []merge.Answer, err e
 		return nil, indexing.ErrBusy
 	}
 	exposures, record := r.catalog.Exposures(), r.catalog.Definitions().ByID(r.q.ID)
-	r.x = r.catalog.Index(r.q.ID)
+	r.x = r.catalog.Answering(r.q.ID, r.fits)
 	r.c.Unlock()
 	switch r.scope = scope(); {
 	case r.x == nil && r.c.DB.Store().Incomplete():
@@ -159,7 +172,13 @@ func (r *run) answer() (_ []merge.Answer, err error) {
 	}
 	has, shared := r.scope.Has, r.scope.Shared
 	if !r.scope.FollowUp {
-		a.Result, a.Rows, err = r.search(r.request, func(slot uint16) bool { return has(slot) && (shared == nil || !shared(slot)) })
+		own := func(slot uint16) bool { return has(slot) && (shared == nil || !shared(slot)) }
+		if r.job.Stream == nil {
+			a.Result, a.Rows, err = r.search(r.request, own)
+		} else {
+			a.Partials = make([]aggregate.Partial, 1)
+			a.Partials[0], err = r.stream(r.request, own)
+		}
 		r.scope.Current = func() bool { return true } // the follow-up questions notice what has happened to the shared slots
 	}
 	answers := []merge.Answer{a}
@@ -201,7 +220,7 @@ func (r *run) search(request index.Request, has func(uint16) bool) (found index.
 	if f := r.job.Def.Field(request.Order.By); f >= 0 && !index.CanSort(&r.job.Def.Fields[f]) && !slices.Contains(request.Query.Distances, request.Order.By) {
 		sortBy.Paths = []string{r.job.Def.Fields[f].Path}
 	}
-	sortValues, documents := r.x.NewReader(r.c, &sortBy), r.x.NewReader(r.c, &r.job.Projection)
+	sortValues, documents := r.x.NewReader(r.c, &sortBy, &r.job.Memory), r.x.NewReader(r.c, &r.job.Projection, &r.job.Memory)
 	defer sortValues.Close()
 	defer documents.Close()
 	for {

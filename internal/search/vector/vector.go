@@ -23,6 +23,9 @@ type Set struct {
 	*schema.VectorOptions
 	random      *rand.Rand
 	sketchBytes int // before each vector
+
+	parked, dead []hnsw.ID // see pending.go
+	removals     int       // rises when nodes leave the graph
 }
 
 // NewSet returns an empty set.
@@ -31,6 +34,7 @@ func NewSet(o *schema.VectorOptions, h *mem.Heap) *Set {
 	s.Graph = hnsw.Graph{
 		// To the graph, a vector is a string of bytes.
 		Header: &hnsw.Header{Space: hnsw.Space{Dim: uint32(s.sketchBytes + o.Bytes()), Quantization: hnsw.Int8}},
+		Parked: s.isParked,
 		Arena:  ds.Arena{Heap: h},
 		Metric: func(a, b hnsw.Vector) float32 { return max(float32(s.Distance(a, b)), -math.MaxFloat32) },
 	}
@@ -133,26 +137,20 @@ func (s *Set) Locate(v hnsw.Vector) (place hnsw.Place) {
 	if !s.HNSW {
 		return place
 	}
-	level := 0
+	return s.Graph.Locate(v, s.nextLevel(), s.EFConstruction)
+}
+
+func (s *Set) nextLevel() (level int) {
 	for level < hnsw.MaxLevel && s.random.Uint32N(s.Graph.M) == 0 {
 		level++
 	}
-	return s.Graph.Locate(v, level, s.EFConstruction)
+	return level
 }
 
 // Insert adds v, without an owner, at the place that Locate has returned.
 func (s *Set) Insert(v hnsw.Vector, place *hnsw.Place) hnsw.ID {
-	var owner [4]byte
-	return s.Graph.Insert(v, owner[:], place)
-}
-
-// Delete removes a vector.
-func (s *Set) Delete(id hnsw.ID) {
-	if s.HNSW {
-		s.Graph.Delete(id)
-	} else {
-		s.Graph.Drop(id)
-	}
+	var payload [payloadBytes]byte
+	return s.Graph.Insert(v, payload[:], place)
 }
 
 // Owner returns the owner of a vector, or 0 if it has none or has been deleted.
@@ -170,6 +168,7 @@ func (s *Set) SetOwner(id hnsw.ID, doc uint32) {
 
 // Free empties the set.
 func (s *Set) Free() {
+	s.parked, s.dead, s.removals = nil, nil, s.removals+1
 	s.Graph.Free(s.Graph.Arena)
 	*s.Graph.Header = hnsw.Header{Space: s.Graph.Space, M: s.Graph.M}
 }

@@ -108,7 +108,7 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 		if l.heap.Crowded() { // the last resort, when holes.go has failed: an allocation must never fail
 			return math.MaxInt64 / 2
 		}
-		return l.heap.Booked() - l.engine.Store.HeldBySnapshot() + l.bufferMemory() // evicting more would not free those bytes
+		return l.heap.Booked() - l.engine.Store.HeldBySnapshot() - l.engine.Env.Transient.Load() + l.bufferMemory() // evicting more would not free those bytes
 	}
 	await := func(replaying bool) (room int64, ok bool) {
 		if !l.awaitSnapshot() {

@@ -1,9 +1,12 @@
 package clusteradmin
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -62,6 +65,8 @@ func (t *tool) promote(n *health.Node, option string) error {
 	args := []string{"CLUSTER", "FAILOVER"}
 	if option != "" {
 		args = append(args, option)
+	} else if err := t.awaitIndexes(n); err != nil {
+		return err
 	}
 	var sent time.Time
 	var refusal error
@@ -92,4 +97,26 @@ func (t *tool) role(addr string) string {
 		return v.Elems[0].Text()
 	}
 	return ""
+}
+
+// indexTime is how long a planned failover waits for the replica's search indexes.
+const indexTime = 30 * time.Minute
+
+// awaitIndexes waits while a replica is building search indexes that its primary has.
+func (t *tool) awaitIndexes(n *health.Node) error {
+	fields := func(addr string) map[string]string {
+		info, _ := t.do(addr, "INFO") // a node that does not answer fails the next step
+		return client.Fields(info.Text())
+	}
+	building := func(info map[string]string) bool { return cmp.Or(info["search_indexes_building"], "0") != "0" }
+	said := false
+	return t.within(indexTime, n.Addr+" to build its search indexes", func() string {
+		if info := fields(n.Addr); !building(info) || info["master_link_status"] != "up" || building(fields(net.JoinHostPort(info["master_host"], info["master_port"]))) {
+			return ""
+		} else if !said {
+			said = true
+			t.out.Linef("Waiting for %s to build its search indexes. CLUSTER FAILOVER at that node does not wait.", n.Addr)
+		}
+		return "they are not complete"
+	})
 }

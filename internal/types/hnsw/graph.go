@@ -2,7 +2,7 @@
 // Navigable Small World graphs"), outside the Go heap. Every link goes both ways, which lets a node be
 // deleted without a scan, and which Redis demands of the graphs that it loads.
 //
-// Read vector.go, graph.go, search.go, link.go, twins.go.
+// Read vector.go, graph.go, search.go, link.go, twins.go, parked.go.
 package hnsw
 
 import (
@@ -62,6 +62,8 @@ type Graph struct {
 	Metric func(a, b Vector) float32
 	// Beyond, unless it is nil, is a cheaper test that is true only if the distance is greater than bound.
 	Beyond func(a, b Vector, bound float32) bool
+	// Parked reports whether a node is parked. It is nil if none ever is.
+	Parked func(ID) bool
 }
 
 // Distance returns the distance between two vectors by the graph's metric.

@@ -12,7 +12,7 @@ func (g *Graph) Add(v Vector, payload []byte, random uint64, effort int) ID {
 	return g.Insert(v, payload, &place)
 }
 
-// A Place is where a new node belongs. It is valid until the graph changes.
+// A Place is where a new node belongs. It is valid until a node is deleted.
 type Place struct {
 	level int
 	near  [MaxLevel + 1][]Match
@@ -148,7 +148,7 @@ func (g *Graph) Delete(id ID) {
 	}
 	if g.entry = successor; successor == id { // it was alone on its level
 		for other := range ID(g.Len()) {
-			if g.Has(other) && (g.entry == id || g.Level(other) > g.TopLevel()) {
+			if g.Has(other) && (g.Parked == nil || !g.Parked(other)) && (g.entry == id || g.Level(other) > g.TopLevel()) {
 				g.entry = other
 			}
 		}

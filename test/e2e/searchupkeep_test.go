@@ -1,0 +1,74 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+func TestSearchAnswersAsRedisDoes(t *testing.T) {
+	t.Parallel()
+	n := proc.FormShards(t, []int{0}, patientSearch...).Nodes[0]
+	sayTo(t, n, "FT.CREATE j ON JSON SCHEMA $.t[*] AS t TAG", "OK",
+		`JSON.SET a $ {"t":["x","y"],"p":9}`, "OK", `JSON.SET b $ {"t":["w"],"p":1234567890123456789}`, "OK", `JSON.SET c $ {"p":25.5}`, "OK",
+		"FT.AGGREGATE j * LOAD 3 $.p AS p SORTBY 1 @p", "[3 [p 9] [p 25.5] [p 1234567890123456789]]",
+		"FT.AGGREGATE j @t:{y} LOAD 4 t $.p AS p FILTER @p==9 DIALECT 3", `[1 [t ["x","y"] p [9]]]`,
+		"FT.SEARCH j -@status:{private} DIALECT 2", "Unknown field", "FT.SEARCH j @level>1 DIALECT 2", "Unknown field",
+		"FT.CREATE h FILTER @featured==1||@n>0 SCHEMA brand TAG SORTABLE n NUMERIC", "OK",
+		"HSET 1 brand Acme n 1", "2", "HSET 2 brand ACME n 2", "2", "HSET 3 brand Acme n 0", "2",
+		"FT.AGGREGATE h * GROUPBY 1 @brand REDUCE COUNT 0 AS c", "[1 [brand acme c 2]]",
+		"FT.AGGREGATE h * SORTBY 1 @n GROUPBY 1 @brand", "[1 [brand acme]]", "FT.AGGREGATE h * LOAD 1 brand GROUPBY 1 @brand", "[2 ",
+		"ACL SETUSER default -@dangerous", "OK", "FT.DROPINDEX h DD", "NOPERM", "FT.DROP h", "NOPERM", "_FT._DROPIFX h", "NOPERM")
+}
+
+func TestSearchInLittleMemory(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0}, "--search-timeout", "0", "--maxmemory", "20mb")
+	n := c.Nodes[0]
+	sayTo(t, n, "FT.CREATE i SCHEMA shop TAG", "OK")
+	n.Must("EVAL", "for i = 1, 3000 do redis.call('hset', '{b}'..i, 'shop', i % 3, 't', string.rep('x', 1000)) end return 1", 1, "b")
+	const wide = "FT.AGGREGATE i * LOAD 1 t APPLY format('%s%s%s%s%s%s%s%s',@t,@t,@t,@t,@t,@t,@t,@t) AS wide"
+	sayTo(t, n, wide, "memory", wide+" GROUPBY 1 @shop REDUCE COUNT 0 AS n", "n 1000]", wide+" SORTBY 1 @wide MAX 1", "[3000 [")
+
+	reader, rows := c.Nodes[1], 0
+	page := reader.Must("FT.AGGREGATE", "i", "*", "LOAD", 1, "t", "APPLY", "format('%s%s%s',@t,@t,@t)", "AS", "wide", "WITHCURSOR", "COUNT", 500).([]any)
+	n.Must("DEL", "{b}999")
+	for ; ; page = reader.Must("FT.CURSOR", "READ", "i", page[1]).([]any) {
+		if rows += strings.Count(fmt.Sprint(page[0]), "wide x"); page[1] == int64(0) {
+			break
+		}
+	}
+	if rows != 2999 {
+		t.Errorf("the cursor has given %d rows, want those of the 2999 documents that are left", rows)
+	}
+}
+
+func TestSearchIndexShrinks(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), patientSearch...)
+	sayTo(t, n, "HSET old t x", "1", "FT.CREATE i SKIPINITIALSCAN SCHEMA t TAG", "OK")
+	n.Must("EVAL", "for i = 1, 10000 do redis.call('hset', i, 't', i) end return 1", 0)
+	full := n.InfoInt("stats", "search_used_memory_indexes")
+	n.Must("EVAL", "for i = 1, 10000 do if i % 10 > 0 then redis.call('del', i) end end return 1", 0)
+	proc.Wait(t, proc.Patience, "a compact index", func() string {
+		sayTo(t, n, "FT.SEARCH i * LIMIT 0 0", "[1000]")
+		return want(fmt.Sprint(n.InfoInt("stats", "search_used_memory_indexes") < full/5), "true")
+	})
+	sayTo(t, n, "FT.DROPINDEX i DD", "OK", "KEYS *", "[old]")
+}
+
+func TestSearchWhileIndexesAreRebuilt(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), patientSearch...)
+	sayTo(t, n, "FT.CREATE all SCHEMA t TAG", "OK", "FT.CREATE some PREFIX 3 1 12 2 SCHEMA t TAG", "OK", "FT.CREATE few PREFIX 1 999 SCHEMA t TAG", "OK")
+	n.Must("EVAL", "for i = 1, 9999 do redis.call('hset', i, 't', 'x', 'new', 'y') end return 1", 0)
+	sayTo(t, n, "DEBUG RELOAD", "OK", "FT.SEARCH few * LIMIT 0 0", "[11]", "FT.SEARCH some * LIMIT 0 0", "[2222]", "FT.SEARCH all * LIMIT 0 0", "[9999]")
+	got := fmt.Sprint(n.Must("EVAL", `redis.call('ft.alter', 'all', 'SCHEMA', 'ADD', 'new', 'TAG') redis.call('del', 1)
+		return {redis.call('ft.search', 'all', '@t:{x}', 'LIMIT', 0, 0), redis.call('ft.info', 'all')}`, 0))
+	if !strings.HasPrefix(got, "[[9998]") || !strings.Contains(got, "indexing 1") {
+		t.Errorf("an old field does not answer before the index is rebuilt: %s", got)
+	}
+	sayTo(t, n, "FT.SEARCH all @new:{y} LIMIT 0 0", "[9998]")
+}
