@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -141,6 +142,17 @@ func TestDefinitions(t *testing.T) {
 	b.Must("ACL", "SETUSER", "app", "+get")
 	if out, _ := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "status", a.Addr()); !strings.Contains(strings.Join(strings.Fields(out), " "), b.Addr()+` differs from other nodes in user "app".`) {
 		t.Errorf("skein status does not report the user that differs:\n%s", out)
+	}
+
+	proc.WaitForSync(t, replica, a)
+	dir, target := t.TempDir(), proc.FormShards(t, []int{0, 0}, definitionArgs...)
+	replica.NewClient(1).Set(t.Context(), "k", 1, 0)
+	s.skein("backup", replica.Addr(), dir)
+	s.skein("restore", "--yes", dir, target.Nodes[0].Addr())
+	for _, n := range target.Nodes { // the database may get another slot
+		if missing := slices.DeleteFunc(s.lacks(n), func(text string) bool { return strings.Contains(text, "unsharded_databases:db1=") }); len(missing) > 0 {
+			t.Errorf("after a restore: %s", missing)
+		}
 	}
 }
 

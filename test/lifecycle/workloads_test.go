@@ -39,6 +39,7 @@ var workloads = []workloadRow{
 	{name: "cache", clients: cacheClients, create: newCache},
 	{name: "caching", clients: 1, needs: balanced, create: newCaching},
 	{name: "subscribers", clients: 1, needs: balanced, create: newSubscribers},
+	{name: "search", clients: 1, needs: balanced, create: newSearching},
 }
 
 // Workload i has its tagged keys in slot i. These are the home slots. They stay together in one

@@ -308,7 +308,7 @@ func (c *Config) directives() []*Directive {
 				"The memory limit above which keys are evicted or writes refused; 0 means no limit of its own."),
 			d("maxmemory-policy", choice(&c.MaxMemoryPolicy, NoEviction, evictionPolicies...), Uniform,
 				"Which keys are evicted when maxmemory is reached."),
-			d("database-maxmemory-policy", databasePolicies(&c.DatabaseMaxMemoryPolicy), 0,
+			d("database-maxmemory-policy", databasePolicies(&c.DatabaseMaxMemoryPolicy), Uniform,
 				"The databases that have an eviction policy of their own; the others follow maxmemory-policy."),
 			d("maxmemory-samples", integer(&c.MaxMemorySamples, 5, 1, maxInt), 0,
 				"How many keys are sampled for each eviction, where more than 64 count as 64."),

@@ -69,7 +69,7 @@ func (e *examination) evictableDatabases() {
 	for _, db := range e.p.databases() {
 		n := e.p.Owner(db.Slot)
 		if risk := e.p.EvictionRisk(n, db.Number); risk != "" {
-			e.add(layoutRisk, n, risk, "To protect the database", e.cluster("unshard --maxmemory-policy noeviction", n.Addr, fmt.Sprint(db.Number)))
+			e.add(remark, n, risk, "To protect the database", e.cluster("unshard --maxmemory-policy noeviction", n.Addr, fmt.Sprint(db.Number)))
 		}
 	}
 }
