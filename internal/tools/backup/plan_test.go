@@ -114,10 +114,12 @@ func TestServerThatRefusesWritesRestoresIntoItsLike(t *testing.T) {
 	t.Parallel()
 	settings := skeintest.Settings{"maxmemory": "8000000"}
 	source, target, dir := skeintest.Server(t, settings), skeintest.Server(t, settings), t.TempDir()
+	do(t, source, "CONFIG SET maxmemory 8150000") // scripts and concurrent writes take a server a little over its limit
 	c := connect(t, source)
 	for i, err := 0, error(nil); err == nil; i++ {
-		_, err = c.Call("SETRANGE", strconv.Itoa(i), "4000", "x")
+		_, err = c.Call("SET", strconv.Itoa(i), strings.Repeat("x", 4000))
 	}
+	do(t, source, "CONFIG SET maxmemory 8000000")
 	must(t, Command(nil), source.Addr(), dir)
 	must(t, restorer.Command(nil), "--yes", dir, target.Addr())
 	wantText(t, replies(t, target, "DBSIZE", "CONFIG GET maxmemory"), replies(t, source, "DBSIZE", "CONFIG GET maxmemory"))
