@@ -107,6 +107,7 @@ func TestNewcomerGetsNoPassword(t *testing.T) {
 	c := proc.FormShards(t, []int{0}, append([]string{"--cluster-acl-sync", "yes"}, withPassword...)...)
 	member, metrics := c.Nodes[0], testport.Free(t)
 	member.Must("TS.ADD", "salary", 1, 4711, "LABELS", "kind", "pay")
+	member.Must("ACL", "SETUSER", "shared") // so that the member has something to exchange
 	spare := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs(withPassword...)...)
 	clientPort := newRecorder(t, 0)
 	newcomer := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-announce-port", clientPort.port)...)

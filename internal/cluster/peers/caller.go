@@ -15,13 +15,20 @@ import (
 // Caller describes the client that a request is for. It goes ahead of the request, and older nodes refuse it:
 //
 //	CLUSTER CALLER user standing address name db command [first-argument]
+//
+// The standing is followed by atProxyPort for a client of that port.
 type Caller []string
+
+const atProxyPort = "p"
 
 // CallerOf returns the client of a running command.
 func CallerOf(c *command.Ctx) Caller {
 	s := engine.SessionOf(c)
 	addr, name := s.Origin()
 	who := Caller{"CLUSTER", "CALLER", s.User(), string(acl.StandingOf(s)), addr, name, strconv.Itoa(s.DBIndex()), c.Spec.Name}
+	if s.Dispatcher() != nil {
+		who[3] += atProxyPort
+	}
 	if len(c.Argv) > 1 {
 		who = append(who, string(c.Arg(1)))
 	}
@@ -51,14 +58,17 @@ func Spec(users *acl.ACL) *command.Spec {
 		Run: func(c *command.Ctx) {
 			s := engine.SessionOf(c)
 			db, ok := command.ParseInt(c.Arg(6))
-			if !s.IsInternal() || !ok || db < 0 || len(c.Arg(3)) != 1 {
+			if !s.IsInternal() || !ok || db < 0 || len(c.Arg(3)) == 0 {
 				c.Error("ERR CLUSTER CALLER is only allowed for other nodes")
 				return
 			}
 			who := engine.Caller{Addr: string(c.Arg(4)), Name: string(c.Arg(5)), DB: int(db), Argv: c.Argv[7:]}
-			if user := users.Find(string(c.Arg(2))); acl.Admits(user, acl.Standing(c.Arg(3)[0])) && who.DB < s.Engine().Store.DBs() {
+			user, standing := users.Find(string(c.Arg(2))), acl.Standing(c.Arg(3)[0])
+			if acl.Admits(user, standing) && who.DB < s.Engine().Store.DBs() {
 				who.Account = user
 			}
+			// Users of ordinary ports need not exist on all nodes.
+			who.Vouched = user == nil && string(c.Arg(3)[1:]) != atProxyPort && (standing != acl.Guest || !users.Required())
 			s.SetCaller(who)
 			c.OK()
 		}}

@@ -76,7 +76,7 @@ func (p *Peers) recheck() {
 			p.refused.Delete(l)
 		} else if p.refused.Store(l, true); known == false {
 			p.o.Engine.Log.Warn("This node cannot log in to another, so commands that need both fail. The user must exist there, "+
-				"and the nodes need the same cluster-secret, or a masteruser that may do everything", "node", l.node, "user", l.user, "err", err)
+				"and the nodes need the same cluster-secret, or a masteruser that may do everything", "user", l.user, "node", l.node, "err", err)
 		}
 	}
 }

@@ -21,6 +21,8 @@ func TestOwnerJudgesTheRealClient(t *testing.T) {
 		dial(t, n.Addr()).want("ACL SETUSER app off", "OK")
 	}
 	c.want("EXISTS a b c; TS.MGET FILTER l=v; FT.DROPINDEX i DD; DBSIZE", "2; [[{a}s ...; OK; 1")
+	owner.want("ACL DELUSER app", "1")
+	c.want("TS.MGET FILTER l=v", "NOAUTH ...")
 }
 
 func TestRotationsKeepClients(t *testing.T) {

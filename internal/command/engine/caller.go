@@ -5,6 +5,7 @@ import "github.com/skeindb/skein/internal/command"
 // Caller is a client of another node, for which an internal connection sends its next command.
 type Caller struct {
 	Account    Account // its user on this node; nil if this node does not admit it
+	Vouched    bool    // only the other node checks its rights
 	Addr, Name string
 	DB         int
 	Argv       [][]byte // the beginning of its own command
@@ -27,7 +28,7 @@ func (s *Session) caller() *Caller {
 // nodes name no caller, and have checked its rights themselves.
 func (s *Session) AsCaller(run func() (errText string)) (errText string) {
 	who, c := s.caller(), &s.ctx
-	if who == nil {
+	if who == nil || who.Vouched {
 		return run()
 	}
 	spec := s.e.Table.Written(who.Argv)
