@@ -7,7 +7,7 @@ func changeSettings(d *deployment) {
 	primary.Must("CONFIG", "SET", "appendfsync", "always", "notify-keyspace-events", "KEA", "hash-max-listpack-entries", 4)
 	d.traffic.waitProgress(1)
 	d.traffic.provoke("NOREPLICAS", func() { primary.Must("CONFIG", "SET", "min-replicas-to-write", d.layout.replicas+1) })
-	primary.Must("CONFIG", "SET", "min-replicas-to-write", 0, "appendfsync", "everysec", "notify-keyspace-events", "", "hash-max-listpack-entries", 512)
+	primary.Must("CONFIG", "SET", "min-replicas-to-write", 0, "appendfsync", "everysec", "notify-keyspace-events", "Kz", "hash-max-listpack-entries", 512)
 }
 
 // pauseWrites outlasts the timeout of blocked workers.

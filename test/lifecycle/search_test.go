@@ -20,10 +20,11 @@ const searchedDocuments = 4
 func newSearching(tag string) application { return &searching{tag: tag} }
 
 func (w *searching) step(c *client) error {
+	if w.turn == 0 && c.do(w.tag, strings.Fields("FT.CREATE found PREFIX 1 found: SCHEMA turn NUMERIC")).failure != "" {
+		return nil
+	}
 	if w.known == 0 {
-		if w.phase = c.traffic.phase.Load(); c.do(w.tag, strings.Fields("FT._CREATEIFNX found PREFIX 1 found: SCHEMA turn NUMERIC")).failure != "" {
-			return nil
-		}
+		w.phase = c.traffic.phase.Load()
 	}
 	for more := true; more; more = w.known < searchedDocuments {
 		w.turn++

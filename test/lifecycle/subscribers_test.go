@@ -38,7 +38,7 @@ func (w *subscribers) step(c *client) error {
 	for _, want := range []string{text(1), "zincr", text(2), text(3)} {
 		w.conn.SetDeadline(time.Now().Add(patience / 2))
 		r, err := w.conn.Next()
-		if err == nil && r.Elems[2].Text() == want {
+		if err == nil && r.Elems[len(r.Elems)-1].Text() == want {
 			w.heard++
 			continue
 		}
@@ -63,8 +63,8 @@ func (w *subscribers) subscribe(c *client) (err error) {
 	delete(c.conns, addr)
 	c.conns["subscriber"] = w.conn // which closes it at the end
 	w.key = fmt.Sprint(w.key[:strings.IndexByte(w.key, '}')+1], "announced:", w.turn)
-	for _, channel := range []string{w.key, "__keyspace@0__:" + w.key} {
-		if _, err := w.conn.Ask(patience, "SUBSCRIBE", channel); err != nil {
+	for _, args := range []command{{"SUBSCRIBE", w.key}, {"PSUBSCRIBE", "__keyspace@*__:" + w.key}} {
+		if _, err := w.conn.Ask(patience, args...); err != nil {
 			return err
 		}
 	}

@@ -15,9 +15,9 @@ import (
 
 // An event that is renamed in the machine would lose its known line unnoticed.
 func TestKnownEventsExist(t *testing.T) {
-	files, _ := filepath.Glob("../*.go")
+	files, _ := filepath.Glob("../protocol/*.go")
 	for _, part := range []string{"membership", "slots", "quorum", "recovery", "safewrites"} {
-		more, _ := filepath.Glob("../" + part + "/*.go")
+		more, _ := filepath.Glob("../protocol/" + part + "/*.go")
 		files = append(files, more...)
 	}
 	var source strings.Builder
