@@ -16,7 +16,10 @@ func TestTrimmedKeysReachTheTapAsDeletions(t *testing.T) {
 	t.Parallel()
 	trim := &command.Spec{Name: "trimslots", Group: command.Server, Arity: 1, Flags: command.Write | command.OwnLocks | command.AllDBs | command.TrimsSlots,
 		Run: func(c *command.Ctx) {
-			engine.SessionOf(c).DropSlotIf(hashslot.Slot([]byte("k")), func() bool { return true })
+			var slots engine.SlotSet
+			slot := hashslot.Slot([]byte("k"))
+			slots[slot>>6] = 1 << (slot & 63)
+			engine.SessionOf(c).Trim(&slots, func(uint16) bool { return true })
 			c.OK()
 		}}
 	for _, stream := range []string{"TRIMSLOTS", "MULTI,TRIMSLOTS,EXEC"} {
