@@ -84,6 +84,22 @@ func TestLaterOfConfigurationAndCatalogWins(t *testing.T) {
 	})
 }
 
+func TestJoinerKeepsAPasswordThatWasRotatedAtOrdinaryPorts(t *testing.T) {
+	inWorld(t, 3, false, func(w *world, a, b *node) {
+		joiner := w.nodes[2]
+		w.do(func() { joiner.alone, joiner.config["alice"] = true, "new" })
+		joiner.restart()
+		a.set(ProxyPort, "alice", "old")
+		for _, n := range []*node{b, a} {
+			n.set(OrdinaryPort, "alice", "new")
+			n.Rewritten("user")
+			time.Sleep(2 * round)
+		}
+		w.do(func() { joiner.alone, b.away = false, true }) // it hears from a, whose latest news is the old password
+		w.endWith("[alice:new] []")
+	})
+}
+
 func TestJoinerChangesNothingInTheCluster(t *testing.T) {
 	inWorld(t, 2, true, func(w *world, a, b *node) {
 		a.set(ProxyPort, "alice", "cluster")

@@ -29,11 +29,10 @@ func (c *Catalog) choose(k *Kind, name string, e Entry) Entry {
 	full := k.Name + " " + name
 	text, has := c.own.texts[k.Name][name]
 	note, noted := c.own.taken[full]
-	edit := Sum(fmt.Sprintln(full, e.Count, text))
-	switch _, edited := c.Table()[editedKind][edit]; {
+	switch _, edited := c.Table()[editedKind][editName(full, e, text)]; {
 	case has != e.Gone && text == e.Text:
 	case note.Count == e.Count && note.Text != Sum(text), !noted && edited:
-		c.publish(c.Table().Lacks(Table{editedKind: {edit: {Count: e.Count, Gone: true}}})) // as a deletion, it is forgotten in time
+		c.publishEdit(full, e, text)
 		c.o.Log.Warn("This node's configuration was edited after the cluster's definition was made, and overrides it", "kind", k.Name, "name", name)
 		return Entry{Text: text, Gone: !has}
 	}
@@ -48,14 +47,25 @@ func (c *Catalog) choose(k *Kind, name string, e Entry) Entry {
 	return e
 }
 
+func editName(full string, e Entry, text string) string {
+	return Sum(fmt.Sprintln(full, e.Count, text))
+}
+
+// publishEdit tells new nodes that a configuration with this text overrides e. The caller holds mu.
+func (c *Catalog) publishEdit(full string, e Entry, text string) {
+	c.publish(c.Table().Lacks(Table{editedKind: {editName(full, e, text): {Count: e.Count, Gone: true}}})) // as a deletion, it is forgotten in time
+}
+
 // Rewritten says that the node has written its present definitions of a kind to its configuration, or has read them from it.
 func (c *Catalog) Rewritten(kind string) {
+	defer c.Wake()
 	c.update(func() {
 		texts, _ := c.Kind(kind).Present()
 		c.own.texts[kind] = texts
 		for name, e := range c.Table()[kind] {
 			if a, ok := c.tried[key{kind, name}]; ok && a.err == nil && texts[name] != e.Text {
 				c.own.taken[kind+" "+name], c.dirty = Entry{Count: e.Count}, true // whatever the file says overrides e
+				c.publishEdit(kind+" "+name, e, texts[name])
 			} else if ok && a.err == nil {
 				c.own.taken[kind+" "+name], c.dirty = Entry{Count: e.Count, Text: Sum(e.Text)}, true
 			}

@@ -87,6 +87,9 @@ func (c *Catalog) exchange(ctx context.Context, n *model.NodeView, mine, news Ta
 		q.Sums[kind] = es.sum()
 	}
 	q.Entries = news.Only(func(kind string) bool { return q.Sums[kind] != "" })
+	if len(q.Entries) > 0 && len(mine[editedKind]) > 0 { // a new node must know them before it applies an entry
+		q.Entries[editedKind] = mine[editedKind]
+	}
 	if r.Message, r.err = c.o.Exchange(ctx, n, q); r.err != nil {
 		return r
 	}
