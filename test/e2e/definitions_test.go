@@ -98,12 +98,34 @@ func (s *definitionSuite) skein(args ...string) string {
 	return out
 }
 
+// checkDeletionsReach deletes, at the proxy port of one primary, a user and libraries that only another has.
+func (s *definitionSuite) checkDeletionsReach(from, other *proc.Node) {
+	other.Must("ACL", "SETUSER", "stray")
+	other.Must("FUNCTION", "LOAD", "#!lua name=stray\nredis.register_function('stray', function() end)")
+	other.Must("FUNCTION", "LOAD", "#!lua name=stray2\nredis.register_function('stray2', function() end)")
+	ctx, c := s.t.Context(), redis.NewClient(&redis.Options{Addr: fmt.Sprint("127.0.0.1:", s.proxy[from]), ReadTimeout: proc.Patience})
+	defer c.Close()
+	for _, args := range [][]any{{"ACL", "DELUSER", "stray"}, {"FUNCTION", "DELETE", "stray2"}, {"FUNCTION", "RESTORE", c.FunctionDump(ctx).Val(), "FLUSH"}} {
+		if err := c.Do(ctx, args...).Err(); err != nil {
+			s.t.Fatalf("%q: %v", args, err)
+		}
+	}
+	proc.Wait(s.t, proc.Patience, "the deletions", func() string {
+		if has := replyTo(s.t, other.Client(), "ACL USERS") + replyTo(s.t, other.Client(), "FUNCTION LIST"); strings.Contains(has, "stray") {
+			return has
+		}
+		return ""
+	})
+	s.agree("the deletions")
+}
+
 func TestDefinitions(t *testing.T) {
 	t.Parallel()
 	s := newDefinitionSuite(t, proc.Skein(t), "--save", "")
 	a, b, replica := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	s.change(a)
 	s.agree("a change")
+	s.checkDeletionsReach(a, b)
 
 	b.Must("CONFIG", "SET", "cluster-secret", strings.Repeat("x", 32))
 	s.change(a)

@@ -25,11 +25,17 @@ func (c *Client) configSet(r request) reply {
 }
 
 func (c *Client) changeFunctions(r request) reply {
-	if !c.p.o.View().HasOlderSkein() {
-		return c.atHomeAlone(r)
+	if r.spec.Flags&command.RestoresFunctions != 0 && command.Word(r.argv[len(r.argv)-1], "flush") {
+		return c.onAllShards(r) // each may have libraries that the catalog does not know
+	}
+	older, deletes := c.p.o.View().HasOlderSkein(), r.spec.Flags&command.DenyOOM == 0
+	if !older {
+		if home := c.atHomeAlone(r); !home.failed() || !deletes { // otherwise another shard may have the library
+			return home
+		}
 	}
 	replies, failure := c.changeAll(r)
-	return pick(replies, !c.p.o.Config.ClusterACLSync.Get(), failure) // with that, a shard may have the change already
+	return pick(replies, older && !c.p.o.Config.ClusterACLSync.Get(), failure) // with that, a shard may have the change already
 }
 
 // knowsSubscribers reports whether a command counts subscribers, and this node can do so for the whole cluster. Beside a

@@ -209,8 +209,11 @@ func (a *ACL) delUser(c *command.Ctx) {
 	a.mu.Lock()
 	var gone []*Account
 	for _, name := range c.Argv[2:] {
-		if acc := a.drop(string(name)); acc != nil {
+		acc := a.drop(string(name))
+		if acc != nil {
 			gone = append(gone, acc)
+		}
+		if acc != nil || engine.SessionOf(c).Dispatcher() != nil { // at the proxy port, it is also for a user that only other nodes have
 			c.Defined(command.UserKind, string(name), "", true)
 		}
 	}
