@@ -24,7 +24,7 @@ func changeUsers(d *deployment) {
 	for _, word := range appUser {
 		restore = append(restore, word)
 	}
-	d.traffic.provoke("NOPERM", func() { primary.Must("ACL", "SETUSER", "app", "resetkeys") })
+	d.traffic.provoke("NOPERM", func() { primary.Must("ACL", "SETUSER", "app", "resetkeys", "~found:*") }) // a search omits denied keys without an error
 	primary.Must("ACL", "SETUSER", "app", "allkeys")
 	d.traffic.waitProgress(2)
 	d.traffic.provoke(disconnected, func() { primary.Must("ACL", "DELUSER", "app") })

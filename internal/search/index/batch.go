@@ -169,7 +169,7 @@ func (b *Batch) addValues(c *change, position int, v *Value, language string) er
 	case f.NoIndex:
 		return nil
 	case f.Type == schema.Vector:
-		return c.addVectors(f.vectors, v)
+		return c.addVectors(f.vectors, v, b.Park)
 	}
 	for i, s := range v.Strings {
 		switch f.Type {
@@ -206,9 +206,13 @@ func (c *change) addNumbers(v *Value) error {
 	return nil
 }
 
-func (c *change) addVectors(set *vector.Set, v *Value) (err error) {
+func (c *change) addVectors(set *vector.Set, v *Value, park bool) (err error) {
+	prepare := set.Prepare
+	if park {
+		prepare = set.Check
+	}
 	add := func(start int) error {
-		prepared, err := set.Prepare(c.blobs[start:])
+		prepared, err := prepare(c.blobs[start:])
 		c.vectors = append(c.vectors, prepared)
 		c.addUint32(0)
 		return err

@@ -98,7 +98,7 @@ func (x *Index) addVectors(c *change, park bool) {
 		}
 		nodes := module.AsSlice[uint32](c.section(valueSection(f)))
 		for i, v := range vectors[:len(nodes)] {
-			if i < len(had) && bytes.Equal(set.Graph.Vector(had[i]).Data, v.Data) {
+			if i < len(had) && bytes.HasSuffix(set.Graph.Vector(had[i]).Data, v.Data) {
 				nodes[i] = had[i]
 				continue
 			}

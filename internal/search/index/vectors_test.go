@@ -134,3 +134,14 @@ func TestConcurrentBatchesAreSeenWhole(t *testing.T) {
 		t.Errorf("%d vectors are left, want %d", x.fields[1].vectors.Graph.Count, 2*pairs)
 	}
 }
+
+func TestLongVectorGetsItsSketchWhenItIsLinked(t *testing.T) {
+	x, v := newIndex(t, "v VECTOR HNSW 6 TYPE FLOAT32 DIM 256 DISTANCE_METRIC L2"), blob(slices.Repeat([]float32{1, 2}, 128)...)
+	b, set := x.NewBatch(), x.fields[0].vectors
+	b.Park = true
+	b.Put(newDoc("k", v))
+	must(b.Commit())
+	if x.Link(1); x.Backlog().Parked != 0 || !slices.Equal(set.Graph.Vector(0).Data, must(set.Prepare([]byte(v))).Data) {
+		t.Error("it differs from a vector that was linked at once")
+	}
+}

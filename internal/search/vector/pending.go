@@ -1,6 +1,7 @@
 package vector
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 
@@ -27,9 +28,11 @@ func (s *Set) isParked(id hnsw.ID) bool { return s.position(id) >= 0 }
 // Pending returns the numbers of parked and dead vectors.
 func (s *Set) Pending() (parked, dead int) { return len(s.parked), len(s.dead) }
 
-// Park adds v to an HNSW set, without an owner.
+// Park adds a vector from Check to an HNSW set, without an owner. Its sketch stays empty until it is linked.
 func (s *Set) Park(v hnsw.Vector) hnsw.ID {
 	var payload [payloadBytes]byte
+	s.scratch = append(append(s.scratch[:0], make([]byte, s.sketchBytes)...), v.Data...)
+	v.Data = s.scratch
 	id := s.Graph.Park(v, payload[:])
 	s.setPosition(id, len(s.parked))
 	s.parked = append(s.parked, id)
@@ -93,13 +96,16 @@ func (s *Set) NextLinks(n int) []Link {
 
 // LocateLink only reads the graph.
 func (s *Set) LocateLink(l *Link) {
+	if s.sketchBytes > 0 {
+		l.vector.Data = s.withSketch(l.vector.Data[s.sketchBytes:])
+	}
 	l.place, l.removals = s.Graph.Locate(l.vector, l.level, s.EFConstruction), s.removals
 }
 
 // FinishLink links a vector that has been located, unless it has been deleted or linked meanwhile.
 func (s *Set) FinishLink(l *Link) {
 	g := &s.Graph
-	if int(l.id) >= g.Len() || !g.Has(l.id) || !s.isParked(l.id) || string(g.Vector(l.id).Data) != string(l.vector.Data) {
+	if int(l.id) >= g.Len() || !g.Has(l.id) || !s.isParked(l.id) || !bytes.HasSuffix(g.Vector(l.id).Data, l.vector.Data[s.sketchBytes:]) {
 		return
 	}
 	if l.removals != s.removals || !l.place.Reaches(g) {

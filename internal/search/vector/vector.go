@@ -26,6 +26,7 @@ type Set struct {
 
 	parked, dead []hnsw.ID // see pending.go
 	removals     int       // rises when nodes leave the graph
+	scratch      []byte
 }
 
 // NewSet returns an empty set.
@@ -49,6 +50,15 @@ func NewSet(o *schema.VectorOptions, h *mem.Heap) *Set {
 
 // Prepare checks a blob and converts it to the form in which it is stored and compared. It may change and keep blob.
 func (s *Set) Prepare(blob []byte) (hnsw.Vector, error) {
+	v, err := s.Check(blob)
+	if err == nil && s.sketchBytes > 0 {
+		v.Data = s.withSketch(blob)
+	}
+	return v, err
+}
+
+// Check is Prepare without the sketch, for Park or a FLAT set.
+func (s *Set) Check(blob []byte) (hnsw.Vector, error) {
 	v := hnsw.Vector{Data: blob, Length: 1}
 	if len(blob) != s.Bytes() {
 		return v, fmt.Errorf("could not add vector with blob size %d (expected size %d)", len(blob), s.Bytes())
@@ -66,9 +76,6 @@ func (s *Set) Prepare(blob []byte) (hnsw.Vector, error) {
 		if length := float32(math.Sqrt(s.sum(blob, blob, false))); length > 0 {
 			v.Length = length
 		}
-	}
-	if s.sketchBytes > 0 {
-		v.Data = s.withSketch(blob)
 	}
 	return v, nil
 }
