@@ -18,7 +18,7 @@ func TestUnprintedFlags(t *testing.T) {
 		command.CountsKeys:        "dbsize cluster|countkeysinslot cluster|slot-stats",
 		command.WritesCache:       "pfcount",
 		command.OnlyDeletes:       "del unlink getdel delifeq delex ft.drop ft.dropindex ft.aliasdel ft._deletedocs ft._dropifx ft._dropindexifx ft._aliasdelifx _ft._dropifx _ft._dropindexifx _ft._aliasdelifx",
-		command.AllowPaused:       "client|unpause client|kill client|list info replconf psync sync cluster|nodes cluster|info config|get debug",
+		command.AllowPaused:       "client|unpause client|kill client|list info replconf psync sync cluster|nodes cluster|info cluster|deliver cluster|forward config|get debug",
 		command.AllowSubscribed:   "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset",
 		command.AllowRecovery:     "cluster|failover",
 		command.HealthCheck:       "ping",

@@ -17,7 +17,7 @@ var liveRead = regexp.MustCompile(`\.(view\.Load|gates\.Load|Gate|Env\.Limits|St
 // liveReaders are the functions of a session or a command that may make such a call, by the reason.
 var liveReaders = map[string]string{
 	"before admission, or between commands": `admit runBatch runSpecial staysInSlot toldBusy requestTooBig evict endBatch pauseBatch
-		slept Replay recheck endsWithRole`,
+		sitOutPause slept Replay recheck endsWithRole`,
 	"outside a transaction or script only":   `View LeaseOver Detach Yield`,
 	"to learn whether the node was replaced": `waiterTerms replaced servesAgain`,
 	"to see the command's own changes":       `runAdmin`,
