@@ -14,6 +14,8 @@ type Client interface {
 	DBRefusal(db *store.DB) string
 	// OneShard reports whether the client uses the proxy port of a cluster that can act as one server now.
 	OneShard() bool
+	// CountNeedsOneShard counts a command, transaction or script that works only because the cluster has one shard.
+	CountNeedsOneShard()
 	// ReadsAll reports whether the client may read every key with the running command.
 	ReadsAll() bool
 	// Owns reports whether this node serves a slot, which the caller has locked.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/tools/clusteradmin"
 	"github.com/skeindb/skein/skeintest"
 )
@@ -46,6 +47,68 @@ func TestUnshardingKeepsKeysIndexesAndClients(t *testing.T) {
 		w.hears(fmt.Sprintf("[jobs %d]", i))
 	}
 	c.want(sum+"; FT.SEARCH i @f:{x}; TS.QUERYINDEX l=v; INFO keyspace", "100; [1 doc [f x]]; [series]; ...db1:keys=104,expires=1,...")
+}
+
+func TestCommandsThatNeedOneShardAreCounted(t *testing.T) {
+	t.Parallel()
+	for _, n := range skeintest.Cluster(t, 1, 1).Nodes() {
+		c := inDB1(t, n)
+		count := func() (n int) {
+			_, rest, _ := strings.Cut(c.do("INFO stats"), "cross_slot_commands_db1:count=")
+			fmt.Sscan(rest, &n)
+			return n
+		}
+		for commands, want := range map[string]int{
+			"WATCH a; MULTI; SET a 1; EXEC":               0,
+			"WATCH a; MULTI; SET b 1; EXEC":               1,
+			"WATCH a; MULTI; SET b 1; SET c 1; EXEC":      1,
+			"SORT l BY {l}*":                              0,
+			"SORT l GET w*":                               1,
+			`EVAL "#!lua flags=no-cluster\nreturn 1" 1 a`: 1,
+		} {
+			before, reply := count(), c.do(commands)
+			if got := count() - before; got != want {
+				t.Errorf("%s (%s) was counted %d times, want %d", commands, reply, got, want)
+			}
+		}
+	}
+}
+
+func TestScansMissNoKeyWhenUnsharded(t *testing.T) {
+	t.Parallel()
+	n := skeintest.Cluster(t, 1, 0).Nodes()[0]
+	c := inDB1(t, n)
+	// The database will get slot 0. Two of the scans are within that slot then, and two are past it.
+	c.want("MSET a 1 b 1 c 1 d 1", "OK")
+	c.want(`EVAL "for i = 1, 300 do redis.call('MSET', '{`+hashslot.Tag(0)+`}k'..i, 1, '{t}k'..i, 1) end" 0`, "nil")
+	type scan struct {
+		options string
+		want    int
+		cursor  string
+		seen    map[string]bool
+	}
+	step := func(s *scan) {
+		words := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(c.do("SCAN " + s.cursor + " " + s.options)))
+		s.cursor = words[0]
+		for _, key := range words[1:] {
+			s.seen[key] = true
+		}
+	}
+	scans := []*scan{{options: "COUNT 100", want: 604}, {options: "COUNT 100 MATCH *k*", want: 600},
+		{options: "COUNT 400 MATCH *k*", want: 600}, {options: "MATCH {t}*", want: 300}}
+	for _, s := range scans {
+		s.cursor, s.seen = "0", map[string]bool{}
+		step(s)
+	}
+	manage(t, "...in slot 0,...<nil>", "unshard", "--yes", n.Addr(), "1")
+	for _, s := range scans {
+		for i := 0; s.cursor != "0" && i < 1000; i++ {
+			step(s)
+		}
+		if len(s.seen) != s.want || s.cursor != "0" {
+			t.Errorf("SCAN %s found %d of %d keys, and is at %s", s.options, len(s.seen), s.want, s.cursor)
+		}
+	}
 }
 
 func TestMovesCheckForRoom(t *testing.T) {

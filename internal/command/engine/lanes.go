@@ -33,7 +33,7 @@ const MaxLanes = 128
 // dbCounters are a lane's counters of one database.
 type dbCounters struct {
 	evicted   atomic.Int64
-	crossSlot atomic.Int64 // see countCrossSlot; CONFIG RESETSTAT keeps it
+	crossSlot atomic.Int64 // see CountNeedsOneShard; CONFIG RESETSTAT keeps it
 }
 
 type commandCounters struct {

@@ -121,7 +121,9 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) string {
 	if reply, ask := v.Check(checked, t.leaseOver, t.spansSlots); !ask {
 		if reply == "" && len(keys) > 1 && command.InSeveralSlots(keys) && (d == nil || !spec.Proxy.Splits()) &&
 			!s.ctx.Scripted && !s.ctx.Retry && (spec == s.e.exec || !s.InMulti()) {
-			s.countCrossSlot()
+			s.CountNeedsOneShard()
+		} else if reply == "" && spec == s.e.exec && s.OneShard() && s.watchesOtherSlot(keys[0].Slot) {
+			s.CountNeedsOneShard()
 		}
 		return reply
 	}
@@ -168,8 +170,22 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) string {
 	return reply
 }
 
-// countCrossSlot counts a command, transaction or script that works only because the cluster has one shard.
-func (s *Session) countCrossSlot() { s.lane().perDB[s.dbIndex].crossSlot.Add(1) }
+// CountNeedsOneShard implements command.Client.
+func (s *Session) CountNeedsOneShard() {
+	if s.terms.view.Cluster && !s.IsPrimary() && s.e.Store.DB(s.dbIndex).Pin() == store.NoPin {
+		s.lane().perDB[s.dbIndex].crossSlot.Add(1)
+	}
+}
+
+// watchesOtherSlot reports whether a watched key is outside a slot.
+func (s *Session) watchesOtherSlot(slot uint16) bool {
+	for _, w := range s.watcher.Keys() {
+		if s.e.Store.DB(w.DB).SlotOf([]byte(w.Name)) != slot {
+			return true
+		}
+	}
+	return false
+}
 
 // A slot that moves key by key does so one database after the other. So it matters in which
 // database a command looks for its keys.

@@ -339,7 +339,7 @@ func (r *Script) maySpan() bool {
 	if !r.spans {
 		r.spans = command.InSeveralSlots(r.keys) || r.s.OneShard() || r.s.terms.spansSlots()
 		if r.spans && !command.InSeveralSlots(r.keys) { // otherwise route has counted it
-			r.s.countCrossSlot()
+			r.s.CountNeedsOneShard()
 		}
 	}
 	return r.spans

@@ -378,6 +378,7 @@ func (l *Libraries) may(c *command.Ctx, k *code) bool {
 	default:
 		if k.declared && k.noCluster {
 			c.CountCrossSlot()
+			c.Client.CountNeedsOneShard()
 		}
 		return true
 	}

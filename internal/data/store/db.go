@@ -17,6 +17,7 @@ type DB struct {
 	table        *[Slots]slot
 	sizes        *dbSizes
 	pin          atomic.Int32                    // Pin minus NoPin
+	gathered     atomic.Bool                     // it had keys when it got its pin
 	_            [64]byte                        // every command reads the fields above, and many write those below
 	expiring     atomic.Int64                    // keys with an expiry
 	withFieldTTL atomic.Int64                    // hashes with fields that expire

@@ -27,6 +27,7 @@ func (st *Store) SetPin(i, pin int) bool {
 	}
 	db := st.DB(i)
 	if db.Pin() != pin && (db.Empty() || db.Pin() == NoPin) {
+		db.gathered.Store(!db.Empty())
 		db.pin.Store(int32(pin - NoPin))
 		st.pinChanges.Add(1)
 		if !db.Empty() {

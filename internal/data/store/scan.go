@@ -14,6 +14,10 @@ type memRef = mem.Ref
 // (ds.Dict.Scan).
 const slotBits = 14
 
+// afterGather marks the cursors that ScanLocking has returned since the keys were gathered in one slot.
+// A scan with an older cursor starts over, because keys may have moved behind it.
+const afterGather = ds.CursorEnd << slotBits
+
 // CursorOf returns the cursor of a position in a slot; SplitCursor is its inverse.
 func CursorOf(slot uint16, pos uint64) uint64 { return pos<<slotBits | uint64(slot) }
 
@@ -41,6 +45,10 @@ func (db *DB) ScanUnless(cursor uint64, count int, global bool, giveUp func() bo
 // ScanLocking is Scan for a caller that takes the slot locks in its own way. It returns false if
 // lock does.
 func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool, unlock func(slot uint16), visit func(o *Obj)) (next uint64, ok bool) {
+	marked := cursor&afterGather != 0 && db.Pin() != NoPin
+	if marked {
+		cursor &^= afterGather
+	}
 	slot := int(cursor & (Slots - 1))
 	pos := cursor >> slotBits
 	if pos >= ds.CursorEnd {
@@ -52,7 +60,7 @@ func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool,
 			slot, pos = s, 0
 		}
 		if now := db.Pin(); now != pin { // the keys may have been gathered behind the cursor
-			if pin = now; pin != NoPin && slot != pin {
+			if pin = now; pin != NoPin && (slot != pin || !marked && db.gathered.Load()) {
 				slot, pos = pin, 0
 			}
 		}
@@ -74,6 +82,9 @@ func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool,
 	}
 	if slot >= Slots || pin != NoPin && slot > pin {
 		return 0, true
+	}
+	if pin != NoPin && db.gathered.Load() {
+		return CursorOf(uint16(slot), pos) | afterGather, true
 	}
 	// Never return 0 for a scan that is not over: position 0 of slot 0 can only be the
 	// start.

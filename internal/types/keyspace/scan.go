@@ -108,6 +108,11 @@ func (f *filter) walk(c *command.Ctx, cursor uint64, count int, visit func(o *st
 	if !c.LockSlot(uint16(f.slot)) {
 		return 0, false
 	}
+	if pin := c.DB.Pin(); pin != store.NoPin && pin != f.slot { // unsharded during the wait for the lock
+		c.Unlock()
+		f.slot = pin
+		return f.walk(c, 0, count, visit)
+	}
 	defer c.Unlock()
 	if pos = c.DB.ScanSlot(uint16(f.slot), pos, count, visit); pos == 0 {
 		return 0, true
@@ -190,6 +195,9 @@ func scan(c *command.Ctx) {
 	f, count, ok := scanOptions(c, nil)
 	if !ok {
 		return
+	}
+	if c.DB.Pin() != store.NoPin {
+		f.slot = hashslot.AnySlot // Scan knows the slot, and handles a cursor from before the database was unsharded
 	}
 	start := c.Defer()
 	n := 0

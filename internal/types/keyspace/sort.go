@@ -177,10 +177,11 @@ func sort(c *command.Ctx) {
 		c.Error(fault)
 		return
 	}
-	if c.Limits().CrossSlotPercent > 0 {
-		elsewhere := func(pattern []byte) bool { return sortLeaves(c.Argv[1], pattern) }
-		if opt.by != nil && !opt.noSort && elsewhere(opt.by) || slices.ContainsFunc(opt.gets, elsewhere) {
-			c.CountCrossSlot()
+	elsewhere := func(pattern []byte) bool { return sortLeaves(c.Argv[1], pattern) }
+	if opt.by != nil && !opt.noSort && elsewhere(opt.by) || slices.ContainsFunc(opt.gets, elsewhere) {
+		c.CountCrossSlot()
+		if c.Client != nil {
+			c.Client.CountNeedsOneShard()
 		}
 	}
 
