@@ -26,6 +26,8 @@ const (
 // errConflict says that an object already exists, or has changed since it was read.
 var errConflict = errors.New("conflict")
 
+var errForbidden = errors.New("403 Forbidden")
+
 var errNotNow = errors.New("a disruption budget or a rate limit does not allow that now")
 
 // api is the Kubernetes API, within the namespace of this pod.
@@ -87,8 +89,11 @@ func (a *api) call(ctx context.Context, method, group, resource string, in, out 
 	case reply.StatusCode == http.StatusTooManyRequests:
 		return fmt.Errorf("%s %s: %w", method, resource, errNotNow)
 	case reply.StatusCode >= http.StatusMultipleChoices:
-		var status struct{ Message string }
+		var status struct{ Message, Reason string }
 		json.NewDecoder(reply.Body).Decode(&status) // the message is optional
+		if reply.StatusCode == http.StatusForbidden && status.Reason == "Forbidden" {
+			return fmt.Errorf("%s %s: %w: %s", method, resource, errForbidden, status.Message)
+		}
 		return fmt.Errorf("%s %s: %s: %s", method, resource, reply.Status, status.Message)
 	case out == nil:
 		return nil

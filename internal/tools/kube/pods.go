@@ -101,7 +101,9 @@ func (a *api) evict(ctx context.Context, p pod) error {
 	options := map[string]any{"preconditions": map[string]string{"resourceVersion": p.version}}
 	eviction := map[string]any{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": map[string]string{"name": p.name, "namespace": a.namespace}, "deleteOptions": options}
 	err := a.call(ctx, http.MethodPost, core, "pods/"+p.name+"/eviction", eviction, nil)
-	if errors.Is(err, errNotNow) && !p.ready { // the budget counts it as down already, and would never let two broken pods be repaired
+	// The budget counts a pod that is not ready as down already, and would never let two broken pods be repaired.
+	// A Role that was written for release 0.4.0 allows only deleting.
+	if errors.Is(err, errNotNow) && !p.ready || errors.Is(err, errForbidden) {
 		return a.call(ctx, http.MethodDelete, core, "pods/"+p.name, options, nil)
 	}
 	return err

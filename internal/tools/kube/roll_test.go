@@ -64,10 +64,15 @@ func TestExhaustedBudgetProtectsReadyPods(t *testing.T) {
 		}
 		if r.Method == http.MethodPost && r.URL.Path == "/api/v1/namespaces/shop/pods/a/eviction" {
 			w.WriteHeader(http.StatusTooManyRequests)
+		} else if r.Method == http.MethodPost {
+			http.Error(w, `{"reason":"Forbidden"}`, http.StatusForbidden)
 		}
 	}))
 	defer server.Close()
 	a := &api{server: server.URL, namespace: "shop", tokenFile: os.DevNull}
+	if err := a.evict(t.Context(), pod{name: "b", version: "7", ready: true}); err != nil {
+		t.Errorf("with a Role that allows only deleting: %v", err)
+	}
 	for ready, want := range map[bool]error{true: errNotNow, false: nil} {
 		if err := a.evict(t.Context(), pod{name: "a", version: "7", ready: ready}); !errors.Is(err, want) {
 			t.Errorf("ready %t: got %v, want %v", ready, err, want)
