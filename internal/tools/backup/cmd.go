@@ -74,6 +74,11 @@ With --follow the command keeps running and archives every change, so that
 		}
 		ctx, stop := cmdline.Interruptible(cmd.Context())
 		defer stop()
+		if err := cmdline.CheckHost(cmd, args[0]); err != nil {
+			if last, _ := (&archive.Watcher{Archive: a}).Latest(ctx); last == nil || last.Source != node.Addr { // or else it is a host
+				return err
+			}
+		}
 		return Run(ctx, *r, l, node.Addr, a, cmd.OutOrStdout())
 	}
 	cmd.AddCommand(listCommand(o), verifyCommand(o), logCommand(o), pruneCommand(o), repairCommand(o), metricsCommand(o))
@@ -114,7 +119,7 @@ const listedLog = 1 << 30
 func listCommand(o archive.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "list [flags] DEST",
-		SuggestFor: []string{"show", "status", "info"},
+		SuggestFor: []string{"ls", "show", "status", "info"},
 		Short:      "Show the times that can be restored",
 		Long: `Show each backup in DEST with the times that it can restore, its gaps, and the number
 of keys at the end of each period. Only "skein backup verify" reads the data.`,

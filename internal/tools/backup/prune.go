@@ -17,8 +17,9 @@ import (
 
 func pruneCommand(o archive.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "prune --retain PERIOD [flags] DEST",
-		Short: "Delete old backups now",
+		Use:        "prune --retain PERIOD [flags] DEST",
+		SuggestFor: []string{"rm", "delete", "clean"},
+		Short:      "Delete old backups now",
 		Long: `Delete at once what "skein backup --retain" would delete over time. This needs no
 server and no private key. It works while DEST is full, and while a backup is running.
 

@@ -16,8 +16,9 @@ import (
 
 func repairCommand(o archive.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "repair [flags] DEST",
-		Short: "Rebuild lost or damaged manifests",
+		Use:        "repair [flags] DEST",
+		SuggestFor: []string{"fix"},
+		Short:      "Rebuild lost or damaged manifests",
 		Long: `Write a new manifest for each backup in DEST whose manifest is lost or damaged, from
 the backup's other files. This deletes no data, and needs no private key. Run
 "skein backup verify" afterwards. The exit code is 1 if a backup cannot be repaired.`,

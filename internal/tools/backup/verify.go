@@ -15,8 +15,9 @@ import (
 
 func verifyCommand(o archive.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "verify [flags] DEST",
-		Short: "Read all backups back and check them",
+		Use:        "verify [flags] DEST",
+		SuggestFor: []string{"check", "validate"},
+		Short:      "Read all backups back and check them",
 		Long: `Check the checksum of every file, and replay the log on every snapshot as a restore
 does, with temporary files in $TMPDIR. Without --identity, only the checksums of an
 encrypted backup are checked. The exit code is 1 if anything is damaged or missing, or

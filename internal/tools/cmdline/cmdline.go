@@ -83,8 +83,8 @@ func noCommand(cmd *cobra.Command, what, word string) error {
 	return usageError{errors.New(message)}
 }
 
-// SuggestSubcommands is for a command whose first argument is a subcommand or a host. Any word may be a
-// host's name, so it counts as a mistyped subcommand only once the command has failed with it.
+// SuggestSubcommands is for a command whose first argument is a subcommand or a host. A word that
+// CheckHost lets pass counts as a mistyped subcommand once the command has failed with it.
 func SuggestSubcommands(cmd *cobra.Command) {
 	cmd.SuggestionsMinimumDistance = 2
 	explain := func(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {

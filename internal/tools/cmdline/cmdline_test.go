@@ -25,3 +25,16 @@ func TestMistypedSubcommandIsSuggested(t *testing.T) {
 		}
 	}
 }
+
+func TestTypoIsNotTakenForAHost(t *testing.T) {
+	for line, typo := range map[string]bool{"ls": true, "lsit": true, "lst": true, "lists": true, "List": true,
+		"ls --follow": false, "ls:6379": false, "list1": false, "test": false, "gist": false} {
+		cmd, words := &cobra.Command{Use: "backup"}, strings.Fields(line)
+		cmd.AddCommand(&cobra.Command{Use: "list", SuggestFor: []string{"ls"}})
+		cmd.Flags().Bool("follow", false, "")
+		cmd.ParseFlags(words)
+		if err := CheckHost(cmd, words[0]); (err != nil) != typo {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
