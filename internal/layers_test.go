@@ -162,7 +162,7 @@ const layers = `
 	archive: hashslot resp
 	s3store: archive
 	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
-	transfer: dataset dbrule indexcopy search/* hashslot resp client terminal
+	transfer: rdb dataset dbrule indexcopy search/* hashslot resp client terminal
 	importer: replclient indexcopy search/* hashslot resp client cmdline terminal dataset transfer
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
 	restorer: transfer hashslot resp rdb types types/* archive dataset client cmdline terminal

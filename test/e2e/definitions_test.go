@@ -169,8 +169,8 @@ func TestDefinitions(t *testing.T) {
 	proc.WaitForSync(t, replica, a)
 	dir, target := t.TempDir(), proc.FormShards(t, []int{0, 0}, definitionArgs...)
 	replica.NewClient(1).Set(t.Context(), "k", 1, 0)
-	s.skein("backup", replica.Addr(), dir)
-	s.skein("restore", "--yes", dir, target.Nodes[0].Addr())
+	s.skein("backup", "--users", replica.Addr(), dir)
+	s.skein("restore", "--yes", "--users", dir, target.Nodes[0].Addr())
 	for _, n := range target.Nodes { // the database may get another slot
 		if missing := slices.DeleteFunc(s.lacks(n), func(text string) bool { return strings.Contains(text, "unsharded_databases:db1=") }); len(missing) > 0 {
 			t.Errorf("after a restore: %s", missing)

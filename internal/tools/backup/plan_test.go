@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"io/fs"
 	"math/rand/v2"
 	"net"
@@ -201,16 +202,47 @@ func TestRestoreAddsTheDefinitionsOfItsTime(t *testing.T) {
 	source, target, dir := skeintest.Cluster(t, 1, 0), skeintest.Cluster(t, 2, 0), t.TempDir()
 	atProxy(t, source, 0, "ACL SETUSER early on", "CONFIG SET maxmemory-policy allkeys-lru notify-keyspace-events gE")
 	atProxy(t, target, 0, "CONFIG SET maxmemory-policy allkeys-lfu")
-	start(t, Options{}, client.Dial, source.Addrs()[0], archive.Folder(dir))
+	start(t, Options{Users: true}, client.Dial, source.Addrs()[0], archive.Folder(dir))
 	awaitNow(t, dir)
 	before := latest(t, dir).To
 	awaitNow(t, dir)
 	atProxy(t, source, 0, "ACL SETUSER late on")
 	eventually(t, "the new user to be saved", func() bool { return len(latest(t, dir).Topology) > 1 })
-	for _, tt := range [][2]string{{"--database=0", `["default"]`}, {"--to=" + before.String(), `["default" "early"]`}, {"--yes", `["default" "early" "late"]`}} {
-		t.Log(must(t, restorer.Command(nil), "--yes", tt[0], dir, target.Addrs()[0]))
+	for _, tt := range [][2]string{{"--database=0", `["default"]`}, {"--merge", `["default"]`}, {"--users --to=" + before.String(), `["default" "early"]`}, {"--users", `["default" "early" "late"]`}} {
+		t.Log(must(t, restorer.Command(nil), append(strings.Fields(tt[0]), "--yes", dir, target.Addrs()[0])...))
 		wantText(t, replies(t, target.Nodes()[1], "ACL USERS"), tt[1])
 	}
 	wantText(t, replies(t, target.Nodes()[1], "CONFIG GET maxmemory-policy"), "allkeys-lfu")
 	wantText(t, replies(t, target.Nodes()[1], "CONFIG GET notify-keyspace-events"), "gE")
+}
+
+func TestBackupHasUsersOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	source, dir := skeintest.Cluster(t, 1, 0), t.TempDir()
+	atProxy(t, source, 0, "ACL SETUSER app on >secret", "CONFIG SET maxmemory-policy allkeys-lru")
+	must(t, Command(nil), source.Addrs()[0], dir)
+	out := must(t, restorer.Command(nil), "--yes", dir, skeintest.Server(t).Addr())
+	if wantText(t, out, `"maxmemory-policy"`); strings.Contains(out, `"app"`) {
+		t.Errorf("the backup has the user:\n%s", out)
+	}
+}
+
+// The restore loses its target as soon as it has raised the limit.
+func TestRepeatedRestoreLowersARaisedLimit(t *testing.T) {
+	t.Parallel()
+	dir, target := backupOf(t, documents(850, 8000)...), skeintest.Server(t, skeintest.Settings{"maxmemory": "8000000"})
+	raised := func() bool { return !strings.Contains(replies(t, target, "CONFIG GET maxmemory"), "8000000") }
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		if raised() {
+			return nil, net.ErrClosed
+		}
+		return client.Dial(ctx, addr)
+	}
+	err := restorer.Run(t.Context(), restorer.Options{Yes: true}, []string{dir}, client.Login{Dial: dial}, target.Addr(), nil, io.Discard)
+	if err == nil || !raised() {
+		t.Fatalf("the limit was not left raised: %v", err)
+	}
+	if must(t, restorer.Command(nil), "--yes", dir, target.Addr()); raised() {
+		t.Error("the limit is still raised")
+	}
 }

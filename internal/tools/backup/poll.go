@@ -281,11 +281,14 @@ func (p *poller) queryDefinitions(addr string, c *contact) error {
 	})
 	switch {
 	case client.HasCode(err, "NOPERM"):
-		r.notify("the cluster's shared users and settings are not saved, because this user may not run CLUSTER DEFINITIONS")
+		r.notify("the cluster's shared settings are not saved. That needs the rights to run CLUSTER DEFINITIONS, CONFIG SET and ACL SETUSER")
 	case c.noExport, client.Refused(err): // the last ones stay
 	case err != nil:
 		return fmt.Errorf("%s: CLUSTER DEFINITIONS: %w", addr, err)
 	default:
+		if !r.Users {
+			all = transfer.WithoutUsers(all)
+		}
 		r.mu.Lock()
 		r.definitions, r.exported = transfer.FormatDefinitions(all), time.Now()
 		r.mu.Unlock()

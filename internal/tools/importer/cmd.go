@@ -60,6 +60,7 @@ and the target may be another database of the same server or cluster.
 	fs.StringVar(&o.name, "name", "", "`name` of the primary, if ORIGIN is a sentinel")
 	fs.BoolVar(&o.again, "again", false, "resume an interrupted import; deletes keys at the target that the origin does not have")
 	fs.BoolVar(&t.yes, "yes", false, "let --again delete or overwrite keys without asking")
+	fs.BoolVar(&t.users, "users", false, "also copy the shared users of a whole Skein cluster, unless the target has them")
 	fs.BoolVar(&t.noFunctions, "no-functions", false, "do not copy function libraries")
 	fs.BoolVar(&t.noIndexes, "no-indexes", false, "do not copy the definitions of search indexes")
 	fs.BoolVar(&t.noReplication, "no-replication", false, "do not connect to the origin as a replica; use client tracking")

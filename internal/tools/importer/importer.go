@@ -40,6 +40,7 @@ type tool struct {
 	in            *bufio.Reader
 	yes           bool // delete keys without asking
 	noFunctions   bool
+	users         bool
 	noIndexes     bool
 	noDefinitions bool // the origin does not show them
 	noReplication bool

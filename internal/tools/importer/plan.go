@@ -49,7 +49,11 @@ func (r *round) plan(ctx context.Context) (*transfer.Plan, error) {
 // compareWith makes a plan. A conflict is an error, because the origin's clients would find something else at the target.
 func (r *round) compareWith(to *transfer.Target, from transfer.Contents) (*transfer.Plan, error) {
 	// With one database, the target's libraries may be those of other applications.
-	plan, err := to.Plan(from, transfer.Options{NoEviction: r.from.isTarget, Replaces: func(name string) bool { return !r.to.oneDB || r.t.libraries[name] }})
+	o := transfer.Options{MayShard: true, NoEviction: r.from.isTarget, Replaces: func(name string) bool { return !r.to.oneDB || r.t.libraries[name] }}
+	if r.t.users {
+		o.Users = transfer.AddUsers
+	}
+	plan, err := to.Plan(from, o)
 	if len(plan.Conflicts) > 0 {
 		err = errors.Join(err, errors.New(strings.Join(plan.Conflicts, "\n")+"\nRename or delete them on one side, or leave the origin's out with --no-indexes or --no-functions"))
 	}

@@ -49,7 +49,7 @@ func TestImportBetweenProxyPortsKeepsRulesAndPauses(t *testing.T) {
 	primary := origin.Owner("a")
 	open(t, primary.ProxyAddr(), 0).Call("ACL", "SETUSER", "app", "on", "nopass")
 	do(t, primary, "SELECT 3; MSET a 1 b 2; CLIENT PAUSE 600000 WRITE")
-	if out, err := importWith(nil, primary.Replicas()[0].ProxyAddr(), target.ProxyAddr()); err != nil {
+	if out, err := importWith(nil, "--users", primary.Replicas()[0].ProxyAddr(), target.ProxyAddr()); err != nil {
 		t.Fatal(out, err)
 	}
 	if _, err := open(t, target.ProxyAddr(), 3).Call("RENAME", "a", "b"); err != nil {
@@ -105,4 +105,22 @@ func TestLapsedPauseIsNoticed(t *testing.T) {
 		err = (&round{t: &tool{}, from: from, ctx: t.Context()}).whilePaused(time.Nanosecond, func() error { return nil })
 	}
 	wantText(t, err, errLapsed.Error())
+}
+
+func TestImportWithTheRightsThatEarlierReleasesNeeded(t *testing.T) {
+	t.Parallel()
+	c, target := skeintest.Cluster(t, 1, 0), skeintest.Cluster(t, 1, 0, skeintest.Settings{"cluster-databases": "2"}).Nodes()[0]
+	c.Unshard(1)
+	origin := open(t, c.Nodes()[0].ProxyAddr(), 1)
+	origin.Call("SET", "a", "copied")
+	origin.Call("ACL", "SETUSER", "app", "on")
+	origin.Call("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)")
+	do(t, target, "ACL SETUSER importer on >p ~* +@all -config -function +function|restore -cluster +cluster|slots")
+	out, err := importWith(nil, "--user=importer", "--pass=p", c.Addrs()[0], target.Addr())
+	if err != nil {
+		t.Fatal(out, err)
+	}
+	wantText(t, out, "will be sharded")
+	wantText(t, out, "--users would copy it")
+	wantText(t, do(t, target, "FCALL f 0; SELECT 1; GET a"), "copied")
 }

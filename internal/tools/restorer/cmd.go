@@ -174,7 +174,7 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 	}
 	defer src.Close()
 	m.time = cmp.Or(src.Time, m.time)
-	users, err := r.prepare(ctx, src)
+	users, err := r.prepare(ctx, src, old.loans)
 	if err != nil {
 		if r.plan != nil {
 			(&transfer.Plan{Conflicts: r.plan.Conflicts}).Print(r.out)
@@ -194,7 +194,7 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 	if err == nil {
 		t.Pins, err = r.plan.Pins, r.plan.Prepare()
 	}
-	if err == nil {
+	if m.loans = r.plan.Loans(); err == nil {
 		err = t.mark(ctx, m)
 	}
 	if err == nil {
@@ -226,7 +226,7 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 }
 
 // prepare reads the whole source, and checks that the target can take it.
-func (r *restore) prepare(ctx context.Context, src *dataset.Source) (users []byte, err error) {
+func (r *restore) prepare(ctx context.Context, src *dataset.Source, loans string) (users []byte, err error) {
 	if src.Partial != nil && !r.AllowPartial {
 		return nil, fmt.Errorf("%w\nChoose another time with --to, or add --allow-partial", src.Partial)
 	} else if src.Partial != nil {
@@ -286,8 +286,12 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source) (users []byt
 			return nil, err
 		}
 	}
-	r.plan, err = r.target.Plan(n.Contents, transfer.Options{Flush: r.Replace && r.Match == "", FlushAll: r.Replace && whole,
-		NoEviction: r.Add, LendRoom: true, Replaces: func(string) bool { return whole && !r.Add }})
+	o := transfer.Options{Flush: r.Replace && r.Match == "", FlushAll: r.Replace && whole,
+		NoEviction: r.Add, LendRoom: true, Loans: loans, Replaces: func(string) bool { return whole && !r.Add }}
+	if r.Users {
+		o.Users = transfer.OverwriteUsers
+	}
+	r.plan, err = r.target.Plan(n.Contents, o)
 	return users, errors.Join(err, r.check())
 }
 
@@ -405,7 +409,10 @@ func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 				}
 				return w.put(k)
 			}))
-			return cmp.Or(err, w.finish())
+			if err != nil { // the writer may have lost a connection, or be in the middle of a batch
+				return err
+			}
+			return w.finish()
 		})
 		if err != nil {
 			return err

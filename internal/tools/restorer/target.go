@@ -67,6 +67,7 @@ func (t *target) markerNode(db int) string {
 
 // marker is the value of markerKey.
 type marker struct {
+	loans   string // see transfer.Plan.Loans; release 0.4.0 stored none
 	request string // the sources and the flags other than --to
 	to      string // --to as it was typed
 	time    archive.Time
@@ -75,14 +76,14 @@ type marker struct {
 // unfinished returns the marker of an interrupted restore, or the zero value.
 func (t *target) unfinished() (m marker) {
 	v, _ := t.AskIn(t.db, t.markerNode(t.db), "GET", markerKey) // without it, a target with keys is refused
-	if _, err := fmt.Sscanf(v.Text(), "%q %q %d", &m.request, &m.to, (*int64)(&m.time)); err != nil {
+	if n, _ := fmt.Sscanf(v.Text(), "%q %q %d %q", &m.request, &m.to, (*int64)(&m.time), &m.loans); n < 3 {
 		return marker{}
 	}
 	return m
 }
 
 func (t *target) mark(ctx context.Context, m marker) error {
-	return t.onMarker(ctx, "SET", markerKey, fmt.Sprintf("%q %q %d", m.request, m.to, int64(m.time)))
+	return t.onMarker(ctx, "SET", markerKey, fmt.Sprintf("%q %q %d %q", m.request, m.to, int64(m.time), m.loans))
 }
 
 func (t *target) onMarker(ctx context.Context, args ...string) error {
@@ -150,7 +151,7 @@ func (r *restore) finish(ctx context.Context, users []byte) error {
 			return err
 		case info["run_id"] != p.Info["run_id"] || info["role"] != "master":
 			return fmt.Errorf("%s restarted or failed over, and may have lost keys", p.Addr)
-		case evicted > 0 && r.plan.Fills(p.Addr):
+		case evicted > 0 && r.plan.Fills(p.Addr) && evicted <= client.KeyspaceTotal(info, "keys")/4: // more shows that the plan was wrong
 			r.out.Linef("Warning: %s is full, and has evicted %s.", p.Addr, terminal.Plural(evicted, "key"))
 		case evicted > 0:
 			return fmt.Errorf("%s has evicted keys; raise its maxmemory", p.Addr)

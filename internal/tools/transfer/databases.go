@@ -37,9 +37,19 @@ const addedDBs = 16
 
 func (t *Target) rules() dbrule.Cluster { return dbrule.Cluster{Nodes: t.Nodes, Do: t.Ask} }
 
+// checkUnshard returns an error unless the nodes can unshard a database, and the user may ask for that.
+func (t *Target) checkUnshard() error {
+	if err := t.rules().Check(); err != nil {
+		return err
+	} else if _, err := t.askFirst("CLUSTER", "UNSHARD", "RELEASE", "-1"); client.HasCode(err, "NOPERM") { // no database has that number
+		return err
+	}
+	return nil
+}
+
 // planRules decides which databases become unsharded. planMemory then chooses their shards.
 func (p *Plan) planRules() error {
-	t, check := p.t, sync.OnceValue(p.t.rules().Check)
+	t, check := p.t, sync.OnceValue(p.t.checkUnshard)
 	for _, db := range slices.Sorted(maps.Keys(p.from.Databases)) {
 		if _, pinned := t.Pins[db]; pinned || !t.Cluster || !p.from.Databases[db].Unsharded {
 			continue
@@ -50,7 +60,7 @@ func (p *Plan) planRules() error {
 			note(&p.Warnings, "the keys are unsharded in the source, but database 0 is always sharded")
 		case t.Keys()[db] > 0 && !p.o.Flush:
 			note(&p.Warnings, staysSharded, db, "the target has keys in it")
-		case errors.Is(err, dbrule.ErrUnsupported):
+		case errors.Is(err, dbrule.ErrUnsupported), p.o.MayShard && client.HasCode(err, "NOPERM"):
 			note(&p.Warnings, staysSharded, db, err)
 		case err != nil:
 			return fmt.Errorf("database %d is to be unsharded: %w", db, err)

@@ -11,8 +11,13 @@ import (
 )
 
 // Definition is an entry of a cluster's catalog that is not in its data, such as a user or a setting.
-// Only the servers know the kinds.
+// The tools treat all kinds alike, except users.
 type Definition struct{ Kind, Name, Text string }
+
+func (d Definition) isUser() bool { return d.Kind == "user" }
+
+// WithoutUsers removes the users. They have password hashes and give access, so they are copied only on request.
+func WithoutUsers(all []Definition) []Definition { return slices.DeleteFunc(all, Definition.isUser) }
 
 // Export returns the definitions of a cluster. A server without a catalog has none.
 func Export(ask indexcopy.Ask) (all []Definition, err error) {
@@ -57,6 +62,10 @@ func ParseDefinitions(text string) (all []Definition) {
 
 func (p *Plan) planDefinitions() error {
 	for _, d := range p.from.Definitions {
+		if d.isUser() && p.o.Users == SkipUsers {
+			note(&p.Steps, "The user %q is left out; --users would copy it", d.Name)
+			continue
+		}
 		switch v, err := p.t.askFirst("CLUSTER", "DEFINITIONS", "COMPARE", d.Kind, d.Name, d.Text); {
 		case lacksCatalog(err):
 			note(&p.Warnings, "the %s %q is left out, because the target keeps no cluster-wide definitions", d.Kind, d.Name)
@@ -67,6 +76,10 @@ func (p *Plan) planDefinitions() error {
 		case v.Text() == "absent":
 			note(&p.Steps, "The %s %q is added after the data", d.Kind, d.Name)
 			p.definitions = append(p.definitions, d)
+		case d.isUser() && p.o.Users == OverwriteUsers:
+			if d.Name != p.t.Login.User { // that would end our access
+				p.definitions = append(p.definitions, d)
+			}
 		case v.Text() != "same":
 			note(&p.Warnings, "the target has its own %s %q, which differs and is kept", d.Kind, d.Name)
 		}

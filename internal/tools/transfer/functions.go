@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/indexcopy"
 )
 
@@ -92,17 +93,25 @@ func (p *Plan) Loads(name string) bool {
 // loadFunctions loads the libraries on each primary. They can still be deleted there, until Finish gives them to the cluster.
 func (p *Plan) loadFunctions() error {
 	for _, l := range p.libraries {
-		args := []string{"FUNCTION", "LOAD"}
-		if l.replace {
-			args = append(args, "REPLACE")
-		}
-		for i, n := range p.t.Primaries {
-			if _, err := p.t.Ask(n.Addr, append(args, p.from.Functions[l.name])...); err != nil {
+		for i, n := range p.t.Primaries { // cluster-acl-sync may bring it to the later ones first
+			if err := p.t.loadLibrary(n.Addr, p.from.Functions[l.name], l.replace || i > 0); err != nil {
 				return fmt.Errorf("function library %s: %w", l.name, err)
-			} else if i == 0 && !l.replace { // cluster-acl-sync may bring it to the others first
-				args = append(args, "REPLACE")
 			}
 		}
 	}
 	return nil
+}
+
+// loadLibrary needs the right to run either FUNCTION LOAD or FUNCTION RESTORE.
+func (t *Target) loadLibrary(addr, source string, replace bool) error {
+	load, policy := []string{"FUNCTION", "LOAD"}, "APPEND"
+	if replace {
+		load, policy = append(load, "REPLACE"), "REPLACE"
+	}
+	_, err := t.Ask(addr, append(load, source)...)
+	if client.HasCode(err, "NOPERM") {
+		payload := rdb.AppendDumpFooter(rdb.AppendFunction(nil, []byte(source), false), 0)
+		_, err = t.Ask(addr, "FUNCTION", "RESTORE", string(payload), policy)
+	}
+	return err
 }

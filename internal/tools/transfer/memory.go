@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -85,6 +84,11 @@ func (p *Plan) planMemory() (err error) {
 	err = p.place(loads)
 	for i, n := range t.Primaries {
 		limit, need := n.limit(), loads[i]
+		earlier, renewed := p.earlierLoan(n)
+		if renewed {
+			limit, p.lent = earlier.limit, append(p.lent, earlier)
+			note(&p.Steps, "The maxmemory of %s is raised as in the interrupted restore, and ends at %s", n.Addr, terminal.Size(limit))
+		}
 		if limit == 0 || need.keys == 0 {
 			continue
 		}
@@ -101,9 +105,9 @@ func (p *Plan) planMemory() (err error) {
 		case fixed+need.least() > limit+limit/20: // a full server is a little over its limit
 			err = errors.Join(err, fmt.Errorf("%s; raise its maxmemory of %s", facts, terminal.Size(limit)))
 		case kept+need.likely() < limit-limit/5: // room for hash tables and buffers
-		case p.o.LendRoom && !hasKeys && !strings.HasPrefix(n.Info["maxmemory_policy"], "allkeys-") && t.hasSetLimit(n):
-			p.fills[n.Addr], p.lent = true, append(p.lent, n)
-			note(&p.Warnings, "%s, and will be about full. Its maxmemory of %s is raised by %s until the keys are written", facts, terminal.Size(limit), terminal.Size(n.spare()))
+		case p.o.LendRoom && !renewed && !hasKeys && !strings.HasPrefix(n.Info["maxmemory_policy"], "allkeys-") && t.setLimit(n.Addr) == limit:
+			p.fills[n.Addr], p.lent = true, append(p.lent, loan{n.Addr, limit})
+			note(&p.Warnings, "%s, and will be about full. Its maxmemory of %s is raised by %s until the keys are written", facts, terminal.Size(limit), terminal.Size(spare(limit)))
 		case evicts:
 			p.fills[n.Addr] = !hasKeys
 			note(&p.Warnings, "%s, and may evict keys to stay within its maxmemory of %s", facts, terminal.Size(limit))
@@ -112,30 +116,6 @@ func (p *Plan) planMemory() (err error) {
 		}
 	}
 	return err
-}
-
-// spare is the room that a full server needs for the buffers of a transfer.
-func (p Primary) spare() int64 { return p.limit()/50 + 2<<20 }
-
-// hasSetLimit reports whether a primary's limit comes from its maxmemory, and not from its container.
-func (t *Target) hasSetLimit(n Primary) bool {
-	v, _ := t.Ask(n.Addr, "CONFIG", "GET", "maxmemory")
-	return client.Number(members(v), "maxmemory") == n.limit()
-}
-
-// LendRoom raises the limits that the plan has named. takeBack lowers them again, also after an interruption.
-func (p *Plan) LendRoom(out *terminal.Progress) (takeBack func()) {
-	t := &Target{ctx: context.WithoutCancel(p.t.ctx), Login: p.t.Login}
-	set := func(spares int64) {
-		for _, n := range p.lent {
-			limit := n.limit() + spares*n.spare()
-			if _, err := t.Ask(n.Addr, "CONFIG", "SET", "maxmemory", fmt.Sprint(limit)); err != nil {
-				out.Linef("Warning: maxmemory was not set to %d: %v.", limit, err)
-			}
-		}
-	}
-	set(1)
-	return func() { set(0) }
 }
 
 // Fills reports whether the plan has said that the data alone fills a primary that evicts, as a full cache does.

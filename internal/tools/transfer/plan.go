@@ -34,7 +34,22 @@ type Options struct {
 	NoEviction bool
 	// LendRoom says that the caller uses Plan.LendRoom, so that the data of a full server fits into its like.
 	LendRoom bool
+	// Loans is Plan.Loans of an interrupted transfer to the same target.
+	Loans string
+	// MayShard lets a database arrive sharded, with a warning, if the user has no right to unshard it.
+	MayShard bool
+	Users    UserRule
 }
+
+// UserRule says what happens to the users among the definitions.
+type UserRule int
+
+// The rules for users.
+const (
+	SkipUsers      UserRule = iota
+	AddUsers                // that the target lacks
+	OverwriteUsers          // the caller also sets them on each node
+)
 
 // Plan is what will happen to a target. Its texts are sentences without a full stop.
 type Plan struct {
@@ -50,7 +65,7 @@ type Plan struct {
 	unshard       []int
 	databases     int             // the value to which cluster-databases is raised, or 0
 	fills         map[string]bool // the primaries that get about as much as they can hold, and nothing else
-	lent          []Primary
+	lent          []loan
 	indexCommands []indexCommand
 	libraries     []library
 	shared        []string     // the libraries that the cluster is to give to later nodes

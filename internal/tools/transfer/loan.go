@@ -1,0 +1,62 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+// loan is a primary whose maxmemory is raised while the keys are written.
+type loan struct {
+	addr  string
+	limit int64 // before and afterwards
+}
+
+// spare is the room that a full server needs for the buffers of a transfer.
+func spare(limit int64) int64 { return limit/50 + 2<<20 }
+
+// explains reports whether a maxmemory is one of the loan's two values. Any other was set by an operator.
+func (l loan) explains(limit int64) bool { return limit == l.limit || limit == l.limit+spare(l.limit) }
+
+// setLimit returns a node's maxmemory, or 0 if that is unknown or the limit comes from its container.
+func (t *Target) setLimit(addr string) int64 {
+	v, _ := t.Ask(addr, "CONFIG", "GET", "maxmemory")
+	return client.Number(members(v), "maxmemory")
+}
+
+// Loans returns the limits that LendRoom raises. The caller stores them first, in case it is killed.
+func (p *Plan) Loans() string {
+	var pairs []string
+	for _, l := range p.lent {
+		pairs = append(pairs, fmt.Sprintf("%s=%d", l.addr, l.limit))
+	}
+	return strings.Join(pairs, ",")
+}
+
+// earlierLoan returns the loan that an interrupted transfer gave to a primary.
+func (p *Plan) earlierLoan(n Primary) (loan, bool) {
+	l := loan{n.Addr, client.Number(client.Pairs(p.o.Loans), n.Addr)}
+	return l, l.limit > 0 && l.explains(n.limit())
+}
+
+// LendRoom raises the limits that the plan has named. takeBack lowers them again, also after an interruption.
+func (p *Plan) LendRoom(out *terminal.Progress) (takeBack func()) {
+	t := &Target{ctx: context.WithoutCancel(p.t.ctx), Login: p.t.Login}
+	set := func(spares int64) {
+		for _, l := range p.lent {
+			limit := l.limit + spares*spare(l.limit)
+			v, err := t.Ask(l.addr, "CONFIG", "GET", "maxmemory")
+			if now := client.Number(members(v), "maxmemory"); err == nil && now != limit && l.explains(now) {
+				_, err = t.Ask(l.addr, "CONFIG", "SET", "maxmemory", fmt.Sprint(limit))
+			}
+			if err != nil {
+				out.Linef("Warning: maxmemory was not set to %d: %v.", limit, err)
+			}
+		}
+	}
+	set(1)
+	return func() { set(0) }
+}
