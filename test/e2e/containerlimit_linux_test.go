@@ -154,6 +154,22 @@ func TestCacheInAContainerBesideAGreedyClient(t *testing.T) {
 	}
 }
 
+// Keys that arrive later do not get the memory that search cursors hold.
+func TestCacheInAContainerBesideCursors(t *testing.T) {
+	t.Parallel()
+	p, _ := inMockContainer(t, 128<<20)
+	n := proc.StartNode(t, p, "--maxmemory-policy", "allkeys-lru", "--search-timeout", "0")
+	sayTo(t, n, "FT.CREATE i SCHEMA t TAG", "OK")
+	n.Must("EVAL", "for i = 1, 100 do redis.call('hset', 'doc'..i, 'text', string.rep('x', 10000)) end return 1", 0)
+	for range 35 {
+		n.Must("FT.AGGREGATE", "i", "*", "LOAD", "*", "WITHCURSOR", "COUNT", 1)
+	}
+	workload.FillCache(t, n, 80<<20, []workload.Sizes{{8000, 8000}})
+	if used, room := n.InfoInt("memory", "used_memory"), n.InfoInt("memory", "mem_container_room"); used > room+room/5 {
+		t.Errorf("%d MB are used, and there is room for %d MB", used>>20, room>>20)
+	}
+}
+
 // A snapshot keeps an evicted collection until it has written it. That must not cause further evictions.
 func TestEvictionOfBigValuesDuringASnapshot(t *testing.T) {
 	t.Parallel()

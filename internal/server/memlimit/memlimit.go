@@ -132,7 +132,8 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 			if l.footprint() > room+gap/2 {
 				set.Budget = 0 // or writers are faster than the keys that go
 			}
-			room = max(room-l.holes.lasting.Load(), room/2)
+			// Transient bytes may exceed maxmemory, but not the memory that there is.
+			room = max(room-l.holes.lasting.Load()-l.engine.Env.Transient.Load(), room/2)
 		}
 		if room > 0 && (set.Limit == 0 || set.Limit > room) {
 			set.Limit = room
