@@ -15,12 +15,32 @@ func TestSearchAnswersAsRedisDoes(t *testing.T) {
 		`JSON.SET a $ {"t":["x","y"],"p":9}`, "OK", `JSON.SET b $ {"t":["w"],"p":1234567890123456789}`, "OK", `JSON.SET c $ {"p":25.5}`, "OK",
 		"FT.AGGREGATE j * LOAD 3 $.p AS p SORTBY 1 @p", "[3 [p 9] [p 25.5] [p 1234567890123456789]]",
 		"FT.AGGREGATE j @t:{y} LOAD 4 t $.p AS p FILTER @p==9 DIALECT 3", `[1 [t ["x","y"] p [9]]]`,
+		"FT.AGGREGATE j @t:{y} LOAD 3 $.p AS p APPLY strlen(@p) AS n APPLY upper(@p) AS u", "[1 [p 9 n 1 u 9]]",
 		"FT.SEARCH j -@status:{private} DIALECT 2", "Unknown field", "FT.SEARCH j @level>1 DIALECT 2", "Unknown field",
 		"FT.CREATE h FILTER @featured==1||@n>0 SCHEMA brand TAG SORTABLE n NUMERIC", "OK",
 		"HSET 1 brand Acme n 1", "2", "HSET 2 brand ACME n 2", "2", "HSET 3 brand Acme n 0", "2",
 		"FT.AGGREGATE h * GROUPBY 1 @brand REDUCE COUNT 0 AS c", "[1 [brand acme c 2]]",
 		"FT.AGGREGATE h * SORTBY 1 @n GROUPBY 1 @brand", "[1 [brand acme]]", "FT.AGGREGATE h * LOAD 1 brand GROUPBY 1 @brand", "[2 ",
+		"FT.AGGREGATE h @n>1 SORTBY 1 @brand LOAD 1 @brand DIALECT 2", "[1 [brand ACME]]",
 		"ACL SETUSER default -@dangerous", "OK", "FT.DROPINDEX h DD", "NOPERM", "FT.DROP h", "NOPERM", "_FT._DROPIFX h", "NOPERM")
+}
+
+func TestSearchGroupsBesideAShardOfTheLastRelease(t *testing.T) {
+	proc.Long(t)
+	t.Parallel()
+	old := proc.Released(t, proc.LastRelease)
+	c := proc.FormShards(t, []int{0, 0}, patientSearch...)
+	c.Nodes[1].Stop()
+	c.Nodes[1].Program = old
+	c.Nodes[1].Start()
+	c.WaitHealthy(proc.Patience)
+	sayTo(t, c.Nodes[0], "FT.CREATE i SCHEMA brand TAG SORTABLE", "OK", "HSET b brand Acme", "1")
+	sayTo(t, c.Nodes[1], "HSET a brand Acme", "1")
+	for _, n := range c.Nodes {
+		proc.Wait(t, proc.Patience, "one group", func() string {
+			return want(fmt.Sprint(n.Must("FT.AGGREGATE", "i", "*", "GROUPBY", 1, "@brand", "REDUCE", "COUNT", 0, "AS", "c")), "[1 [brand Acme c 2]]")
+		})
+	}
 }
 
 func TestSearchInLittleMemory(t *testing.T) {
@@ -71,4 +91,21 @@ func TestSearchWhileIndexesAreRebuilt(t *testing.T) {
 		t.Errorf("an old field does not answer before the index is rebuilt: %s", got)
 	}
 	sayTo(t, n, "FT.SEARCH all @new:{y} LIMIT 0 0", "[9998]")
+}
+
+func TestSearchGivesItsMemoryBack(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--search-timeout", "0", "--maxmemory", "20mb")
+	sayTo(t, n, "FT.CREATE i SCHEMA shop TAG", "OK")
+	n.Must("EVAL", "for i = 1, 300 do redis.call('hset', i, 't', string.rep('x', 10000)) end return 1", 0)
+	for range 10 {
+		sayTo(t, n, "FT.AGGREGATE i * LOAD 1 t APPLY format('%s%s%s%s%s%s%s%s',@t,@t,@t,@t,@t,@t,@t,@t) AS wide", "memory")
+		n.Must("FT.SEARCH", "i", "*", "LIMIT", 0, 300)
+	}
+	lowerLimit := func() { n.Must("CONFIG", "SET", "maxmemory", n.InfoInt("memory", "used_memory")-3<<19) }
+	page := n.Must("FT.AGGREGATE", "i", "*", "LOAD", 1, "t", "WITHCURSOR", "COUNT", 1).([]any)
+	lowerLimit() // by half of the cursor
+	sayTo(t, n, "SET k v", "OK", fmt.Sprint("FT.CURSOR DEL i ", page[1]), "OK")
+	lowerLimit()
+	sayTo(t, n, "SET k v", "OOM")
 }

@@ -57,6 +57,20 @@ type Load struct {
 
 	column  int  // -1 once APPLY has replaced the value
 	indexed bool // the index has the same value
+	lower   bool // it is put in lower case
+}
+
+func (l *Load) keepCase() {
+	if l.lower {
+		l.lower, l.indexed = false, false
+	}
+}
+
+// KeepCase leaves SORTABLE attributes as they are written, as the shards of release 0.4.0 do.
+func (p *Plan) KeepCase() {
+	for i := range p.Loads {
+		p.Loads[i].keepCase()
+	}
 }
 
 // IndexedLoads returns the fields of Loads if the index has all their values, and otherwise nil.
@@ -245,8 +259,11 @@ func (p *planner) readLoad() {
 		}
 		for a.more() {
 			name := a.property("LOAD")
-			if as := a.alias("AS", name); !slices.Contains(p.first.names, as) {
+			as := a.alias("AS", name)
+			if column := slices.Index(p.first.names, as); column < 0 {
 				p.load(name, as, true)
+			} else if i := slices.IndexFunc(p.Loads, func(l Load) bool { return l.column == column }); i >= 0 {
+				p.Loads[i].keepCase() // an earlier step has loaded it
 			}
 		}
 	})
@@ -272,16 +289,16 @@ func (p *planner) load(name, as string, named bool) (column int) {
 	case name == scoreName && p.addScores:
 		return p.addSource(as, score)
 	}
-	l, i, lower := Load{Path: name, Field: p.def.Field(name), column: p.first.column(as)}, len(p.Loads), false
+	l, i := Load{Path: name, Field: p.def.Field(name), column: p.first.column(as)}, len(p.Loads)
 	if l.Field >= 0 {
 		f := &p.def.Fields[l.Field]
 		normalized := !p.def.JSON && f.Sortable && f.Type != schema.Numeric && !f.Unnormalized && !f.CaseSensitive
-		lower = normalized && !named && !p.LoadAll
-		l.Path, l.indexed = f.Path, !p.def.JSON && index.CanSort(f) && lower == normalized
+		l.lower = normalized && !named && !p.LoadAll
+		l.Path, l.indexed = f.Path, !p.def.JSON && index.CanSort(f) && l.lower == normalized
 	}
 	p.Loads = append(p.Loads, l)
 	return p.addSource(as, func(in *Input) expr.Value {
-		if v := in.Values[i]; lower && v.Kind == expr.String {
+		if v := in.Values[i]; p.Loads[i].lower && v.Kind == expr.String {
 			return expr.Str(string(text.AppendLower(make([]byte, 0, 64), []byte(v.Str))))
 		}
 		return p.typed(l.Field, in.Values[i])

@@ -305,7 +305,7 @@ func (p *parser) call(name string) evaluator {
 			checkSize(size)
 			values[i] = arg(row)
 			size += values[i].Bytes()
-			if i < len(f.kinds) && f.kinds[i] != anyKind && values[i].Kind != f.kinds[i] {
+			if i < len(f.kinds) && f.kinds[i] != anyKind && !values[i].is(f.kinds[i]) {
 				query.Fail("Invalid type for argument %d in function '%s'", i, name)
 			}
 		}

@@ -68,7 +68,7 @@ func ofNumber(f func(float64) float64) function {
 
 func ofString(f func(string) string) function {
 	return function{1, 1, nil, func(a []Value) Value {
-		if a[0].Kind != String {
+		if !a[0].is(String) {
 			return null
 		}
 		return Str(f(a[0].Str))

@@ -25,7 +25,7 @@ const (
 type Value struct {
 	Kind Kind
 	Num  float64
-	Str  string // of a Number: how its document spells it, if FormatNumber does not
+	Str  string // of a Number: how its document spells it, if it is from one
 	List []Value
 }
 
@@ -37,11 +37,11 @@ func Num(x float64) Value { return Value{Kind: Number, Num: x} }
 // SpeltNum returns a number that replies show as it is written, because it may have more digits than they usually do.
 func SpeltNum(text string) Value {
 	x, _ := strconv.ParseFloat(text, 64)
-	if FormatNumber(x) == text {
-		return Num(x)
-	}
 	return Value{Kind: Number, Num: x, Str: text}
 }
+
+// is reports whether a function may take v for a kind. A number from a document also serves as its text.
+func (v Value) is(k Kind) bool { return v.Kind == k || k == String && v.Str != "" }
 
 // identity returns the text that tells v from other values. Only very large numbers need one.
 func (v Value) identity() string {

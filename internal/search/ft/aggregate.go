@@ -93,7 +93,9 @@ func (s *Search) pipelineTask(def *schema.Index, plan *aggregate.Plan, searches 
 	t := &task{timeoutMs: plan.TimeoutMs}
 	t.Def, t.Searches, t.Projection.All, t.Dialect = def, searches, plan.LoadAll, plan.Dialect
 	p := &t.Projection
-	if p.Typed = !s.hasOlderNodes(); p.Typed && def.JSON && plan.Dialect >= 3 {
+	if p.Typed = !s.hasOlderNodes(); !p.Typed {
+		plan.KeepCase()
+	} else if def.JSON && plan.Dialect >= 3 {
 		p.Arrays, p.Single = true, len(plan.Loads)
 		plan.ShowArrays()
 	}
