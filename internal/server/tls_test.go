@@ -303,6 +303,8 @@ func TestTLSCluster(t *testing.T) {
 	is(a, "+OK\r\n", "CONFIG", "SET", "requirepass", "secret")
 	until(b, "has not proved", "TS.QUERYINDEX", "a=b")
 	is(b, "+OK\r\n", "CONFIG", "SET", "masterauth", "secret")
+	until(b, "NOAUTH", "TS.QUERYINDEX", "a=b") // nor does the login of the node replace that of its client
+	is(b, "+OK\r\n", "AUTH", "default", "secret")
 	until(b, "*1\r\n$6\r\nseries\r\n", "TS.QUERYINDEX", "a=b")
 }
 

@@ -3,7 +3,9 @@ package e2e
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/test/proc"
 )
@@ -62,6 +64,25 @@ func TestSearchInLittleMemory(t *testing.T) {
 	}
 	if rows != 2999 {
 		t.Errorf("the cursor has given %d rows, want those of the 2999 documents that are left", rows)
+	}
+}
+
+// The values of all matches would exceed the budget, and a sum of different moments would not be 0.
+func TestSearchGroupsBesideAWriter(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t).WithProcs(4), "--search-timeout", "0", "--maxmemory", "40mb")
+	sayTo(t, n, "FT.CREATE i SCHEMA shop TAG", "OK")
+	n.Must("EVAL", "for i = 0, 4999 do redis.call('hset', i, 'n', 0, 't', string.rep('x', 2000)) end return 1", 0)
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	writer.Go(func() {
+		for i := range 400 {
+			n.Do("EVAL", "redis.call('hincrby', KEYS[1], 'n', 1) return redis.call('hincrby', KEYS[2], 'n', -1)", 2, i, 4999-i)
+			time.Sleep(time.Millisecond)
+		}
+	})
+	for range 3 {
+		sayTo(t, n, "FT.AGGREGATE i * LOAD 14 n t t AS a t AS b t AS c t AS d GROUPBY 0 REDUCE SUM 1 n AS sum", "[sum 0]")
 	}
 }
 

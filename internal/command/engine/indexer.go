@@ -8,12 +8,14 @@ import (
 // Indexer keeps search indexes equal to the keys; package indexing implements it. Its methods are called under the locks
 // of what has changed, after the change has entered the log.
 type Indexer interface {
-	// Update indexes changed keys, all at once. It and the next two are called only after SetIndexed(true).
+	// Update indexes changed keys, all at once. It and the next three are called only after SetIndexed(true).
 	Update(changes []command.Change)
 	// Postpone notes the changes of a command within a transaction or a script, and Commit indexes all that
 	// were noted under some locks.
 	Postpone(changes []command.Change)
 	Commit(held store.StripeSet)
+	// Before is called before a command runs, so that running queries can keep the present values of its keys.
+	Before(c *command.Ctx)
 
 	// Flush drops the indexes of a database, or of all if db is negative. c is the command that has emptied it, or nil.
 	Flush(c *command.Ctx, db int)

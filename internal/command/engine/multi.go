@@ -388,6 +388,9 @@ func execRun(c *command.Ctx) {
 		if m.noteCommand(c); q.spec.Flags&command.Admin != 0 {
 			s.runAdmin(q.spec)
 		} else {
+			if e.indexed() {
+				e.Indexer.Before(c)
+			}
 			q.spec.Run(c)
 		}
 		s.after()

@@ -214,6 +214,9 @@ func (s *Session) carryOut() {
 	if len(c.Keys) > 1 && c.Limits().CrossSlotPercent > 0 && command.InSeveralSlots(c.Keys) {
 		c.CountCrossSlot()
 	}
+	if s.e.indexed() {
+		s.e.Indexer.Before(c)
+	}
 	c.Spec.Run(c)
 	if c.Dirty != 0 || len(c.Changes) != 0 || len(c.Effects) != 0 {
 		s.after()

@@ -236,7 +236,9 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 	c.LogOn = e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
 	s.multi.noteCommand(c)
 	s.MonitorCall(spec, argv)
-	s.markFlags(spec)
+	if s.markFlags(spec); e.indexed() {
+		e.Indexer.Before(c)
+	}
 	spec.Run(c)
 	if c.Dirty != 0 || len(c.Changes) != 0 || len(c.Effects) != 0 {
 		s.after()

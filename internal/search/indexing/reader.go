@@ -20,13 +20,14 @@ import (
 // version. So a key without copies is unchanged and can be read from the store, and one with a copy that is old enough is
 // known too. Only if a key was first changed after the search is its old value lost. The query then searches again with
 // the same Reader, which now knows that key and all the others. So it rarely needs a third attempt, however many
-// keys it reads and however often they change.
+// keys it reads and however often they change. A Reader of pages keeps no rows, so commands leave it the old values too.
 type Reader struct {
 	x          *Index
 	projection *document.Projection
 	nowMs      int64
 	memory     *index.Account
 	over       atomic.Bool // it has run out of memory, or is closed
+	paging     atomic.Bool
 
 	mu      sync.Mutex
 	copies  map[string]*rowCopy // the latest of each key
@@ -91,6 +92,9 @@ func (x *Index) changeReaders(change func([]*Reader) []*Reader) {
 func (r *Reader) Rows(c *command.Ctx, hits []index.Hit, version uint64, deadline time.Time) ([]document.Row, error) {
 	return r.rows(c, hits, version, deadline, false)
 }
+
+// WillPage is called before the search whose rows Page reads.
+func (r *Reader) WillPage() { r.paging.Store(true) }
 
 // Page is Rows for a caller that no longer needs the last page. With keep, the rows stay for another search.
 func (r *Reader) Page(c *command.Ctx, p *index.Page, keep bool) ([]document.Row, error) {
@@ -170,6 +174,15 @@ func (r *Reader) count(k changedKey, row *document.Row) int64 {
 		r.over.Store(true)
 	}
 	return bytes
+}
+
+// changing takes a copy of a key before its first change. The caller holds its lock.
+func (r *Reader) changing(k changedKey) {
+	if r.latest(string(k.name)) == nil {
+		o := cursors.Get().(*store.Obj)
+		defer cursors.Put(o)
+		r.changed(k, 0, o)
+	}
 }
 
 // changed takes a writer's copy of a key.

@@ -32,6 +32,31 @@ func (cat *Catalog) appendCovered(keys []changedKey, changes []command.Change) [
 	return slices.CompactFunc(keys, changedKey.same)
 }
 
+// Before implements engine.Indexer.
+func (cat *Catalog) Before(c *command.Ctx) {
+	if c.Spec.Flags&(command.Write|command.OwnLocks|command.Session) != command.Write {
+		return
+	}
+	var few [4]*Index
+	for _, key := range c.Keys {
+		k := changedKey{c.DB, key.Slot, c.Arg(key.Arg)}
+		for _, x := range cat.state.Load().covering(few[:0], k.db, k.name) {
+			for _, r := range *x.readers.Load() {
+				if r.paging.Load() && !cat.mayBePostponed(k) {
+					r.changing(k)
+				}
+			}
+		}
+	}
+}
+
+// mayBePostponed reports whether the running transaction may have changed a key already.
+func (cat *Catalog) mayBePostponed(k changedKey) bool {
+	const searched = 128
+	list := cat.postponed[store.StripeOf(k.slot)]
+	return len(list) > searched || slices.ContainsFunc(list, k.same)
+}
+
 // Update implements engine.Indexer.
 func (cat *Catalog) Update(changes []command.Change) {
 	var few [4]changedKey

@@ -12,7 +12,7 @@ import (
 )
 
 // stream passes the matches in some slots through the start of the job's aggregation. It takes their values from the
-// index if that has them all. Otherwise it reads the documents, and has to keep them only if writers keep changing some.
+// index if that has them all. Otherwise it reads the documents, and has to keep them only if some keep expiring or being evicted.
 func (r *run) stream(request index.Request, has func(uint16) bool) (aggregate.Partial, error) {
 	fields, projection := r.job.Stream.IndexedLoads(), &r.job.Projection
 	if fields != nil && r.x.HasFields(fields) {
@@ -22,6 +22,7 @@ func (r *run) stream(request index.Request, has func(uint16) bool) (aggregate.Pa
 	}
 	documents := r.x.NewReader(r.c, projection, &r.job.Memory)
 	defer documents.Close()
+	documents.WillPage()
 	stream := r.job.Stream.NewStream(r.job.Limits(request.Deadline))
 	const attemptsWithoutKeeping = 2
 	for attempt := 0; ; attempt++ {
