@@ -148,3 +148,38 @@ func TestRedigo(t *testing.T) {
 		conn.Close()
 	}
 }
+
+// rueidis takes a proxy port for a single server. Its cache follows the writes at other nodes, also after a failover.
+func TestRueidisCachesAtTheProxyPort(t *testing.T) {
+	for _, shards := range []int{1, 3} {
+		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
+			t.Parallel()
+			c, ctx := skeintest.Cluster(t, shards, 1), t.Context()
+			writer := goredis.NewClient(&goredis.Options{Addr: c.Nodes()[0].ProxyAddr(), ReadTimeout: wait})
+			defer writer.Close()
+			rdb, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{c.Nodes()[1].ProxyAddr()}, ConnWriteTimeout: wait})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer rdb.Close()
+			for round, value := range []string{"first", "second", "after the failover", "last"} {
+				if round == 2 {
+					c.Owner("a").Replicas()[0].Failover()
+				}
+				for _, key := range []string{"a", "b", "c"} {
+					if err := writer.Set(ctx, key, value, 0).Err(); err != nil {
+						t.Fatal(err)
+					}
+					for end := time.Now().Add(wait); ; time.Sleep(time.Millisecond) {
+						r := rdb.DoCache(ctx, rdb.B().Get().Key(key).Cache(), time.Hour)
+						if got, err := r.ToString(); got == value && r.IsCacheHit() {
+							break
+						} else if time.Now().After(end) {
+							t.Fatalf("%s is %q, %v (cached: %v); want %q from the cache", key, got, err, r.IsCacheHit(), value)
+						}
+					}
+				}
+			}
+		})
+	}
+}
