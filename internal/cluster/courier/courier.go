@@ -52,7 +52,23 @@ type Courier struct {
 	peers    []*peer
 	own      interest
 	proxied  int       // the subscriptions at this node's proxy port
+	changes  uint64    // numbers the changes of own
 	ticked   time.Time // when watch last ran
+}
+
+// since selects the subscriptions from a number on.
+type since uint64
+
+const (
+	nobody    since = 0
+	everybody since = 1
+)
+
+func (a since) and(b since) since {
+	if a == nobody || b == nobody {
+		return max(a, b)
+	}
+	return min(a, b)
 }
 
 // interest has the numbers of a node's subscribers.
@@ -191,7 +207,7 @@ func (c *Courier) find(id model.NodeID) *peer {
 }
 
 // subscribed is called by the broker when a subscription begins or ends.
-func (c *Courier) subscribed(kind pubsub.Kind, name string, proxied bool, change int) {
+func (c *Courier) subscribed(kind pubsub.Kind, name string, proxied bool, change int) (number uint64) {
 	c.lock()
 	defer c.mu.Unlock()
 	n := c.own[kind][name]
@@ -199,11 +215,15 @@ func (c *Courier) subscribed(kind pubsub.Kind, name string, proxied bool, change
 		n.proxied, c.proxied = n.proxied+change, c.proxied+change
 	}
 	c.own.set(kind, name, n)
+	c.changes++
 	for _, p := range c.peers {
 		p.queue.counts = appendCount(p.queue.counts, kind, name, n)
-		p.queue.joins = p.queue.joins || proxied && change > 0
+		if proxied && change > 0 {
+			p.queue.joins = p.queue.joins.and(since(c.changes))
+		}
 		c.queued(p)
 	}
+	return c.changes
 }
 
 // Wants implements pubsub.Cluster.

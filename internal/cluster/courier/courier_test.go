@@ -25,9 +25,10 @@ const nodeTimeout = 5 * time.Second
 // network has three nodes in virtual time.
 type network struct {
 	mu    sync.Mutex
-	nodes [3]*Courier // nil: crashed
-	cut   [3][3]bool  // from, to
-	deaf  [3][3]bool  // requests arrive, but answers do not
+	nodes [3]*Courier      // nil: crashed
+	cut   [3][3]bool       // from, to
+	deaf  [3][3]bool       // requests arrive, but answers do not
+	hang  [3]time.Duration // of the sender, during its next request
 	rand  *rand.Rand
 	calls int
 }
@@ -77,6 +78,10 @@ func (n *network) crash(i int) {
 
 func (n *network) ask(from, to int, args []string) (resp.Reply, error) {
 	var delay time.Duration
+	if n.do(func() { delay, n.hang[from] = n.hang[from], 0 }); delay > 0 {
+		time.Sleep(delay)
+		return resp.Reply{}, context.DeadlineExceeded
+	}
 	n.do(func() { delay, n.calls = time.Duration(n.rand.Int64N(1e7)), n.calls+1 })
 	time.Sleep(delay)
 	var c *Courier
@@ -229,6 +234,24 @@ func TestPartitionDelaysOnceAndDisconnects(t *testing.T) {
 		time.Sleep(2 * nodeTimeout)
 		far.want(t, "[] true")
 		near.want(t, "[0 1 2] false")
+	})
+}
+
+func TestNodeThatHangsDisconnectsOnlyNewSubscribersElsewhere(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		old := n.subscribe(0, "c")
+		n.nodes[1].Learn()
+		time.Sleep(tick)
+		n.do(func() { n.hang[1] = 2 * patience })
+		n.publish(1, "c", 1)
+
+		n.do(func() { n.cut[0][1] = true })
+		recent := n.subscribe(0, "d")
+		n.publish(1, "d", 2)
+		n.do(func() { n.cut[0][1] = false })
+		time.Sleep(nodeTimeout)
+		old.want(t, "[1] false")
+		recent.want(t, "[] true")
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 // hear takes the header of a peer's batch or answer, and reports whether it has dropped messages. The caller holds mu.
 func (c *Courier) hear(p *peer, h header) (gap bool) {
 	if h.session != p.told.session {
-		p.informed, p.late = p.informed && p.told.session == "", true // one that has restarted knows nothing
+		p.informed, p.late = p.informed && p.told.session == "", everybody // one that has restarted knows nothing
 		p.told, p.interest, p.known, p.mute = header{session: h.session}, interest{}, false, false
 	}
 	gap, p.told.gaps = h.gaps > p.told.gaps, max(h.gaps, p.told.gaps)
@@ -27,12 +27,17 @@ func (c *Courier) acknowledged(p *peer, h header, whole bool) {
 	p.receiving.Lock()
 	defer p.receiving.Unlock()
 	c.mu.Lock()
-	gap := c.hear(p, h)
-	if whole {
-		gap, p.late = gap || p.late && h.skipped, p.late && !p.informed
+	missed := nobody
+	if c.hear(p, h) {
+		missed = everybody
+	} else if whole && h.skipped {
+		missed = p.late
 	}
-	if c.mu.Unlock(); gap {
-		c.disconnect(false, "messages of another node were dropped")
+	if whole && p.informed {
+		p.late = nobody
+	}
+	if c.mu.Unlock(); missed != nobody {
+		c.disconnect(missed, false, "messages of another node were dropped")
 	}
 }
 
@@ -64,7 +69,7 @@ func (c *Courier) receive(args [][]byte) (answer header, err error) {
 	}
 	err = eachCount(b.counts, p.interest.set)
 	if c.mu.Unlock(); gap {
-		c.disconnect(false, "messages of another node were dropped")
+		c.disconnect(everybody, false, "messages of another node were dropped")
 	}
 	return answer, errors.Join(err, eachMessage(b.messages, c.o.Broker.DeliverProxied))
 }

@@ -12,7 +12,8 @@ import (
 const (
 	patience     = 1500 * time.Millisecond // for one batch, and a second more for each slowestRate bytes
 	slowestRate  = 16 << 20
-	maxQueue     = 256 << 20 // bytes behind the batch that is under way
+	maxQueue     = 256 << 20              // bytes behind the batch that is under way
+	overslept    = 250 * time.Millisecond // a timeout that is this late shows that this node has hung, and perhaps not the other
 	retryPause   = 20 * time.Millisecond
 	probeTimeout = 5 * time.Second // for a node that is behind; a login takes four round trips
 )
@@ -22,19 +23,19 @@ type outbox struct {
 	queue       batch
 	added, done uint64 // count the additions to the queue, and those that are acknowledged or dropped
 	sending     bool
-	pinged      bool // a batch is due even if it is empty
-	behind      bool // nothing is queued for it until it answers again
-	owed        bool // it is behind, and has something to learn
-	mute        bool // it has not told its interest in time
-	informed    bool // it has all of this node's interest, or will with the batches so far
-	late        bool // it has not known of a subscription at the proxy port since SUBSCRIBE returned
+	pinged      bool  // a batch is due even if it is empty
+	behind      bool  // nothing is queued for it until it answers again
+	owed        bool  // it is behind, and has something to learn
+	mute        bool  // it has not told its interest in time
+	informed    bool  // it has all of this node's interest, or will with the batches so far
+	late        since // the subscriptions at the proxy port that it has not known of ever since SUBSCRIBE returned
 }
 
 // batch is a part of a queue, encoded.
 type batch struct {
 	counts, messages []byte
-	whole            bool // counts replace all earlier ones
-	joins            bool // they have a new subscription at the proxy port
+	whole            bool  // counts replace all earlier ones
+	joins            since // their new subscriptions at the proxy port
 }
 
 // queued follows each addition to a queue. The caller holds mu, here and below.
@@ -65,7 +66,7 @@ func (p *peer) drop(b batch) {
 		p.own.gaps, p.owed = p.own.gaps+1, true
 	}
 	if b.whole || len(b.counts) > 0 {
-		p.informed, p.late, p.owed = false, p.late || b.joins, true
+		p.informed, p.late, p.owed = false, p.late.and(b.joins), true
 	}
 }
 
@@ -96,7 +97,11 @@ func (c *Courier) send(p *peer) {
 		if probe {
 			limit = probeTimeout
 		}
-		answer, err := c.deliver(p, encode(from, h, b), limit, !probe)
+		args, began := encode(from, h, b), time.Now()
+		answer, err := c.deliver(p, args, limit, !probe)
+		if err != nil && time.Since(began) > limit+overslept {
+			answer, err = c.deliver(p, args, limit, !probe)
+		}
 		if err == nil {
 			c.acknowledged(p, answer, b.whole)
 		}

@@ -26,7 +26,7 @@ func (c *Courier) watch() {
 		why, onlyEvents := w.check(c, time.Now())
 		c.progress.Broadcast()
 		if c.mu.Unlock(); why != "" {
-			c.disconnect(onlyEvents, why)
+			c.disconnect(everybody, onlyEvents, why)
 		}
 	}
 }
@@ -86,8 +86,8 @@ func (w *watcher) check(c *Courier, now time.Time) (why string, onlyEvents bool)
 	return why, false
 }
 
-func (c *Courier) disconnect(onlyEvents bool, why string) {
-	if n := c.o.Broker.DisconnectProxied(onlyEvents); n > 0 {
+func (c *Courier) disconnect(who since, onlyEvents bool, why string) {
+	if n := c.o.Broker.DisconnectProxied(uint64(who), onlyEvents); n > 0 {
 		c.o.Log.Warn("Subscribers at the proxy port were disconnected, because they may have missed messages", "clients", n, "cause", why)
 	}
 }

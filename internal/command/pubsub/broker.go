@@ -29,7 +29,7 @@ type Broker struct {
 
 	mu        sync.RWMutex
 	listeners [Kinds]map[string]map[*Subscriber]struct{}
-	changed   func(kind Kind, name string, proxied bool, change int) // see Watch
+	changed   func(kind Kind, name string, proxied bool, change int) uint64 // see Watch
 
 	// order is held while a message is delivered, so that all subscribers see all messages in
 	// the same order. It is taken under mu.

@@ -46,7 +46,8 @@ func (b *Broker) DeliverProxied(shard bool, channel, text []byte) {
 }
 
 // Watch calls changed, under the broker's lock, for each subscription that exists or begins (1), and that ends (-1).
-func (b *Broker) Watch(changed func(kind Kind, name string, proxied bool, change int)) {
+// changed gives each new subscription a rising number.
+func (b *Broker) Watch(changed func(kind Kind, name string, proxied bool, change int) uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.changed = changed
@@ -55,7 +56,9 @@ func (b *Broker) Watch(changed func(kind Kind, name string, proxied bool, change
 
 func (s *Subscriber) report(kind Kind, name string, change int) {
 	if s.broker.changed != nil && s.role != Feed {
-		s.broker.changed(kind, name, s.role == Proxied, change)
+		if number := s.broker.changed(kind, name, s.role == Proxied, change); change > 0 {
+			s.newest = number
+		}
 	}
 }
 
@@ -67,11 +70,12 @@ func (s *Subscriber) Confirm() {
 }
 
 // DisconnectProxied closes the confirmed subscribers of the proxy port, or those of keyspace events, and returns their number.
-func (b *Broker) DisconnectProxied(onlyEvents bool) int {
+// It spares those whose subscriptions all have numbers below from.
+func (b *Broker) DisconnectProxied(from uint64, onlyEvents bool) int {
 	var hit []*Subscriber
 	b.mu.Lock()
 	b.each(func(s *Subscriber, kind Kind, name string) {
-		if s.role == Proxied && s.confirmed && (!onlyEvents || MayBeEvent(name, kind == Pattern)) {
+		if s.role == Proxied && s.confirmed && s.newest >= from && (!onlyEvents || MayBeEvent(name, kind == Pattern)) {
 			s.mute()
 			hit = append(hit, s)
 		}

@@ -37,7 +37,8 @@ type Subscriber struct {
 	role    Role
 	leaving bool // it waits for the batches of a subscription that has ended; under the broker's lock
 
-	confirmed bool // see Confirm; under the broker's lock
+	confirmed bool   // see Confirm; under the broker's lock
+	newest    uint64 // the number of its last subscription (Watch); likewise
 }
 
 // subscriptionBytes is roughly what a subscription takes in three maps, besides its name.
