@@ -25,9 +25,12 @@ func (s *Server) netOptions() netio.Options {
 		Multipath:  c.MPTCP.Get(),
 		Protected:  s.protected,
 		QueryLimit: func() int64 { return s.memory.BufferLimit(c.ClientQueryBufferLimit.Get()) },
-		NoPoller:   s.env.simulated(),
-		Ring:       c.IOUring.Get(),
-		Received:   s.engine.PrefetchSingle,
+		NodeQueryLimit: func() int64 {
+			return 2 * min(s.memory.BufferLimit(max(c.ClientQueryBufferLimit.Get(), 1<<30)), 1<<60)
+		},
+		NoPoller: s.env.simulated(),
+		Ring:     c.IOUring.Get(),
+		Received: s.engine.PrefetchSingle,
 	}
 }
 

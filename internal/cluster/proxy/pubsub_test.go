@@ -40,3 +40,14 @@ func TestMessagesAreCountedAndKeepTheirOrder(t *testing.T) {
 	dial(t, removed.Addr()).want("CLUSTER RESET", "OK")
 	s.hears("closed")
 }
+
+func TestMessagesBetweenNodesMayExceedTheQueryLimit(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 1, 1, skeintest.Settings{"client-query-buffer-limit": "1mb"}).Nodes()
+	s := dial(t, nodes[1].ProxyAddr())
+	s.do("SUBSCRIBE news")
+	dial(t, nodes[0].ProxyAddr()).want(`EVAL "return redis.call('PUBLISH', 'news', string.rep('x', 3e6))" 0`, "1")
+	if got := s.next(); len(got) < 3e6 {
+		t.Errorf("the subscriber got %.40q", got)
+	}
+}

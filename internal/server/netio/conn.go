@@ -40,8 +40,8 @@ type Conn struct {
 	first bool // it has its turn among the arrivals
 
 	// See links.go.
-	uncounted, needsGreeting bool
-	onTrial                  atomic.Bool
+	uncounted, fromNode, needsGreeting bool
+	onTrial                            atomic.Bool
 
 	// The read deadline of nc, which Kick and the goroutine both set.
 	dl struct {
@@ -278,8 +278,8 @@ func (c *Conn) step(h Handler, n int) bool {
 }
 
 func (c *Conn) queryLimit() int64 {
-	if c.s.opt.QueryLimit != nil && c.Class() == engine.ClassLink {
-		return 2 * c.s.opt.QueryLimit() // a request that a client may send, and what follows it
+	if c.s.opt.NodeQueryLimit != nil && c.fromNode {
+		return c.s.opt.NodeQueryLimit()
 	}
 	if c.s.opt.QueryLimit != nil {
 		return c.s.opt.QueryLimit()

@@ -17,10 +17,11 @@ const (
 	trialTime    = 5 * time.Second        // for the whole login
 )
 
-// Exempt takes the connection out of the count for MaxClients. Only its Handler calls it.
+// Exempt takes the connection out of the count for MaxClients, and gives it NodeQueryLimit. Only its Handler calls it.
 func (c *Conn) Exempt() {
 	c.endTrial()
 	c.uncount()
+	c.fromNode = true
 }
 
 func (c *Conn) uncount() {

@@ -89,6 +89,9 @@ type Options struct {
 	Protected  func() bool  // refuse peers from other machines
 	QueryLimit func() int64 // bytes that a client may have sent ahead of what has run; nil: 1 GiB
 
+	// NodeQueryLimit replaces it for other nodes, which send the commands or messages of many clients at once.
+	NodeQueryLimit func() int64
+
 	// NoPoller gives every connection a goroutine, for listeners whose connections are not sockets.
 	NoPoller bool
 	// Ring uses io_uring if the system has it, for all connections without TLS.
