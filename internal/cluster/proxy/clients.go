@@ -119,7 +119,11 @@ func (c *Client) pausedHere(r request) bool {
 		return false
 	}
 	writes := func(r request) bool {
-		return r.spec.Flags&(command.Write|command.MayReplicate|command.WritesCache) != 0
+		flags := r.spec.Flags
+		if r.spec.Program != nil {
+			flags = r.spec.CallFlags(r.spec.Program(r.argv))
+		}
+		return flags&(command.Write|command.MayReplicate|command.WritesCache) != 0
 	}
 	_, all := c.p.o.Engine.Paused()
 	return all && r.spec.Flags&command.AllowPaused == 0 || writes(r) || r.spec.Proxy == command.CommitsMulti && slices.ContainsFunc(c.tx.queue, writes)

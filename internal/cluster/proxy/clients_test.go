@@ -28,13 +28,13 @@ func TestClientCommandsCoverAllNodes(t *testing.T) {
 
 	// A paused write holds up no read on its link, wherever the pause has begun.
 	for _, pauser := range []*conn{admin, ordinary} {
-		pauser.want("DEL a; CLIENT PAUSE 60000 WRITE", "...; OK")
+		pauser.want("DEL a; CLIENT PAUSE 600000 WRITE", "...; OK")
 		worker.send("MULTI; INCR a; EXEC")
 		admin.await("CLIENT LIST NAME w FLAGS b", "id=...")
 		for range 16 { // one for each lane
 			dial(t, nodes[4].ProxyAddr()).want("GET a; QUIT", "nil; OK")
 		}
-		admin.want("CLIENT UNPAUSE", "OK")
+		admin.want(`EVAL "#!lua flags=no-writes\nreturn 1" 1 a; CLIENT UNPAUSE`, "1; OK")
 		worker.hears("OK")
 		worker.hears("QUEUED")
 		worker.hears("[1]")
