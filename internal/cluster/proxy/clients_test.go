@@ -156,3 +156,17 @@ func TestPipelineWaitsForADeadShardOnce(t *testing.T) {
 	nodes[2].Kill()
 	dial(t, nodes[0].ProxyAddr()).want(strings.Repeat("MGET b a; DBSIZE; BLPOP a 0;", 150)+"PING", "CLUSTERDOWN ...; PONG")
 }
+
+// The new owner of a slot does not know who has read its keys.
+func TestCachesAreFlushedWhenASlotMoves(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0)
+	c := dial(t, cluster.Owner("b").ProxyAddr())
+	c.do("HELLO 3; CLIENT TRACKING ON; GET a")
+	cluster.MoveSlots(15495, 15495, cluster.Owner("b"))
+	for got := ""; got != "[invalidate nil]"; {
+		if got = c.next(); got == "timeout" || got == "closed" {
+			t.Fatal(got)
+		}
+	}
+}
