@@ -117,6 +117,7 @@ type peer struct {
 
 	heard, asked time.Time
 	gone         bool // it has said that it stops, or its port refuses connections, so it publishes nothing
+	restarted    bool // while it had slots, and since the last tick
 	lost         bool // it has been silent for so long that the subscribers were disconnected
 }
 
@@ -142,7 +143,11 @@ func (c *Courier) Start() {
 
 // Close sends what is queued, and tells the nodes with subscribers that no more will come.
 func (c *Courier) Close() {
-	c.mu.Lock()
+	if c.active.Load() {
+		c.lock() // the last batch says whether this node still has slots
+	} else {
+		c.mu.Lock()
+	}
 	for _, p := range c.peers {
 		if p.own.leaving = true; !p.interest.empty() {
 			c.queued(p)
@@ -183,6 +188,11 @@ func (c *Courier) lock() {
 		p := old[n.ID]
 		if p == nil {
 			p = &peer{id: n.ID, heard: time.Now(), own: header{session: rand.Text(), skipped: c.published.Load()}}
+		}
+		p.own.serves = !v.Myself().Slots.Empty()
+		if p.known && p.node.Slots.Empty() != n.Slots.Empty() {
+			p.told.serves = p.told.serves || !n.Slots.Empty() // until it says otherwise
+			c.ping(p)
 		}
 		returned := n.Answers && (p.node == nil || !p.node.Answers || p.node.Link != n.Link)
 		if p.node, c.peers = n, append(c.peers, p); returned && (p.own.batch > 0 || !c.own.empty()) {

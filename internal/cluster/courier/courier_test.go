@@ -209,6 +209,16 @@ func TestRestartOfAnotherNodeEndsOnlySubscriptionsToEvents(t *testing.T) {
 	})
 }
 
+func TestPrimaryThatCrashesAtOnceEndsSubscriptionsToEvents(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		events := n.subscribe(0, "__keyevent@0__:expired")
+		n.crash(1)
+		n.subscribe(0, "c") // finds that out before the first tick
+		time.Sleep(nodeTimeout)
+		events.want(t, "[] true")
+	})
+}
+
 func TestNodeWithoutAProxyPortTellsWhatItHasNotSent(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		l := n.subscribe(0, "c")

@@ -11,10 +11,12 @@ import (
 // hear takes the header of a peer's batch or answer, and reports whether it has dropped messages. The caller holds mu.
 func (c *Courier) hear(p *peer, h header) (gap bool) {
 	if h.session != p.told.session {
+		p.restarted = p.restarted || p.told.serves
 		p.informed, p.late = p.informed && p.told.session == "", everybody // one that has restarted knows nothing
 		p.told, p.interest, p.known, p.mute = header{session: h.session}, interest{}, false, false
 	}
 	gap, p.told.gaps = h.gaps > p.told.gaps, max(h.gaps, p.told.gaps)
+	p.told.serves = h.serves
 	if p.owed || !p.informed {
 		c.ping(p)
 	}

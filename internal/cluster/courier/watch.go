@@ -1,10 +1,6 @@
 package courier
 
-import (
-	"time"
-
-	"github.com/skeindb/skein/internal/cluster/model"
-)
+import "time"
 
 const (
 	tick       = 100 * time.Millisecond
@@ -33,10 +29,9 @@ func (c *Courier) watch() {
 
 // watcher is what watch remembers between ticks.
 type watcher struct {
-	last    time.Time
-	older   bool                    // the cluster has a node of 0.4.0
-	member  bool                    // the node has known others
-	serving map[model.NodeID]string // the sessions of the primaries that have slots
+	last   time.Time
+	older  bool // the cluster has a node of 0.4.0
+	member bool // the node has known others
 }
 
 // check returns why subscribers must be disconnected, or "". The caller holds mu.
@@ -46,9 +41,6 @@ func (w *watcher) check(c *Courier, now time.Time) (why string, onlyEvents bool)
 		c.ticked = now
 	}
 	limit, reached, failed := max(c.o.NodeTimeout(), 2*patience), len(c.peers) < len(c.view.Nodes)-1, false
-	if w.serving == nil {
-		w.serving = map[model.NodeID]string{}
-	}
 	for _, p := range c.peers {
 		if c.proxied == 0 || p.gone || stalled {
 			p.heard = now
@@ -65,12 +57,8 @@ func (w *watcher) check(c *Courier, now time.Time) (why string, onlyEvents bool)
 		}
 		reached = reached || !p.lost
 
-		session, served := w.serving[p.id]
-		if delete(w.serving, p.id); !p.node.Slots.Empty() {
-			if failed = failed || served && (p.gone || session != p.told.session); !p.gone && p.known {
-				w.serving[p.id] = p.told.session
-			}
-		}
+		failed = failed || p.restarted || p.gone && p.told.serves
+		p.restarted, p.told.serves = false, p.told.serves && !p.gone
 	}
 	w.member = w.member || len(c.view.Nodes) > 1
 	wasOlder := w.older

@@ -13,7 +13,7 @@ import (
 // A batch is CLUSTER DELIVER <node ID> <header> <piece of the body>..., and its answer is a header. Numbers and flags are
 // varints, and a text follows its length.
 //
-//	header     session, batch, gaps, skipped, leaving
+//	header     session, batch, gaps, skipped, leaving, serves
 //	body       whole, the counts as one text, and then the messages
 //	count      kind, name, all subscribers, those at the proxy port
 //	message    whether it is for a shard channel, channel, text
@@ -25,6 +25,7 @@ type header struct {
 	gaps    uint64 // rises when messages are dropped
 	skipped bool   // some message was not queued, because no subscriber was known
 	leaving bool   // the sender stops
+	serves  bool   // it has slots, and so causes keyspace events
 }
 
 // pieceSize is below the least proto-max-bulk-len.
@@ -52,7 +53,8 @@ func appendMessage(b []byte, m *pubsub.Message) []byte {
 }
 
 func (h header) String() string {
-	return string(appendFlag(appendFlag(binary.AppendUvarint(binary.AppendUvarint(appendText(nil, h.session), h.batch), h.gaps), h.skipped), h.leaving))
+	b := binary.AppendUvarint(binary.AppendUvarint(appendText(nil, h.session), h.batch), h.gaps)
+	return string(appendFlag(appendFlag(appendFlag(b, h.skipped), h.leaving), h.serves))
 }
 
 func encode(from model.NodeID, h header, b batch) []string {
@@ -92,7 +94,7 @@ func (r *reader) text() (text []byte) {
 
 func parseHeader(b []byte) (header, error) {
 	r := reader{rest: b}
-	h := header{string(r.text()), r.number(), r.number(), r.number() != 0, r.number() != 0}
+	h := header{string(r.text()), r.number(), r.number(), r.number() != 0, r.number() != 0, r.number() != 0}
 	return h, r.err
 }
 
