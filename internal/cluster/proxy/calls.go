@@ -81,6 +81,13 @@ func (c *call) result() reply {
 // so the last one tells the outcome.
 func (c *call) read(l *link, r *bufio.Reader) (err error) {
 	c.queued, c.reply = c.queued[:0], c.reply[:0]
+	if buffered, _ := r.Peek(r.Buffered()); len(c.before) == 0 {
+		if n := shortString(buffered); n > 0 {
+			c.state, c.reply = answered, append(c.reply, buffered[:n]...)
+			_, err = r.Discard(n)
+			return err
+		}
+	}
 	for range len(c.before) + 1 {
 		if err = l.p.readInvalidations(r); err != nil {
 			return err

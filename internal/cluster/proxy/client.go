@@ -301,7 +301,11 @@ const maxUnread = 32 << 20
 
 // awaitReader waits while the client is far behind with reading, and closes it if it has stopped.
 // Gone also reads ahead, for a client that sends its whole pipeline before it reads.
-func (c *Client) awaitReader() { c.awaitOutput(c.conn.Gone) }
+func (c *Client) awaitReader() {
+	if c.conn.OutputPending() > maxUnread {
+		c.awaitOutput(c.conn.Gone)
+	}
+}
 
 func (c *Client) awaitOutput(hasLeft func() bool) {
 	for last, since := 0, (time.Time{}); ; time.Sleep(5 * time.Millisecond) {

@@ -30,7 +30,7 @@ func (c *Client) changeFunctions(r request) reply {
 	}
 	older, deletes := c.p.o.View().HasOlderSkein(), r.spec.Flags&command.DenyOOM == 0
 	if !older {
-		if home := c.atHomeAlone(r); !home.failed() || !deletes { // otherwise another shard may have the library
+		if home := c.atHomeAlone(r); home == nil || !home.failed() || !deletes { // otherwise another shard may have the library
 			return home
 		}
 	}

@@ -26,7 +26,10 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 	end := c.plan(b, from)
 	i, calls := from, c.remote
 	for _, f := range c.forwarded {
-		if i = c.runHere(b, i, f.from); i == from && from > 0 {
+		if i < f.from {
+			i = c.runHere(b, i, f.from)
+		}
+		if i == from && from > 0 {
 			b.Flush()
 		}
 		if b.Stopped() {

@@ -44,6 +44,21 @@ func appendReply(dst reply, r *bufio.Reader) (reply, error) {
 	return dst, nil
 }
 
+// shortString returns the size of the bulk string with which b begins, or 0 unless it has a whole one. That is the commonest reply.
+func shortString(b []byte) int {
+	if len(b) < len("$0\r\n\r\n") || b[0] != byte(resp.Bulk) {
+		return 0
+	}
+	i, n := 1, 0
+	for ; i < 5 && b[i]-'0' <= 9; i++ {
+		n = 10*n + int(b[i]-'0')
+	}
+	if n += i + 4; i == 1 || b[i] != '\r' || n > len(b) {
+		return 0
+	}
+	return n
+}
+
 // shape returns how many bytes and how many values follow the first line of a value.
 func shape(line []byte) (body, children int64, ok bool) {
 	if len(line) < len("_\r\n") {

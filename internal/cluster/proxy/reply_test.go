@@ -44,3 +44,11 @@ func TestUndoRestoresTheOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestShortString(t *testing.T) {
+	for text, want := range map[string]int{"$0\r\n\r\n": 6, "$2\r\nab\r\n:1": 8, "$2\r\nab\r": 0, "$-1\r\n:1\r\n": 0, "$10000\r\n": 0, "*1\r\n:1\r\n": 0} {
+		if got := shortString([]byte(text)); got != want {
+			t.Errorf("shortString(%q) = %d, want %d", text, got, want)
+		}
+	}
+}
