@@ -37,9 +37,15 @@ func (p *Peers) Run() {
 }
 
 // Renew proves a new cluster-secret to the nodes at which this one has logged in with something else. The
-// open connections to them then outlast the old secret.
+// open connections to them then outlast the old secret. It does not wait for their bus links, which the last step of
+// the rotation may have closed.
 func (p *Peers) Renew() {
-	Each(p.Unrenewed(), func(id model.NodeID) error { return p.try(login{node: id}) })
+	Each(p.Unrenewed(), func(id model.NodeID) error {
+		if !Reachable(p.o.View().Node(id)) {
+			return nil
+		}
+		return p.check(login{node: id})
+	})
 }
 
 // try logs in at a node, unless it is down.
@@ -47,6 +53,10 @@ func (p *Peers) try(l login) error {
 	if n := p.o.View().Node(l.node); !Reachable(n) || !n.Answers || l.user != "" && !p.o.Engine.HasUser(l.user) {
 		return nil
 	}
+	return p.check(l)
+}
+
+func (p *Peers) check(l login) error {
 	ctx, cancel := context.WithTimeout(p.ctx, checkTime)
 	defer cancel()
 	conn, err := p.Dial(ctx, l.node, Internal)
