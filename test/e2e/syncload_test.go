@@ -32,6 +32,8 @@ type loader struct {
 	keys int
 	data []byte // values are pieces of it
 
+	pause time.Duration // after each pipeline, to limit the rate
+
 	acked atomic.Int64
 	worst atomic.Int64 // ns, the longest time that a pipeline took
 }
@@ -105,6 +107,7 @@ func (l *loader) run(stop <-chan struct{}, seed uint64, next func(rng *rand.Rand
 			l.worst.Store(took)
 		}
 		l.acked.Add(int64(n))
+		time.Sleep(l.pause)
 	}
 }
 
@@ -240,6 +243,11 @@ func TestFullSyncUnderLoad(t *testing.T) {
 	replica := proc.StartNode(t, proc.Skein(t))
 	l := newLoader(primary.Addr(), mb*1000)
 	l.fill(t)
+	if *syncMB == 0 {
+		// Scale the writers down too, to at most 32 MB/s. The primary may take 100 ms to
+		// notice the replica, and at full speed they fill so small a limit in that time.
+		l.pause = 4 * time.Millisecond
+	}
 	follow := []any{"REPLICAOF", "127.0.0.1", primary.Port}
 	if link > 0 {
 		follow = proc.NewLink(t, primary, link).Args()
