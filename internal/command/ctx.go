@@ -571,3 +571,12 @@ func (c *Ctx) Block(timeoutMs int64, nullArray bool, args ...int) bool {
 	c.Blocked = c.block
 	return true
 }
+
+// SelectedDB returns the number of the command's database. SWAPDB may change that of c.DB
+// while a command without locks runs.
+func (c *Ctx) SelectedDB() int {
+	if c.Client != nil {
+		return c.Client.DBIndex()
+	}
+	return c.DB.Index()
+}

@@ -116,5 +116,5 @@ func (ob *Observer) info(c *command.Ctx) {
 	for i := range args {
 		args[i] = string(c.Arg(i + 1))
 	}
-	c.Verbatim("txt", ob.Info(args, c.DB.Index(), c.Global))
+	c.Verbatim("txt", ob.Info(args, c.SelectedDB(), c.Global))
 }

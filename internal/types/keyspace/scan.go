@@ -244,7 +244,7 @@ func randomkey(c *command.Ctx) {
 			return
 		}
 		defer c.Unlock()
-		c.DB = c.DB.Store().DB(selectedDB(c))
+		c.DB = c.DB.Store().DB(c.SelectedDB())
 		if drawKey(c, own) {
 			return
 		}
@@ -309,15 +309,6 @@ func drawKey(c *command.Ctx, own bool) bool {
 
 func dbsize(c *command.Ctx) {
 	var n [1]store.Count
-	c.DB.Store().Counts(n[:], selectedDB(c), c.Global)
+	c.DB.Store().Counts(n[:], c.SelectedDB(), c.Global)
 	c.Int(int64(n[0].Keys))
-}
-
-// selectedDB returns the number of the command's database. SWAPDB may change that of c.DB
-// while a command without locks runs.
-func selectedDB(c *command.Ctx) int {
-	if c.Client != nil {
-		return c.Client.DBIndex()
-	}
-	return c.DB.Index()
 }
