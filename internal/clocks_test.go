@@ -49,7 +49,7 @@ const systemReadings = `
 	how long work takes, and how much it may: engine.trimmer.run engine.trimmer.empty engine.trimmer.rest server.engineNode.AwaitLogReaders engine.Engine.ExpireCycle defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages memlimit.Holes.await memlimit.Limiter.awaitSnapshot defrag.Defragmenter.Run
 	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.Engine.WatchLocks engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
-	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas bus.Bus.HandOver
+	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas shutdown.Coordinator.awaitIndexes bus.Bus.HandOver
 	the process's memory and log: memlimit.Limiter.ReleaseGarbage memlimit.Limiter.WatchContainer memlimit.Limiter.LimitOutput tlsconf.failureLog.add
 	DEBUG SLEEP: engine.Engine.debugSleep
 	a time that byslot gives: bus.Bus.TakeSlots

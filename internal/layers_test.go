@@ -174,7 +174,7 @@ const layers = `
 	network: config netio tlsconf
 	web: acl model config connlimit dashboard health network nodelogin observe peers
 	process: config connlimit logfmt netio
-	memlimit: config engine evict mem clock netio stats store yield
+	memlimit: command config engine evict mem clock netio stats store yield
 	confcheck: search/* acl clientcmd command config engine types
 	dataload: aof aside changelog model config ondisk engine persist rdb repl
 	shutdown: admin aof bus config ondisk engine function persist repl stats store

@@ -31,6 +31,8 @@ type Env struct {
 	// Headroom returns how many more bytes the process can take at once before it reaches the limit of its
 	// container. It must be set if ContainerRoom is.
 	Headroom func() int64
+	// BeforeRemoval is called under a key's lock before the key is evicted, or it or its fields expire. May be nil.
+	BeforeRemoval func(o *store.Obj)
 	// Busy reports whether a script has run for longer than busy-reply-threshold. Commands then
 	// stop waiting for locks. May be nil.
 	Busy func() bool

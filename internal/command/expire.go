@@ -20,6 +20,7 @@ const (
 func (c *Ctx) ExpireObj(o *store.Obj) {
 	key := append([]byte(nil), o.Key()...)
 	slot, db, lazy := o.Slot(), o.DB(), c.Limits().LazyExpire
+	c.Env.Removing(o)
 	db.DeleteIn(o, lazy)
 	c.ExpiredKeys++
 	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: "expired"})
@@ -32,6 +33,13 @@ func (c *Ctx) ExpireObj(o *store.Obj) {
 		// propagated, so it is appended after this.
 		c.Effects = resp.AppendCommand(c.Effects, []byte(name), key)
 		c.NEffects++
+	}
+}
+
+// Removing calls BeforeRemoval, if that is set.
+func (e *Env) Removing(o *store.Obj) {
+	if e.BeforeRemoval != nil {
+		e.BeforeRemoval(o)
 	}
 }
 
@@ -72,6 +80,7 @@ func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 	layout := o.Impl().(store.ExpiringLayout)
 	del, event := layout.ReapNames()
 	var reaped [][]byte
+	c.Env.Removing(o)
 	n, empty := layout.Reap(o, c.Now, most, named, func(field []byte) {
 		if c.HearsFields() {
 			reaped = append(reaped, bytes.Clone(field))

@@ -162,6 +162,9 @@ func (c *Ctx) MemoryLimit() int64 {
 	return most
 }
 
+// TransientShare returns how many bytes of Env.Transient fit beside data that has reached a memory limit.
+func TransientShare(limit int64) int64 { return limit / 100 }
+
 // MaxExpansion returns the most bytes that a command may build out of much less data, be that a reply or a
 // value. It is the memory limit, but at least 1 MB, or else half of the address space. What a primary or a log
 // has accepted is not limited.

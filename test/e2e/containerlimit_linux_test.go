@@ -154,7 +154,7 @@ func TestCacheInAContainerBesideAGreedyClient(t *testing.T) {
 	}
 }
 
-// Keys that arrive later do not get the memory that search cursors hold.
+// Search cursors give their memory up before a key is evicted.
 func TestCacheInAContainerBesideCursors(t *testing.T) {
 	t.Parallel()
 	p, _ := inMockContainer(t, 128<<20)
@@ -164,7 +164,13 @@ func TestCacheInAContainerBesideCursors(t *testing.T) {
 	for range 35 {
 		n.Must("FT.AGGREGATE", "i", "*", "LOAD", "*", "WITHCURSOR", "COUNT", 1)
 	}
-	workload.FillCache(t, n, 80<<20, []workload.Sizes{{8000, 8000}})
+	for i := range 55 {
+		n.Must("EVAL", "for i = 1, 125 do redis.call('set', ARGV[1]..':'..i, string.rep('x', 8000)) end return 1", 0, i)
+	}
+	if evicted := n.InfoInt("stats", "evicted_keys"); evicted > 0 {
+		t.Errorf("%d keys were evicted, although they fit without the cursors", evicted)
+	}
+	workload.FillCache(t, n, 30<<20, []workload.Sizes{{8000, 8000}})
 	if used, room := n.InfoInt("memory", "used_memory"), n.InfoInt("memory", "mem_container_room"); used > room+room/5 {
 		t.Errorf("%d MB are used, and there is room for %d MB", used>>20, room>>20)
 	}

@@ -1,9 +1,13 @@
 package e2e
 
 import (
+	"bufio"
 	"fmt"
+	"io"
+	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,10 +25,13 @@ func TestSearchAnswersAsRedisDoes(t *testing.T) {
 		"FT.SEARCH j -@status:{private} DIALECT 2", "Unknown field", "FT.SEARCH j @level>1 DIALECT 2", "Unknown field",
 		"FT.CREATE h FILTER @featured==1||@n>0 SCHEMA brand TAG SORTABLE n NUMERIC", "OK",
 		"HSET 1 brand Acme n 1", "2", "HSET 2 brand ACME n 2", "2", "HSET 3 brand Acme n 0", "2",
-		"FT.AGGREGATE h * GROUPBY 1 @brand REDUCE COUNT 0 AS c", "[1 [brand acme c 2]]",
-		"FT.AGGREGATE h * SORTBY 1 @n GROUPBY 1 @brand", "[1 [brand acme]]", "FT.AGGREGATE h * LOAD 1 brand GROUPBY 1 @brand", "[2 ",
+		"FT.AGGREGATE h * GROUPBY 1 @brand REDUCE COUNT 0 AS c", "[1 [brand Acme c 2]]",
+		"FT.AGGREGATE h * SORTBY 1 @n GROUPBY 1 @brand", "[1 [brand Acme]]", "FT.AGGREGATE h * LOAD 1 brand GROUPBY 1 @brand", "[2 ",
 		"FT.AGGREGATE h @n>1 SORTBY 1 @brand LOAD 1 @brand DIALECT 2", "[1 [brand ACME]]",
-		"ACL SETUSER default -@dangerous", "OK", "FT.DROPINDEX h DD", "NOPERM", "FT.DROP h", "NOPERM", "_FT._DROPIFX h", "NOPERM")
+		"FT.AGGREGATE h * FILTER @brand=='Acme'", "[1 [brand Acme]]", "FT.AGGREGATE h * GROUPBY 1 @brand FILTER @brand=='Acme'", "[1 [brand Acme]]",
+		"HSET 4 brand abc n 1", "2", "FT.AGGREGATE h * GROUPBY 1 @brand SORTBY 1 @brand", "[2 [brand abc] [brand Acme]]",
+		"FT.SEARCH h * SORTBY brand WITHSORTKEYS NOCONTENT", "[3 4 $abc 1 $acme 2 $acme]",
+		"ACL SETUSER default -@dangerous -@admin", "OK", "FT._LIST", "]", "FT.TAGVALS h brand", "[abc acme]", "FT.DROPINDEX h DD", "NOPERM", "FT.DROP h", "NOPERM", "_FT._DROPIFX h", "NOPERM")
 }
 
 func TestSearchGroupsBesideAShardOfTheLastRelease(t *testing.T) {
@@ -86,6 +93,79 @@ func TestSearchGroupsBesideAWriter(t *testing.T) {
 	}
 }
 
+// The values of all matches would exceed the budget.
+func TestSearchGroupsWhileMatchesAreRemoved(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ name, expire, policy string }{
+		{"keys expire", "redis.call('pexpire', i, 1 + i * 7 % 5000 * 2)", "noeviction"},
+		{"fields expire", "redis.call('hpexpire', i, 1 + i * 7 % 5000 * 2, 'FIELDS', 1, 't')", "noeviction"},
+		{"keys are evicted", "", "allkeys-random"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			n := proc.StartNode(t, proc.Skein(t).WithProcs(4), "--search-timeout", "0", "--maxmemory", "40mb", "--hz", "500", "--maxmemory-policy", tt.policy)
+			sayTo(t, n, "FT.CREATE i SCHEMA shop TAG", "OK")
+			n.Must("EVAL", "for i = 0, 4999 do redis.call('hset', i, 'n', 0, 't', string.rep('x', 2000)) "+tt.expire+" end return 1", 0)
+			if tt.expire == "" {
+				n.Must("SETRANGE", "filler", 40<<20-n.InfoInt("memory", "used_memory")-1, "x")
+			}
+			var remover sync.WaitGroup
+			defer remover.Wait()
+			remover.Go(func() {
+				for i := range 200 {
+					n.Do("SET", fmt.Sprint("other", i), strings.Repeat("x", 2000))
+					time.Sleep(time.Millisecond)
+				}
+			})
+			for range 3 {
+				sayTo(t, n, "FT.AGGREGATE i * LOAD 14 n t t AS a t AS b t AS c t AS d GROUPBY 0 REDUCE COUNT 0 AS n LIMIT 0 0", "]")
+			}
+		})
+	}
+}
+
+// The replica has no memory for its index, so that stays incomplete until the test raises the limit.
+func TestPlannedFailoversWaitForSearchIndexes(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, patientSearch...)
+	primary := c.Primaries()[0]
+	replica := c.Replicas(primary)[0]
+	primary.Must("HSET", "doc", "t", "x")
+	starve := func(index string) {
+		proc.WaitForSync(t, primary, replica)
+		replica.Must("CONFIG", "SET", "replica-ignore-maxmemory", "no", "maxmemory", 1)
+		replica.Do("GET", "doc")
+		primary.Must("FT.CREATE", index, "SCHEMA", "t", "TAG")
+		proc.Wait(t, proc.Patience, "an incomplete index", func() string { return want(replica.Info("stats")["search_indexes_building"], "1") })
+	}
+
+	starve("first")
+	tool := exec.CommandContext(t.Context(), proc.Binary(t), "cluster", "failover", "--yes", replica.Addr())
+	out, _ := tool.StdoutPipe()
+	if err := proc.Start(tool); err != nil {
+		t.Fatal(err)
+	}
+	for lines := bufio.NewScanner(out); lines.Scan() && !strings.Contains(lines.Text(), "to build its search indexes"); {
+	}
+	sayTo(t, replica, "ROLE", "slave", "CONFIG SET maxmemory 0", "OK")
+	if rest, _ := io.ReadAll(out); tool.Wait() != nil {
+		t.Fatalf("the failover has failed: %s", rest)
+	}
+	sayTo(t, replica, "ROLE", "master", "FT.SEARCH first * NOCONTENT", "[1 doc]")
+
+	primary, replica = replica, primary
+	starve("second")
+	primary.Must("CONFIG", "SET", "shutdown-on-sigterm", "failover", "shutdown-timeout", 600)
+	primary.Signal(syscall.SIGTERM)
+	proc.Wait(t, proc.Patience, "a waiting shutdown", func() string {
+		return want(fmt.Sprint(strings.Contains(primary.Log(), "to build their search indexes")), "true")
+	})
+	sayTo(t, primary, "HSET doc t y", "0", "FT.SEARCH second @t:{y} NOCONTENT", "[1 doc]", "SHUTDOWN ABORT", "OK", "CONFIG SET shutdown-timeout 1", "OK")
+	proc.Wait(t, proc.Patience, "the end of that shutdown", func() string { return want(primary.Info("server")["shutdown_in_milliseconds"], "") })
+	proc.WaitForSync(t, primary, replica)
+	primary.Stop() // the wait has a deadline
+	proc.Wait(t, proc.Patience, "the hand-over", func() string { return want(replica.Info("replication")["role"], "master") })
+}
+
 func TestSearchIndexShrinks(t *testing.T) {
 	t.Parallel()
 	n := proc.StartNode(t, proc.Skein(t), patientSearch...)
@@ -112,6 +192,17 @@ func TestSearchWhileIndexesAreRebuilt(t *testing.T) {
 		t.Errorf("an old field does not answer before the index is rebuilt: %s", got)
 	}
 	sayTo(t, n, "FT.SEARCH all @new:{y} LIMIT 0 0", "[9998]")
+
+	// A word without a field waits for a new TEXT field if it can. Otherwise the old fields answer.
+	sayTo(t, n, "HSET 2 title red", "1", "HSET 3 body red", "1", "FT.ALTER all SCHEMA ADD title TEXT", "OK", "FT.SEARCH all red NOCONTENT TIMEOUT 600000", "[1 2]")
+	raw := n.Raw(2)
+	for _, line := range []string{"MULTI", "FT.ALTER all SCHEMA ADD body TEXT", "DEBUG SLEEP 0.3", "FT.SEARCH all red LIMIT 0 0 TIMEOUT 5000"} {
+		raw.Do(strings.Fields(line)...)
+	}
+	if got := raw.Do("EXEC"); !strings.Contains(got, ":1") {
+		t.Errorf("got %q, want the one match in the old field", got)
+	}
+	sayTo(t, n, "FT.SEARCH all @body:red NOCONTENT", "[1 3]", "FT.SEARCH all red LIMIT 0 0", "[2]")
 }
 
 func TestSearchGivesItsMemoryBack(t *testing.T) {

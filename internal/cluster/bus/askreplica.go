@@ -45,6 +45,23 @@ func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaS
 	return s, f["run_id"], err
 }
 
+// ReplicaBuildsIndexes reports whether a connected replica of this node says that it is building search indexes.
+func (b *Bus) ReplicaBuildsIndexes(ctx context.Context) (building bool) {
+	v := b.view.Load()
+	for _, n := range v.Nodes {
+		if building || n.Primary != v.Myself().ID || n.Flags.Has(model.FlagFail) || n.Addr.IP == "" {
+			continue
+		}
+		b.withClient(ctx, n, func(c *client.Conn) error {
+			info, err := c.Call("INFO")
+			f := client.Fields(info.Text())
+			building = f["master_link_status"] == "up" && cmp.Or(f["search_indexes_building"], "0") != "0"
+			return err
+		})
+	}
+	return building
+}
+
 // callsItselfPrimary reports whether a node confirms that it is a primary. INFO says that of every node that loads its files.
 func callsItselfPrimary(c *client.Conn) bool {
 	reply, err := c.Call("CLUSTER", "NODES")

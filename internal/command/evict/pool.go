@@ -195,6 +195,7 @@ func (p *pool) take(c *victim, set *Settings) bool {
 		return false
 	}
 	e.Stats.CountEvicted(p.lane, db.Index()) // first, so that INFO never shows freed memory without its evictions
+	e.Env.Removing(o)
 	db.DeleteIn(o, set.Lazy)
 	name := "DEL"
 	if set.Lazy {

@@ -7,17 +7,19 @@ import (
 
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/query"
+	"github.com/skeindb/skein/internal/search/text"
 )
 
 // A grouping is a GROUPBY step. Its rows begin with the keys, followed by the results of the reducers.
 type grouping struct {
 	keys     []int
+	caseless []bool // for each key; a group shows such a key as its first row spells it
 	reducers []reducer
 	out      layout
 }
 
 func (p *planner) readGroupBy() {
-	g, keys := &grouping{}, p.counted("GROUPBY")
+	g, keys := &grouping{out: layout{caseless: map[int]bool{}}}, p.counted("GROUPBY")
 	p.arranging = nil
 	p.later(func() {
 		for keys.more() {
@@ -25,7 +27,9 @@ func (p *planner) readGroupBy() {
 			if !ok {
 				query.Fail("Bad arguments for GROUPBY: Unknown property `%.64s`. Did you mean `@%.64s`?", name, name)
 			}
-			g.keys = append(g.keys, p.resolve(name, false))
+			column := p.resolve(name, false)
+			g.out.caseless[len(g.keys)] = p.last.caseless[column]
+			g.keys, g.caseless = append(g.keys, column), append(g.caseless, p.last.caseless[column])
 			g.addColumn(name)
 		}
 	})
@@ -69,7 +73,7 @@ func (g *grouping) summarize(e *execution) {
 
 // regroup groups rows that summarize has made.
 func (g *grouping) regroup(e *execution) []group {
-	table := groupTable{byKey: map[string]int{}}
+	table := groupTable{caseless: g.caseless, byKey: map[string]int{}}
 	for i := range e.rows {
 		table.add(e, e.rows[i].Cells, &e.rows[i])
 	}
@@ -89,7 +93,7 @@ func (g *grouping) combine(e *execution) {
 }
 
 func (g *grouping) collect(e *execution) []group {
-	table, keys := groupTable{byKey: map[string]int{}}, make([]expr.Value, len(g.keys))
+	table, keys := groupTable{caseless: g.caseless, byKey: map[string]int{}}, make([]expr.Value, len(g.keys))
 	for i := range e.rows {
 		g.eachKey(&e.rows[i], keys, 0, func() { table.add(e, keys, &e.rows[i]) })
 	}
@@ -116,13 +120,20 @@ type group struct {
 
 // A groupTable has groups in the order of their first members.
 type groupTable struct {
-	groups []group
-	byKey  map[string]int
-	key    []byte
+	groups   []group
+	byKey    map[string]int
+	caseless []bool
+	key      []byte
 }
 
 func (t *groupTable) add(e *execution, keys []expr.Value, member *Row) {
-	t.key = list(keys).AppendKey(t.key[:0])
+	t.key = t.key[:0]
+	for i, v := range keys {
+		if t.caseless[i] && v.Kind == expr.String {
+			v = expr.Str(string(text.AppendLower(make([]byte, 0, 64), []byte(v.Str))))
+		}
+		t.key = v.AppendKey(t.key)
+	}
 	i, ok := t.byKey[string(t.key)]
 	if !ok {
 		i, t.byKey[string(t.key)] = len(t.groups), len(t.groups)

@@ -14,7 +14,6 @@ import (
 	"github.com/skeindb/skein/internal/search/index"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
-	"github.com/skeindb/skein/internal/search/text"
 )
 
 const (
@@ -57,19 +56,19 @@ type Load struct {
 
 	column  int  // -1 once APPLY has replaced the value
 	indexed bool // the index has the same value
-	lower   bool // it is put in lower case
 }
 
-func (l *Load) keepCase() {
-	if l.lower {
-		l.lower, l.indexed = false, false
-	}
-}
-
-// KeepCase leaves SORTABLE attributes as they are written, as the shards of release 0.4.0 do.
+// KeepCase makes GROUPBY and SORTBY tell upper from lower case, as the shards of release 0.4.0 do.
 func (p *Plan) KeepCase() {
-	for i := range p.Loads {
-		p.Loads[i].keepCase()
+	for _, s := range p.steps {
+		switch s := s.(type) {
+		case *grouping:
+			clear(s.caseless)
+		case *arrangement:
+			for i := range s.keys {
+				s.keys[i].caseless = false
+			}
+		}
 	}
 }
 
@@ -96,8 +95,9 @@ func (p *Plan) ShowArrays() {
 
 // A layout names the columns of rows. Each GROUPBY begins a new one.
 type layout struct {
-	names []string
-	shown map[int]int // the last columns, by those in whose place replies show them
+	names    []string
+	shown    map[int]int  // the last columns, by those in whose place replies show them
+	caseless map[int]bool // the columns whose case GROUPBY and SORTBY ignore, as of the step that is being planned
 }
 
 func (l *layout) column(name string) int {
@@ -130,7 +130,7 @@ type planner struct {
 }
 
 func newPlanner(def *schema.Index, plan *Plan, a args, dialect int) *planner {
-	first := &layout{}
+	first := &layout{caseless: map[int]bool{}}
 	*plan = Plan{Limit: -1, TimeoutMs: -1, Dialect: dialect, first: first, last: first}
 	return &planner{Plan: plan, args: a, def: def}
 }
@@ -226,6 +226,7 @@ func (p *planner) readOptions(command string) {
 
 func (p *planner) addApply(x *expr.Expr, column int) {
 	p.steps = append(p.steps, apply(x, column))
+	delete(p.last.caseless, column)
 	for i := range p.Loads {
 		if p.Loads[i].column == column {
 			p.Loads[i].column = -1
@@ -262,8 +263,8 @@ func (p *planner) readLoad() {
 			as := a.alias("AS", name)
 			if column := slices.Index(p.first.names, as); column < 0 {
 				p.load(name, as, true)
-			} else if i := slices.IndexFunc(p.Loads, func(l Load) bool { return l.column == column }); i >= 0 {
-				p.Loads[i].keepCase() // an earlier step has loaded it
+			} else {
+				delete(p.first.caseless, column) // an earlier step has loaded it
 			}
 		}
 	})
@@ -278,7 +279,7 @@ func (p *planner) addSource(name string, get func(*Input) expr.Value) int {
 }
 
 // load adds a column for an attribute, or for any field or path of the documents. Unless LOAD names it, a SORTABLE
-// attribute of a hash has the value by which it is sorted, as in RediSearch.
+// attribute of a hash is grouped and sorted without regard to case, as in RediSearch.
 func (p *planner) load(name, as string, named bool) (column int) {
 	if as != name {
 		p.renamed = append(p.renamed, as)
@@ -292,17 +293,11 @@ func (p *planner) load(name, as string, named bool) (column int) {
 	l, i := Load{Path: name, Field: p.def.Field(name), column: p.first.column(as)}, len(p.Loads)
 	if l.Field >= 0 {
 		f := &p.def.Fields[l.Field]
-		normalized := !p.def.JSON && f.Sortable && f.Type != schema.Numeric && !f.Unnormalized && !f.CaseSensitive
-		l.lower = normalized && !named && !p.LoadAll
-		l.Path, l.indexed = f.Path, !p.def.JSON && index.CanSort(f) && l.lower == normalized
+		p.first.caseless[l.column] = !p.def.JSON && index.SortsInLowerCase(f) && !named && !p.LoadAll
+		l.Path, l.indexed = f.Path, index.KeepsValue(p.def, f)
 	}
 	p.Loads = append(p.Loads, l)
-	return p.addSource(as, func(in *Input) expr.Value {
-		if v := in.Values[i]; p.Loads[i].lower && v.Kind == expr.String {
-			return expr.Str(string(text.AppendLower(make([]byte, 0, 64), []byte(v.Str))))
-		}
-		return p.typed(l.Field, in.Values[i])
-	})
+	return p.addSource(as, func(in *Input) expr.Value { return p.typed(l.Field, in.Values[i]) })
 }
 
 // typed converts the text of a NUMERIC field.
@@ -355,6 +350,7 @@ func (p *planner) arrangement() *arrangement {
 		p.later(func() {
 			for i := range a.keys {
 				a.keys[i].column = p.resolve(a.keys[i].name, false)
+				a.keys[i].caseless = p.last.caseless[a.keys[i].column]
 			}
 			p.pushDown(a)
 			p.steps = append(p.steps, a)

@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
 	"github.com/skeindb/skein/internal/search/query"
+	"github.com/skeindb/skein/internal/search/text"
 )
 
 // An Input is a document that the query has found.
@@ -182,15 +183,18 @@ type arrangement struct {
 }
 
 type sortKey struct {
-	name   string
-	column int
-	desc   bool
+	name           string
+	column         int
+	desc, caseless bool
 }
 
 // compare puts rows without a value last, in both directions.
 func (k sortKey) compare(x, y expr.Value) int {
 	if k.desc || x.IsNull() || y.IsNull() {
 		x, y = y, x
+	}
+	if k.caseless && x.Kind == expr.String && y.Kind == expr.String {
+		return text.CompareLower(x.Str, y.Str)
 	}
 	return expr.Compare(x, y)
 }

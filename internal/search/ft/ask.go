@@ -86,13 +86,13 @@ func (s *Search) run(c *command.Ctx, parse parser, missing func([]byte) error) (
 			record = nil
 			continue
 		}
-		patience := buildWait
 		if t.timeoutMs >= 0 {
-			q.TimeoutMs, patience = t.timeoutMs, cmp.Or(time.Duration(t.timeoutMs)*time.Millisecond, buildWait)
+			q.TimeoutMs = t.timeoutMs
 		}
+		waited := time.Since(began) // before the attempt, so that the last one begins after the time is up
 		failed, err := s.attempt(c, t, q, building)
 		building = failed != nil && failed.Building
-		switch waited := time.Since(began); {
+		switch {
 		case failed == nil:
 			return err
 		case failed.Stale && (c.Global || latest && waited > syncWait):
@@ -103,7 +103,7 @@ func (s *Search) run(c *command.Ctx, parse parser, missing func([]byte) error) (
 			return schema.Error(failed.Error)
 		case failed.Sum().Starved:
 			return schema.Error("OOM The index is incomplete, because there is no memory to build it. Raise maxmemory, or drop the index")
-		case c.Global || waited > patience || engine.SessionOf(c).Killed():
+		case c.Global || waited > t.Patience || engine.SessionOf(c).Killed():
 			return schema.Errorf("TRYAGAIN The index is still being built (%.0f%% done)", 100*failed.Sum().Progress)
 		}
 		time.Sleep(retryAfter + time.Since(began)/50)
@@ -112,7 +112,7 @@ func (s *Search) run(c *command.Ctx, parse parser, missing func([]byte) error) (
 
 // attempt runs a task and replies, or returns what the shards have said. With probe set, it first asks whether all can answer.
 func (s *Search) attempt(c *command.Ctx, t *task, q merge.Question, probe bool) (failed *merge.Answer, err error) {
-	s.openAccount(c, t)
+	s.setLimits(c, t)
 	defer t.Memory.Close()
 	for q.OnlyStats = true; probe && q.Part < len(t.Searches); q.Part++ {
 		if a := s.ask(c, t, &q); !a.Complete() {
@@ -126,7 +126,8 @@ func (s *Search) attempt(c *command.Ctx, t *task, q merge.Question, probe bool) 
 	return failed, err
 }
 
-func (s *Search) openAccount(c *command.Ctx, t *task) {
+func (s *Search) setLimits(c *command.Ctx, t *task) {
+	t.Patience = cmp.Or(time.Duration(max(t.timeoutMs, 0))*time.Millisecond, buildWait)
 	t.Memory.Shared, t.Memory.Limit = &s.queryBytes, indexing.Room(c)
 }
 
@@ -192,7 +193,7 @@ func (s *Search) serve(here *command.Search, parse parser) (errText string) {
 		} else if q.Part < 0 || q.Part >= len(t.Searches) {
 			return merge.ErrMalformed.Error()
 		}
-		s.openAccount(here.Ctx(), t)
+		s.setLimits(here.Ctx(), t)
 		defer t.Memory.Close()
 		answers = s.shard.Answer(here.Ctx(), &t.Job, &q, func() command.Scope {
 			scoped = true

@@ -2,6 +2,7 @@ package ft
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -198,7 +199,7 @@ func (cs *cursors) room(limit int64) int64 {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	_, held := cs.measure(indexName{})
-	return min(max((limit-cs.heap.Used()+held)/2, limit/100), cursorBytes)
+	return min(max((limit-cs.heap.Used()+held)/2, command.TransientShare(limit)), cursorBytes)
 }
 
 func (cs *cursors) add(cur *cursor, encoded []byte, room int64) (id int, err error) {
@@ -248,6 +249,24 @@ func (cs *cursors) expire(now time.Time) {
 	defer cs.mu.Unlock()
 	for id, cur := range cs.open {
 		if cur.idle(now) {
+			cs.delete(id)
+		}
+	}
+}
+
+// DropCursors frees some bytes for keys, but leaves cursors of up to keep bytes. Those that have been idle longest go first.
+func (s *Search) DropCursors(bytes, keep int64) {
+	cs := &s.cursors
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	_, held := cs.measure(indexName{})
+	if bytes = min(bytes, held-keep); bytes <= 0 {
+		return
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(cs.open), func(a, b int) int { return cs.open[a].used.Compare(cs.open[b].used) }) {
+		if cur := cs.open[id]; bytes > 0 && !cur.busy {
+			s.e.Log.Warn("A search cursor was deleted, because keys need its memory", "index", cur.index.name, "cursor", id, "bytes", cur.rows.bytes)
+			bytes -= cur.rows.bytes
 			cs.delete(id)
 		}
 	}

@@ -46,6 +46,12 @@ func New(e *engine.Engine, cfg *config.Config) *Search {
 // Tick deletes the cursors that have been idle for too long.
 func (s *Search) Tick() { s.cursors.expire(s.e.Clock.Now()) }
 
+// Built reports whether the node has indexes, and all of them are built.
+func (s *Search) Built() bool {
+	all := s.Catalog.Indexes()
+	return len(all) > 0 && !slices.ContainsFunc(all, func(x *indexing.Index) bool { return !x.Built() })
+}
+
 const (
 	reads    = command.ReadOnly | command.OwnLocks | command.OnDatabase
 	writes   = command.Write | command.OwnLocks | command.OnDatabase
@@ -62,11 +68,6 @@ func newSpec(name string, arity int, flags command.Flags, run func(*command.Ctx)
 				c.Error(err.Error())
 			}
 		}}
-}
-
-func inCategory(name string, spec *command.Spec) *command.Spec {
-	spec.Categories = append(spec.Categories, name)
-	return spec
 }
 
 func container(name, summary string, subs ...*command.Spec) *command.Spec {
@@ -90,11 +91,11 @@ func (s *Search) Specs() []*command.Spec {
 		s.querySpec("ft.search", -3, s.parseSearch, noSuchIndex, "index query [option...]", "Returns the documents that match a query."),
 		s.querySpec("ft.aggregate", -3, s.parseAggregate, noSuchIndex, "index query [step...]", "Groups, transforms and sorts the documents that match a query."),
 		s.querySpec("ft.hybrid", -7, s.parseHybrid, noSuchIndex, "index SEARCH query VSIM field vector [option...]", "Combines a text query and a vector query."),
-		inCategory("dangerous", s.querySpec("ft.tagvals", 3, parseTagValues, unknownIndex, "index field", "Returns the distinct values of a TAG field.")),
+		s.querySpec("ft.tagvals", 3, parseTagValues, unknownIndex, "index field", "Returns the distinct values of a TAG field."),
 		s.querySpec("ft.info", 2, s.parseInfo, unknownIndex, "index", "Returns the definition and the statistics of an index."),
 		newSpec("ft.explain", -3, reads, s.explain((*command.Ctx).BulkString), "index query [option...]", "Shows how a query is understood."),
 		newSpec("ft.explaincli", -3, reads, s.explain(replyLines), "index query [option...]", "Shows how a query is understood, as a list of lines."),
-		inCategory("admin", newSpec("ft._list", 1, reads, s.list, "", "Returns the names of the database's indexes.")),
+		newSpec("ft._list", 1, reads, s.list, "", "Returns the names of the database's indexes."),
 		newSpec("ft.aliaslist", 2, reads, s.listAliases, "index", "Returns the aliases of an index."),
 		newSpec("ft.syndump", 2, reads, s.listSynonyms, "index", "Returns the synonyms of an index."),
 		container("ft.cursor", "Commands on the cursors of FT.AGGREGATE.",
@@ -117,7 +118,7 @@ func (s *Search) Specs() []*command.Spec {
 		}
 		spec := newSpec(cmd.Name, cmd.Arity, flags, func(c *command.Ctx) error { return s.define(c, &cmd) }, cmd.Syntax, cmd.Summary)
 		if specs = append(specs, spec); cmd.Dangerous {
-			inCategory("dangerous", spec)
+			spec.Categories = append(spec.Categories, "dangerous")
 		}
 	}
 	return append(specs, unsupported("ft.profile", command.ReadOnly), unsupported("ft.spellcheck", command.ReadOnly),

@@ -124,11 +124,7 @@ func (b *Batch) Put(d *Doc) error {
 			}
 		}
 		if c.endSection(); v.Present && f.Sortable && f.Type != schema.Numeric && len(v.Strings) > 0 {
-			if c.draft = append(c.draft, 1); f.Unnormalized || f.CaseSensitive {
-				c.draft = append(c.draft, v.Strings[0]...)
-			} else {
-				c.draft = text.AppendLower(c.draft, v.Strings[0])
-			}
+			c.draft = appendSortText(c.draft, x.def, &x.def.Fields[i], v.Strings[0])
 		}
 	}
 	c.endSection()

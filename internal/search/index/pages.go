@@ -15,7 +15,7 @@ type Page struct {
 const pageHits = 256
 
 // Pages evaluates a request without KNN, order and limit, and passes all matches to visit, with their values in some
-// fields for which CanSort holds. The index is not locked during visit, but all pages are of one version.
+// fields for which KeepsValue holds. The index is not locked during visit, but all pages are of one version.
 func (x *Index) Pages(req *Request, fields []int, visit func(*Page) error) (err error) {
 	failure := x.read(req.Scope, func(r *reader) {
 		r.beginScoring(req)
@@ -30,7 +30,7 @@ func (x *Index) Pages(req *Request, fields []int, visit func(*Page) error) (err 
 		r.each(root, func(id uint32, d *document, score float64) bool {
 			p.Hits = append(p.Hits, r.hit(req, &candidate{doc: d, score: r.finalScore(root, id, d, score)}, -1))
 			for _, field := range fields {
-				p.Values = append(p.Values, r.copySortValue(d, field))
+				p.Values = append(p.Values, r.copyValue(d, field))
 			}
 			return len(p.Hits) < pageHits || flush()
 		})
@@ -42,6 +42,13 @@ func (x *Index) Pages(req *Request, fields []int, visit func(*Page) error) (err 
 		return failure
 	}
 	return err
+}
+
+func (r *reader) copyValue(d *document, field int) SortValue {
+	if sorted, written := r.record(d).sortText(field); sorted != nil {
+		return SortValue{Present: true, IsText: true, Text: string(written)}
+	}
+	return r.copySortValue(d, field)
 }
 
 func (r *reader) copySortValue(d *document, field int) SortValue {

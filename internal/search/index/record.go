@@ -1,11 +1,13 @@
 package index
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/bits"
 
 	"github.com/skeindb/skein/internal/search/lexicon"
 	"github.com/skeindb/skein/internal/search/schema"
+	"github.com/skeindb/skein/internal/search/text"
 	"github.com/skeindb/skein/internal/types/module"
 )
 
@@ -15,7 +17,8 @@ import (
 //	| key | tokens that mark missing fields | values of field 0 | sort text of field 0 | ... |
 //
 // Values are tokens for TEXT and TAG, a float64 each for NUMERIC, two for GEO, and the u32 numbers of graph
-// nodes for VECTOR. A sort text is empty if there is none, and otherwise begins with a byte 1.
+// nodes for VECTOR. A sort text is empty if there is none, and otherwise begins with a byte 1. A tag that is
+// written differently from how it sorts comes before that, as a byte 2 and a section.
 type record []byte
 
 const keySection, missingSection = 0, 1
@@ -38,7 +41,42 @@ func (r record) section(i int) (s []byte) {
 func (r record) values(field int) []byte     { return r.section(valueSection(field)) }
 func (r record) numbers(field int) []float64 { return module.AsSlice[float64](r.values(field)) }
 func (r record) nodes(field int) []uint32    { return module.AsSlice[uint32](r.values(field)) }
-func (r record) sortText(field int) []byte   { return r.section(valueSection(field) + 1) }
+
+const sortedMark, writtenMark = 1, 2
+
+// sortText returns a field's sort text with its mark, and the value as it is written if KeepsValue holds.
+func (r record) sortText(field int) (sorted, written []byte) {
+	switch s := r.section(valueSection(field) + 1); {
+	case len(s) == 0:
+		return nil, nil
+	case s[0] == writtenMark:
+		written, sorted = record(s[1:]).cut()
+		return sorted, written
+	default:
+		return s, s[1:]
+	}
+}
+
+func appendSortText(dst []byte, def *schema.Index, f *schema.Field, value []byte) []byte {
+	if !SortsInLowerCase(f) {
+		return append(append(dst, sortedMark), value...)
+	}
+	if sorted := text.AppendLower(append(dst, sortedMark), value); !KeepsValue(def, f) || bytes.Equal(sorted[len(dst)+1:], value) {
+		return sorted
+	}
+	dst = append(binary.AppendUvarint(append(dst, writtenMark), uint64(len(value))), value...)
+	return text.AppendLower(append(dst, sortedMark), value)
+}
+
+// SortsInLowerCase reports whether the sort text of a field is its value in lower case.
+func SortsInLowerCase(f *schema.Field) bool {
+	return f.Sortable && f.Type != schema.Numeric && !f.Unnormalized && !f.CaseSensitive
+}
+
+// KeepsValue reports whether an index has the values of a field as the documents do. Texts are too long to be kept twice.
+func KeepsValue(def *schema.Index, f *schema.Field) bool {
+	return !def.JSON && CanSort(f) && (f.Type != schema.Text || !SortsInLowerCase(f))
+}
 
 func (x *Index) hasTokens(section int) bool {
 	if section < valueSection(0) || section%2 != 0 {

@@ -102,7 +102,7 @@ func (r *reader) sortValue(d *document, field int) (rank float64, text []byte) {
 		if values := r.record(d).numbers(field); len(values) > 0 {
 			return values[0], nil
 		}
-	} else if text = r.record(d).sortText(field); len(text) > 0 {
+	} else if text, _ = r.record(d).sortText(field); len(text) > 0 {
 		return 0, text
 	}
 	return math.NaN(), nil

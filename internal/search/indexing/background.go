@@ -67,7 +67,7 @@ func (cat *Catalog) plan(ctx context.Context) []chore {
 			continue
 		}
 		s, b, first, second := x.nextScan(), x.Backlog(), st.byID[x.id], st.seconds[x.id]
-		switch calm := x.deletions.calm(b.Docs, b.Sparse || b.Dead > 0); {
+		switch cleanupDue := x.deletions.cleanupDue(b.Docs, b.Sparse || b.Dead > 0); {
 		case s != nil && planned[s]:
 		case s != nil:
 			planned[s], scans = true, append(scans, func() bool { return !cat.Starved(x) && cat.lockAndStep(x, s, stopped) })
@@ -76,7 +76,7 @@ func (cat *Catalog) plan(ctx context.Context) []chore {
 			others = append(others, func() bool { x.Link(runtime.GOMAXPROCS(0)); return x.Backlog().Parked > 0 })
 		case x == second || st.former(x.id) != nil: // x is built, so the other one goes
 			others = append(others, func() bool { return cat.replace(st, first, x, nil, stopped) })
-		case second != nil || !calm:
+		case second != nil || !cleanupDue:
 		case b.Sparse && cat.roomForSecond(x):
 			others = append(others, func() bool { return cat.replace(st, x, x, x.emptyCopy, stopped) })
 		case b.Dead > 0:
@@ -95,8 +95,8 @@ type deletions struct {
 	first, last time.Time
 }
 
-// calm reports whether the time has come to clean up, if there is need to.
-func (d *deletions) calm(docs int, need bool) bool {
+// cleanupDue reports whether the time has come to clean up, if there is need to.
+func (d *deletions) cleanupDue(docs int, need bool) bool {
 	now := time.Now()
 	if !need || d.first.IsZero() {
 		d.first = now

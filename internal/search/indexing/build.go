@@ -71,10 +71,19 @@ func (x *Index) Progress() float64 {
 	}
 	b, share := x.Backlog(), 0.99
 	if s := x.scan.Load(); s != nil {
-		share = min(float64(s.scanned.Load())/float64(s.total+1), share)
+		share = min(s.share(), share)
 	}
 	return share * max(1-0.9*float64(b.Parked)/float64(b.Docs+1), 0.1)
 }
+
+// takesLonger reports whether x will not be complete within some time of its beginning, judging by its pace so far.
+func (x *Index) takesLonger(limit time.Duration) bool {
+	s, spent := x.scan.Load(), float64(time.Since(x.began))/float64(limit)
+	const tooEarlyToTell, nearlyOver = 0.05, 0.9
+	return s != nil && !x.Complete() && spent > min(max(s.share(), tooEarlyToTell), nearlyOver)
+}
+
+func (s *scan) share() float64 { return float64(s.scanned.Load()) / float64(s.total+1) }
 
 // Starved reports whether the scan of x is waiting for memory. An index that fitted before a restart is rebuilt whatever
 // maxmemory says, as its keys are loaded.

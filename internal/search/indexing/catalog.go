@@ -45,6 +45,7 @@ type Catalog struct {
 func New(e *engine.Engine) *Catalog {
 	cat := &Catalog{e: e, loading: true, work: make(chan struct{}, 1)}
 	cat.state.Store(new(state))
+	e.Env.BeforeRemoval = func(o *store.Obj) { cat.changing(changedKey{o.DB(), o.Slot(), o.Key()}) }
 	return cat
 }
 

@@ -28,7 +28,7 @@ type expiry struct {
 }
 
 // HideExpiredFields indexes those hashes again that have lost a field by c.Now.
-func (x *Index) HideExpiredFields(c *command.Ctx, deadline time.Time) error {
+func (cat *Catalog) HideExpiredFields(c *command.Ctx, x *Index, deadline time.Time) error {
 	for {
 		k, ok := x.expiring.due(c.Now)
 		if !ok {
@@ -40,6 +40,7 @@ func (x *Index) HideExpiredFields(c *command.Ctx, deadline time.Time) error {
 			return err
 		}
 		if x.db.SlotOf(k.name) == k.slot { // or else the database was unsharded meanwhile
+			cat.changing(k)
 			x.update([]changedKey{k}, c.Now)
 		}
 		c.Unlock()

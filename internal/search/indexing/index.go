@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/search/document"
@@ -26,7 +27,8 @@ type Index struct {
 	expiring  expiringFields
 	prefixes  []string
 
-	created   bool   // it is new, and not being rebuilt
+	created   bool // it is new, and not being rebuilt
+	began     time.Time
 	original  *Index // of which it is a compact copy, until that is replaced
 	scan      atomic.Pointer[scan]
 	added     atomic.Int64 // documents, by that scan
@@ -50,7 +52,7 @@ func newIndex(id uint64, def *schema.Index, db *store.DB) *Index {
 	if err != nil {
 		panic(fmt.Sprintf("catalog: package indexdefs has accepted the index %q: %v", def.Name, err))
 	}
-	x := &Index{Index: index.New(def, db.Store().Heap), prefixes: shortestPrefixes(def.Prefixes), id: id, def: def, db: db, extractor: extractor}
+	x := &Index{Index: index.New(def, db.Store().Heap), prefixes: shortestPrefixes(def.Prefixes), began: time.Now(), id: id, def: def, db: db, extractor: extractor}
 	x.readers.Store(new([]*Reader))
 	return x
 }

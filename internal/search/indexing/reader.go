@@ -20,7 +20,8 @@ import (
 // version. So a key without copies is unchanged and can be read from the store, and one with a copy that is old enough is
 // known too. Only if a key was first changed after the search is its old value lost. The query then searches again with
 // the same Reader, which now knows that key and all the others. So it rarely needs a third attempt, however many
-// keys it reads and however often they change. A Reader of pages keeps no rows, so commands leave it the old values too.
+// keys it reads and however often they change. A Reader of pages keeps no rows, so commands, expiry and
+// eviction leave it the old values too.
 type Reader struct {
 	x          *Index
 	projection *document.Projection
@@ -181,7 +182,9 @@ func (r *Reader) changing(k changedKey) {
 	if r.latest(string(k.name)) == nil {
 		o := cursors.Get().(*store.Obj)
 		defer cursors.Put(o)
-		r.changed(k, 0, o)
+		if expired := r.x.find(k, o) && o.ExpireAt() != 0 && o.ExpireAt() < r.nowMs; !expired { // or the search does not find it
+			r.changed(k, 0, o)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/search/indexdefs"
@@ -80,9 +81,10 @@ func (st *state) former(id uint64) *Index {
 }
 
 // Answering returns the index that best answers a query, or nil. fits reports whether the first fields are enough for it.
-func (cat *Catalog) Answering(id uint64, fits func(fields int) bool) *Index {
+// If the query cannot wait for the fields that FT.ALTER has added, it needs only those that it names.
+func (cat *Catalog) Answering(id uint64, patience time.Duration, fits func(fields int, onlyNamed bool) bool) *Index {
 	st := cat.state.Load()
-	if former := st.former(id); former != nil && !st.byID[id].Built() && fits(len(former.def.Fields)) {
+	if former, x := st.former(id), st.byID[id]; former != nil && !x.Built() && fits(len(former.def.Fields), x.takesLonger(patience)) {
 		return former
 	}
 	return st.byID[id]

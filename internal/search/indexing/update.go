@@ -37,14 +37,18 @@ func (cat *Catalog) Before(c *command.Ctx) {
 	if c.Spec.Flags&(command.Write|command.OwnLocks|command.Session) != command.Write {
 		return
 	}
-	var few [4]*Index
 	for _, key := range c.Keys {
-		k := changedKey{c.DB, key.Slot, c.Arg(key.Arg)}
-		for _, x := range cat.state.Load().covering(few[:0], k.db, k.name) {
-			for _, r := range *x.readers.Load() {
-				if r.paging.Load() && !cat.mayBePostponed(k) {
-					r.changing(k)
-				}
+		cat.changing(changedKey{c.DB, key.Slot, c.Arg(key.Arg)})
+	}
+}
+
+// changing leaves the present value of a key to the queries that read page by page. The caller holds its lock.
+func (cat *Catalog) changing(k changedKey) {
+	var few [4]*Index
+	for _, x := range cat.state.Load().covering(few[:0], k.db, k.name) {
+		for _, r := range *x.readers.Load() {
+			if r.paging.Load() && !cat.mayBePostponed(k) {
+				r.changing(k)
 			}
 		}
 	}

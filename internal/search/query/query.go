@@ -170,11 +170,12 @@ func Catch(err *error) {
 	}
 }
 
-// Within reports whether the query looks only at the first fields of its index.
-func (q *Query) Within(fields int) bool {
+// Within reports whether the query looks only at the first fields of its index. A word that names no field looks
+// at all TEXT fields; with onlyNamed set, that does not count.
+func (q *Query) Within(fields int, onlyNamed bool) bool {
 	var beyond func(*Node) bool
 	beyond = func(n *Node) bool {
-		for i := fields; n.word && i < len(q.def.Fields); i++ {
+		for i := fields; n.word && (n.In != nil || !onlyNamed) && i < len(q.def.Fields); i++ {
 			if q.def.Fields[i].Type == schema.Text && n.Covers(i) {
 				return true
 			}

@@ -29,6 +29,7 @@ type Job struct {
 	Field      int             // of TagValues
 	Dialect    int
 	Stream     *aggregate.Plan // if set, the shard runs its start on the slots that no other node has keys of
+	Patience   time.Duration   // how long the command waits for an index that is being built
 	Memory     index.Account
 }
 
@@ -115,8 +116,8 @@ func (r *run) late() bool {
 }
 
 // fits reports whether the job needs no more than the first fields of the index.
-func (r *run) fits(fields int) bool {
-	return r.job.Kind != Figures && max(r.job.Field, r.job.Def.Field(r.request.Order.By)) < fields && r.request.Query.Within(fields)
+func (r *run) fits(fields int, onlyNamed bool) bool {
+	return r.job.Kind != Figures && max(r.job.Field, r.job.Def.Field(r.request.Order.By)) < fields && r.request.Query.Within(fields, onlyNamed)
 }
 
 func (r *run) attempt(scope func() command.Scope) (answers []merge.Answer, err error) {
@@ -127,7 +128,7 @@ func (r *run) attempt(scope func() command.Scope) (answers []merge.Answer, err e
 		return nil, indexing.ErrBusy
 	}
 	exposures, record := r.catalog.Exposures(), r.catalog.Definitions().ByID(r.q.ID)
-	r.x = r.catalog.Answering(r.q.ID, r.fits)
+	r.x = r.catalog.Answering(r.q.ID, r.job.Patience, r.fits)
 	r.c.Unlock()
 	switch r.scope = scope(); {
 	case r.x == nil && r.c.DB.Store().Incomplete():
@@ -141,7 +142,7 @@ func (r *run) attempt(scope func() command.Scope) (answers []merge.Answer, err e
 	if !r.x.Complete() && r.job.Kind != Figures {
 		return []merge.Answer{{Building: true, Nodes: r.figures()}}, nil
 	}
-	if err = r.x.HideExpiredFields(r.c, r.request.Deadline); err == nil {
+	if err = r.catalog.HideExpiredFields(r.c, r.x, r.request.Deadline); err == nil {
 		answers, err = r.answer()
 	}
 	if r.catalog.Exposures() != exposures {

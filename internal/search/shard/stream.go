@@ -12,7 +12,7 @@ import (
 )
 
 // stream passes the matches in some slots through the start of the job's aggregation. It takes their values from the
-// index if that has them all. Otherwise it reads the documents, and has to keep them only if some keep expiring or being evicted.
+// index if that has them all. Otherwise it reads the documents, and has to keep them only if large transactions keep changing them.
 func (r *run) stream(request index.Request, has func(uint16) bool) (aggregate.Partial, error) {
 	fields, projection := r.job.Stream.IndexedLoads(), &r.job.Projection
 	if fields != nil && r.x.HasFields(fields) {

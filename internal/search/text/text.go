@@ -3,6 +3,7 @@
 package text
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"unicode"
@@ -60,6 +61,21 @@ func AppendWord(dst, word []byte) []byte {
 
 // AppendLower appends s in lower case. Bytes that are not UTF-8 stay as they are.
 func AppendLower(dst, s []byte) []byte { return appendMapped(dst, s, unicode.ToLower) }
+
+// CompareLower orders two strings as AppendLower writes them.
+func CompareLower(a, b string) int {
+	for a != "" && b != "" {
+		x, n := utf8.DecodeRuneInString(a)
+		y, m := utf8.DecodeRuneInString(b)
+		if x == utf8.RuneError || y == utf8.RuneError {
+			return bytes.Compare(AppendLower(nil, []byte(a)), AppendLower(nil, []byte(b)))
+		} else if x, y = unicode.ToLower(x), unicode.ToLower(y); x != y {
+			return int(x - y)
+		}
+		a, b = a[n:], b[m:]
+	}
+	return len(a) - len(b)
+}
 
 // AppendFolded is AppendLower, but also unifies the lower-case letters that share a capital, such as σ and the final ς.
 func AppendFolded(dst, s []byte) []byte { return appendMapped(dst, s, fold) }

@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/yield"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -26,6 +27,9 @@ import (
 // Limiter applies the memory limits of one node. Set it up with New, Attach and Refresh before the
 // node starts. After that any goroutine may call its methods, but only one may call Tick.
 type Limiter struct {
+	// DropCursors frees some bytes of search cursors, but leaves those of up to keep bytes. Set it before the node starts.
+	DropCursors func(bytes, keep int64)
+
 	cfg    *config.Config
 	log    *slog.Logger
 	clock  *clock.Clock
@@ -132,8 +136,7 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 			if l.footprint() > room+gap/2 {
 				set.Budget = 0 // or writers are faster than the keys that go
 			}
-			// Transient bytes may exceed maxmemory, but not the memory that there is.
-			room = max(room-l.holes.lasting.Load()-l.engine.Env.Transient.Load(), room/2)
+			room = max(l.besideTransient(room-l.holes.lasting.Load()), room/2)
 		}
 		if room > 0 && (set.Limit == 0 || set.Limit > room) {
 			set.Limit = room
@@ -146,6 +149,19 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 		}
 		return set
 	}}
+}
+
+// besideTransient returns what transient bytes leave of the room for data. They may exceed maxmemory, but not the memory
+// that there is. In a container, a small share of them fits into the gap, and cursors beyond that go before any key does.
+func (l *Limiter) besideTransient(room int64) int64 {
+	env := l.engine.Env
+	share := command.TransientShare(env.ContainerRoom.Load())
+	if share > 0 && env.Transient.Load() > share {
+		if over := l.heap.Booked() + l.bufferMemory() - room; over > 0 {
+			l.DropCursors(over, share)
+		}
+	}
+	return room - max(env.Transient.Load()-share, 0)
 }
 
 func evictionPolicy(p config.EvictionPolicy) evict.Policy {

@@ -55,6 +55,31 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown) error {
 	return c.saveForExit(how)
 }
 
+// awaitIndexes lets a primary that will hand over keep serving while its replicas build their search indexes. It waits
+// for only half of shutdown-timeout, because a supervisor may kill the process soon after the whole.
+func (c *Coordinator) awaitIndexes(ctx context.Context, how admin.Shutdown) error {
+	if !how.Failover || how.Now || c.o.Bus == nil || !c.o.IndexesBuilt() {
+		return nil
+	}
+	const poll = 100 * time.Millisecond
+	timeout := time.Duration(c.o.Config.ShutdownTimeout.Get()) * time.Second
+	wait, cancel := context.WithTimeout(ctx, timeout/2)
+	defer cancel()
+	for told := false; wait.Err() == nil && c.o.Bus.Leads() && c.o.Bus.ReplicaBuildsIndexes(wait); told = true {
+		if !told {
+			c.o.Log.Info("Waiting for replicas to build their search indexes before handing over", "limit", timeout/2)
+		}
+		time.Sleep(poll)
+	}
+	if ctx.Err() != nil {
+		return errAborted
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.late = time.Now().Add(timeout)
+	return nil
+}
+
 // ackPoll is how often a node that is shutting down checks replicas that lag behind.
 const ackPoll = 10 * time.Millisecond
 

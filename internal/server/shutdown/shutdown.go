@@ -45,6 +45,8 @@ type Options struct {
 	Bus        *bus.Bus // nil on a standalone node
 	// Drain closes the clients of the proxy port, once they have the replies to their forwarded commands.
 	Drain func() (resume func())
+	// IndexesBuilt reports whether the node has search indexes, all of which are built.
+	IndexesBuilt func() bool
 
 	// Context ends when the node is to stop, and Stop ends it.
 	Context context.Context
@@ -103,8 +105,12 @@ func (c *Coordinator) Begin(how admin.Shutdown, failed func()) (again bool) {
 	c.late = time.Now().Add(time.Duration(c.o.Config.ShutdownTimeout.Get()) * time.Second)
 	go func() {
 		defer abort()
-		resume := c.o.Drain()
-		if err := c.prepare(ctx, how); err != nil {
+		resume, err := func() {}, c.awaitIndexes(ctx, how)
+		if err == nil {
+			resume = c.o.Drain()
+			err = c.prepare(ctx, how)
+		}
+		if err != nil {
 			if err != errAborted {
 				c.o.Log.Warn(err.Error())
 			}
