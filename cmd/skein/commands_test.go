@@ -43,6 +43,10 @@ func TestEveryCommandHasHelp(t *testing.T) {
 			if code != 0 || !strings.Contains(out, "Usage:") || !strings.Contains(out, "Examples:") || strings.Contains(out, "hunter2") {
 				t.Errorf("skein %q: exit code %d, want 0 and help with examples and without passwords:\n%s", args, code, out)
 			}
+			_, usage, _ := strings.Cut(out, "Usage:\n")
+			if usage, _, _ = strings.Cut(usage, "\n\n"); strings.Contains(usage, "\n") || strings.Contains(out, "true|false") {
+				t.Errorf("skein %q: want one usage line, and switches without a value:\n%s", args, out)
+			}
 		}
 	})
 }

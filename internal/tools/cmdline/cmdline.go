@@ -111,6 +111,7 @@ func (e usageError) Unwrap() error { return e.error }
 // Run runs the command that args select and returns the exit code.
 func Run(root *cobra.Command, args []string) int {
 	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetUsageFunc(printUsage)
 	flagError := root.FlagErrorFunc()
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageError{flagError(cmd, err)} })
 	root.SetArgs(normalize(root, args))

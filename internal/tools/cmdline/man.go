@@ -70,20 +70,7 @@ func manPage(cmd *cobra.Command) string {
 }
 
 func manOption(f *pflag.Flag) string {
-	names := "--" + f.Name
-	if f.Shorthand != "" {
-		names = "-" + f.Shorthand + ", " + names
-	}
-	value, usage := pflag.UnquoteUsage(f)
-	switch f.DefValue {
-	case "", "false", "0", "0s", "[]":
-	default:
-		if f.Value.Type() == "string" {
-			usage += fmt.Sprintf(" (default %q)", f.DefValue)
-		} else {
-			usage += " (default " + f.DefValue + ")"
-		}
-	}
+	names, value, usage := describeFlag(f)
 	return fmt.Sprintf(".TP\n\\fB%s\\fR \\fI%s\\fR\n%s\n", roff(names), roff(value), roff(usage))
 }
 
