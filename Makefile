@@ -326,8 +326,10 @@ deb: ## dist/: a Debian package, for ARCH=amd64 or arm64; with VERSION as above,
 	@GO=$(GO) VERSION=$(VERSION) ARCH=$(ARCH) MAINTAINER="$(MAINTAINER)" scripts/deb.sh
 
 .PHONY: package-test
-package-test: ## the packages in use: Debian with systemd, a container, a Helm chart; T=Debian selects
+package-test: ## the packages in use: Debian with systemd, a container, a Helm chart, the guide for three machines; T=Debian selects
 	@scripts/package-tools.sh
+	if command -v dh >/dev/null; then deb=$$(GO=$(GO) scripts/deb.sh) && \
+		$(GO) test -C test -v -count=1 -timeout 20m -run '$(or $(T),ThreeMachines)' ./guides -deb "$(CURDIR)/$$deb"; fi
 	cd test/package && PATH="$$PATH:$$HOME/.cache/skein-kubernetes/bin" $(GO) test -v -count=1 -timeout 45m -run '$(T)' .
 
 .PHONY: clean

@@ -19,7 +19,7 @@ for target in ${TARGETS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
 	name=skein_${version}_${target%/*}_${target#*/}
 	mkdir "$work/$name"
 	scripts/binary.sh "${target%/*}" "${target#*/}" "$work/$name/skein"
-	cp LICENSE README.md deploy/package/skein.conf "$work/$name"
+	cp LICENSE README.md deploy/package/skein.conf deploy/package/cluster.conf "$work/$name"
 	cp -R "$work/manuals/man" "$work/manuals/completions" "$work/$name"
 	pack "$name" "$dist/$name.tar.gz"
 done

@@ -46,6 +46,11 @@ func TestConfigurationOfThePackages(t *testing.T) {
 	defaults := config.New()
 	all := load(shown.ReplaceAllString(string(text), "$1 $2"))
 	load(string(text))
+	cluster, err := os.ReadFile("../../deploy/package/cluster.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	load(string(text) + string(cluster))
 	names := shown.FindAllStringSubmatch(string(text), -1)
 	for _, m := range names {
 		if slices.Contains(examples, m[1]) {

@@ -21,6 +21,7 @@
 //
 //	<!-- test: cluster -->       start a new scenario on the cluster of create-cluster.md
 //	<!-- test: new -->           start a new scenario with nothing running
+//	<!-- test: machines -->      leave the scenario to TestThreeMachines, which needs root
 //	<!-- test: needs PROGRAM --> skip the scenario unless the programs are installed
 //	<!-- test: wait -->          repeat the next block until it passes
 //	<!-- test: fails -->         the next block must exit with an error

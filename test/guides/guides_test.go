@@ -38,6 +38,9 @@ func TestGuides(t *testing.T) {
 	var scenarios []scenario
 	for _, page := range pages {
 		for _, sc := range parseGuide(t, page) {
+			if sc.machines {
+				continue
+			}
 			if sc.cluster {
 				sc.steps = slices.Concat(createCluster, sc.steps)
 			}

@@ -21,10 +21,11 @@ type step struct {
 
 // A scenario is a series of steps that share a directory and processes.
 type scenario struct {
-	name    string
-	cluster bool     // it begins with the first scenario of create-cluster.md
-	needs   []string // programs without which it is skipped
-	steps   []step
+	name     string
+	cluster  bool     // it begins with the first scenario of create-cluster.md
+	machines bool     // it needs several machines, and has a test of its own
+	needs    []string // programs without which it is skipped
+	steps    []step
 }
 
 const notRun = "> Not run by the manual's test"
@@ -83,6 +84,8 @@ func parseGuide(t *testing.T, page string) []scenario {
 			case "new", "cluster":
 				finish()
 				current = scenario{name: name + "/" + section, cluster: verb == "cluster"}
+			case "machines":
+				current.machines = true
 			case "needs":
 				current.needs = strings.Fields(arg)
 			case "wait":

@@ -38,7 +38,8 @@ type shell struct {
 	env      []string
 	lifeline *os.File // descriptor 3 of the scripts
 	alive    *os.File // descriptor 4, which every process holds until it exits
-	base     int      // the real port for 7000
+	base     int      // the real port for 7000, or 0 if ports are not replaced
+	wrapper  []string // the command that runs bash, if any
 }
 
 // guidePorts are the ports that guides may use. The real ones follow each other in this order.
@@ -49,7 +50,23 @@ var guidePorts = func() (ports []string) {
 	return append(ports, "6379", "6380", "8000", "9121")
 }()
 
+// newShell returns a shell with the binary under test, and with free ports in place of the guide's.
 func newShell(t *testing.T) *shell {
+	base := testport.FreeRange(t, len(guidePorts))
+	s := bareShell(t)
+	repository, err := filepath.Abs(root)
+	if err == nil {
+		err = os.Symlink(proc.Binary(t), filepath.Join(s.dir, "skein"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.base = base
+	s.env = append(os.Environ(), "PATH="+s.dir+":"+os.Getenv("PATH"), "REPOSITORY="+repository, "no_proxy=127.0.0.1")
+	return s
+}
+
+func bareShell(t *testing.T) *shell {
 	check := func(err error) {
 		if err != nil {
 			t.Fatal(err)
@@ -57,8 +74,6 @@ func newShell(t *testing.T) *shell {
 	}
 	// Not t.TempDir, whose path has the name of the test and can be very long.
 	dir, err := os.MkdirTemp("", "skein-guide-")
-	check(err)
-	repository, err := filepath.Abs(root)
 	check(err)
 	r, w, err := os.Pipe()
 	check(err)
@@ -77,10 +92,8 @@ func newShell(t *testing.T) *shell {
 		os.RemoveAll(dir)
 	})
 	check(os.Mkdir(filepath.Join(dir, "work"), 0o755))
-	check(os.Symlink(proc.Binary(t), filepath.Join(dir, "skein")))
 	check(os.WriteFile(filepath.Join(dir, "state"), []byte("unset REDISCLI_AUTH\n"), 0o644))
-	return &shell{t: t, dir: dir, lifeline: r, alive: alive, base: testport.FreeRange(t, len(guidePorts)), env: append(os.Environ(),
-		"PATH="+dir+":"+os.Getenv("PATH"), "STATE="+filepath.Join(dir, "state"), "REPOSITORY="+repository, "no_proxy=127.0.0.1")}
+	return &shell{t: t, dir: dir, lifeline: r, alive: alive}
 }
 
 var number = regexp.MustCompile(`\b\d+\b`)
@@ -89,7 +102,7 @@ var number = regexp.MustCompile(`\b\d+\b`)
 func (s *shell) realPorts(text string) string {
 	return number.ReplaceAllStringFunc(text, func(n string) string {
 		for i, port := range guidePorts {
-			if n == port {
+			if n == port && s.base != 0 {
 				return strconv.Itoa(s.base + i)
 			}
 		}
@@ -100,7 +113,7 @@ func (s *shell) realPorts(text string) string {
 // shownPorts is the reverse of realPorts.
 func (s *shell) shownPorts(text string) string {
 	return number.ReplaceAllStringFunc(text, func(n string) string {
-		if port, _ := strconv.Atoi(n); port >= s.base && port < s.base+len(guidePorts) {
+		if port, _ := strconv.Atoi(n); s.base != 0 && port >= s.base && port < s.base+len(guidePorts) {
 			return guidePorts[port-s.base]
 		}
 		return n
@@ -115,8 +128,9 @@ func (s *shell) run(script string) (string, error) {
 		s.t.Fatal(err)
 	}
 	defer out.Close()
-	cmd := exec.Command("bash", "-c", prologue+s.realPorts(script))
-	cmd.Dir, cmd.Env = filepath.Join(s.dir, "work"), s.env
+	args := slices.Concat(s.wrapper, []string{"bash", "-c", prologue + s.realPorts(script)})
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Dir, cmd.Env = filepath.Join(s.dir, "work"), append(s.env, "STATE="+filepath.Join(s.dir, "state"))
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = out, out, []*os.File{s.lifeline, s.alive}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {

@@ -1,0 +1,126 @@
+package guides
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+var deb = flag.String("deb", "", "the absolute path of the Debian package for TestThreeMachines")
+
+// TestThreeMachines runs each block of the guide as it is written, with the real package, Redis
+// and HAProxy. Between the blocks it does what the text asks of the reader. A queue runs
+// throughout, and must lose no job.
+func TestThreeMachines(t *testing.T) {
+	if *deb == "" || os.Getuid() != 0 {
+		t.Skip("needs root and the Debian package: make package-test T=ThreeMachines")
+	}
+	steps := parseGuide(t, root+"/docs/guides/three-machines.md")[0].steps
+	// next returns the guide's next block, which must contain this text.
+	next := func(text string) (st step) {
+		t.Helper()
+		if len(steps) == 0 || !strings.Contains(steps[0].script, text) {
+			t.Fatalf("the next block of the guide lacks %q", text)
+		}
+		st, steps = steps[0], steps[1:]
+		return st
+	}
+	var edits edits
+	run := func(st step, on ...*machine) {
+		for _, m := range on {
+			runStep(t, m.shell, st, &edits)
+		}
+	}
+	const tls = " --tls --cacert /etc/skein/ca.crt "
+
+	add := newNetwork(t)
+	node1, node2, node3, redis, app := add("10.0.0.1"), add("10.0.0.2"), add("10.0.0.3"), add("10.0.0.9"), add("10.0.0.20")
+	nodes := []*machine{node1, node2, node3}
+	t.Cleanup(func() {
+		if !t.Failed() {
+			return
+		}
+		for i, m := range nodes {
+			log, _ := m.run("tail -n 30 /var/log/skein/skein.log")
+			t.Logf("node %d:\n%s", i+1, log)
+		}
+	})
+	redis.do("export REDISCLI_AUTH=my-password; redis-server --requirepass my-password --repl-diskless-sync-delay 0 >redis.log &")
+	redis.until("redis-cli -e PING")
+	redis.do(`seq 500 | sed 's/.*/SET page:& & EX 86400/' | redis-cli -n 1 >/dev/null
+		seq 1000 | sed 's/.*/HSET session:& user &/' | redis-cli -n 2 >/dev/null`)
+	q := &queue{host: app}
+	q.start("10.0.0.9:6379")
+	q.runs("on Redis")
+
+	run(next("settings.conf"), app)
+	run(next("openssl"), app)
+	install, configure := next("apt install"), next("systemctl restart")
+	for _, m := range nodes {
+		m.do(fmt.Sprintf("cp %q %q/{settings.conf,ca.crt,tls.crt,tls.key} .", *deb, app.home()))
+		run(install, m)
+		m.do("systemctl start skein") // as the package does under systemd
+		m.until("skein ping --ready")
+		run(configure, m)
+		m.until("skein ping" + tls)
+	}
+	run(next("cluster create"), node3)
+	run(next("haproxy"), app)
+	run(next("redis-cli"), app)
+	app.do("export REDISCLI_AUTH=my-password")
+
+	// The reader presses Enter when the target is in sync.
+	handover := next("skein import")
+	handover.script = "set -o pipefail; {\n" + handover.script +
+		"} < <(until grep -qs Enter import.log; do sleep 1; done; echo) 2>&1 | tee import.log"
+	run(handover, node3)
+	q.stop()
+	q.start("127.0.0.1:6380")
+	redis.do("redis-cli SHUTDOWN")
+	q.runs("after the import")
+
+	run(next("skein-backup"), node3)
+	node3.until("grep Archiving skein-backup-follow.log")
+
+	// As in a power failure, the primary's connections fall silent and are not closed.
+	node3.do("skein cli -h 10.0.0.1" + tls + "ROLE | grep -x master")
+	node1.do("ip link set eth0 down; systemctl kill --signal=KILL skein")
+	q.runs("without the first primary")
+	node1.do("ip link set eth0 up; systemctl start skein")
+	status := next("skein status")
+	run(status, node3)
+
+	// The health check must notice a node that HAProxy reaches, but the other nodes do not.
+	app.until("grep 'node1 is UP' haproxy.log")
+	node1.do("ip route add blackhole 10.0.0.2/31")
+	app.until("for i in 1 2 3 4 5 6; do timeout 5 redis-cli -e -p 6380 -n 3 INCR probes; done")
+	q.runs("beside a node that is cut off")
+	node1.do("ip route del blackhole 10.0.0.2/31")
+	run(status, node3)
+
+	app.do("redis-cli -e -p 6380 -n 2 FLUSHDB")
+	node3.until("skein backup log /var/backups/skein FLUSHDB | grep '^[0-9].*FLUSHDB'")
+	run(next("skein restore"), node3)
+	app.do("redis-cli -p 6380 -n 2 HGET session:7 user | grep -x 7; redis-cli -p 6380 -n 1 DBSIZE | grep -x 500")
+	q.runs("after the restore")
+
+	for _, m := range nodes {
+		m.do("systemctl restart skein")
+		run(status, node3)
+		q.runs("after a restart")
+	}
+	q.stop()
+	q.check("0")
+
+	// The backup has followed the queue through all of this.
+	node3.do("export NOW=$(date -u -d '2 seconds' +%FT%TZ)")
+	node3.until("skein restore --yes --to $NOW --database 0 --into 5" + tls + "/var/backups/skein 10.0.0.3:6379")
+	q.check("5")
+
+	if len(steps) > 0 {
+		t.Errorf("the block in line %d of the guide was not run", steps[0].line)
+	}
+	edits.apply(t)
+}
