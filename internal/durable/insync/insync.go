@@ -41,6 +41,10 @@ const (
 	Patience     = 1000 // by default a replica may be so far behind, and
 	LostPatience = 200  // without a connection for so long
 	nearBytes    = 1 << 20
+
+	// connectPatience is how long a new primary waits for the first connection of a member, which
+	// must first hear of the election.
+	connectPatience = 1000
 )
 
 // Tracker knows how far the replicas are.
@@ -64,7 +68,7 @@ type mark struct{ at, end int64 }
 type peer struct {
 	life   uint64
 	up     bool
-	downAt int64
+	lostAt int64 // without a connection, it is failing from this time on
 	ack    int64
 	// joinAt is the place from which on clients wait for its word, although it is not yet in
 	// the set; 0: they do not. It has caught up when it has confirmed that place.
@@ -106,7 +110,7 @@ func (t *Tracker) Up(m Member) {
 // Down says that a replica's connection has ended.
 func (t *Tracker) Down(id [40]byte, now int64) {
 	if p := t.peers[id]; p != nil && p.up {
-		p.up, p.downAt = false, now
+		p.up, p.lostAt = false, now+LostPatience
 	}
 }
 
@@ -154,7 +158,7 @@ func (t *Tracker) Tick(now, end int64) bool {
 	}
 	old := t.ends[0] // what was written before the patience began
 	late := func(p *peer) bool {
-		return now-old.at >= patience && p.ack < old.end || !p.up && now-p.downAt >= LostPatience
+		return now-old.at >= patience && p.ack < old.end || !p.up && now >= p.lostAt
 	}
 	// Clients wait for a replica that joins, so one that has stopped must not try again and again.
 	recent := t.ends[(len(t.ends)-1)/2]
@@ -162,6 +166,9 @@ func (t *Tracker) Tick(now, end int64) bool {
 	var joined []Member
 	var failing [][40]byte
 	for _, m := range t.must {
+		if t.peers[m.ID] == nil {
+			t.peer(m.ID).lostAt = now + connectPatience
+		}
 		if p := t.peer(m.ID); p.life != m.Life && p.life != 0 || late(p) {
 			failing = append(failing, m.ID)
 		}

@@ -158,3 +158,23 @@ func TestPatienceCanBeSet(t *testing.T) {
 		}
 	}
 }
+
+// After a failover, the other replicas have yet to connect to the new primary. Without them in the
+// set it would refuse writes. But a dead one must not hold clients up for a long patience.
+func TestANewPrimaryWaitsForItsMembersToConnect(t *testing.T) {
+	const elected = 60_000
+	slow, dead := member(1), member(2)
+	tr := &Tracker{}
+	tr.SetPatience(30_000)
+	tr.Lead(true, []Member{slow, dead}, 0)
+	for passed := int64(0); passed < connectPatience; passed += 100 {
+		if tr.Tick(elected+passed, 10) {
+			t.Fatalf("a member is reported %d ms after the election", passed)
+		}
+	}
+	tr.Up(slow)
+	tr.Tick(elected+connectPatience, 10)
+	if _, failing, _ := tr.Report(); !slices.Equal(failing, [][40]byte{dead.ID}) {
+		t.Errorf("failing %v, want only the member that has not connected", failing)
+	}
+}
