@@ -21,7 +21,7 @@ var sentences = [][2]string{
 	{"node is a primary now", "$node is now a primary"},
 	{"this node is a replica now", "$by is now a replica of $node"},
 	{"this node is a primary now", "$by is now a primary in place of $other"},
-	{"own slots were claimed, becoming a replica", "$by has lost its slots to $node and becomes its replica"},
+	{"own slots were claimed, becoming a replica", "$by follows $node, which has taken over the slots of its shard"},
 	{"vote granted", "$by votes for $node to replace $other"},
 	{"handshake completed", "$by has met $node"},
 	{"learnt a node from gossip", "$by has heard of $node from another node"},
