@@ -437,3 +437,18 @@ func TestAOFTimestamps(t *testing.T) {
 		t.Errorf("before %s, after %s, want 1, 0", before, after)
 	}
 }
+
+// As in Redis, replayed commands stay out of the slow log. An old FLUSHDB would look like a new one there.
+func TestReplayIsNotInTheSlowLog(t *testing.T) {
+	n := proc.StartNode(t, proc.Skein(t), "--appendonly", "yes", "--slowlog-log-slower-than", "0")
+	logged := func() bool { return strings.Contains(fmt.Sprint(n.Must("SLOWLOG", "GET", "-1")), "replayed") }
+	n.Must("SET", "replayed", "1")
+	if !logged() {
+		t.Fatal("the client's command is not in the slow log")
+	}
+	n.Must("SLOWLOG", "RESET")
+	n.Must("DEBUG", "LOADAOF")
+	if logged() {
+		t.Error("the replayed command is in the slow log")
+	}
+}
