@@ -31,15 +31,15 @@ func main() { os.Exit(rig.Main("search", os.Args[1:], run)) }
 
 func run(r *rig.Rig) {
 	b, fs := bench{Rig: r}, r.Flags
-	parts := fs.String("parts", "text,vectors,growth,writes", "what to measure")
+	parts := fs.String("parts", "text,vectors,restart,growth,writes", "what to measure")
 	profile := fs.String("cpuprofile", "", "write a CPU profile to this file")
 	fs.StringVar(&b.dictionary, "dictionary", "/usr/share/dictd/gcide.dict.dz", "from Debian's package dict-gcide")
 	fs.StringVar(&b.images, "images", "/usr/share/datasets/fashion-mnist", "the folder of Debian's package dataset-fashion-mnist")
 	fs.StringVar(&b.neighbours, "neighbours", "", "a file with the true neighbours, in lines of: l2 or cosine, a query's number, ten images' numbers; computed if not given")
-	fs.StringVar(&b.python, "python", "/usr/bin/python3", "a Python that has hnswlib")
+	fs.StringVar(&b.python, "python", "/usr/bin/python3", "a Python that has hnswlib; empty leaves hnswlib out")
 	fs.StringVar(&b.metric, "metric", "COSINE", "COSINE or L2")
 	fs.IntVar(&b.stride, "stride", 5, "take one of this many entries of the dictionary")
-	fs.IntVar(&b.vectors, "vectors", 5000, "images in each vector index")
+	fs.IntVar(&b.vectors, "vectors", 60_000, "images in each vector index")
 	fs.IntVar(&b.documents, "documents", 200_000, "documents with a TAG and a NUMERIC field")
 	fs.IntVar(&b.rounds, "rounds", 5, "rounds of queries, of which the median is taken")
 	r.Parse("--stride=100", "--vectors=300", "--documents=5000", "--rounds=1")
@@ -48,7 +48,7 @@ func run(r *rig.Rig) {
 		defer pprof.StopCPUProfile()
 	}
 	for part := range strings.SplitSeq(*parts, ",") {
-		measure := map[string]func(bench){"text": measureText, "vectors": measureVectors, "growth": measureGrowth, "writes": measureWrites}[part]
+		measure := map[string]func(bench){"text": measureText, "vectors": measureVectors, "restart": measureRestart, "growth": measureGrowth, "writes": measureWrites}[part]
 		if measure == nil {
 			rig.Check(fmt.Errorf("no part is called %q", part))
 		}

@@ -30,8 +30,10 @@ func words(args []any) (all []string) {
 	return all
 }
 
+func (s server) defineIndex(fields string) { s.Do(strings.Fields("FT.CREATE idx SCHEMA " + fields)...) }
+
 func (s server) createIndex(fields string) {
-	s.Do(strings.Fields("FT.CREATE idx SCHEMA " + fields)...)
+	s.defineIndex(fields)
 	s.awaitIndex(0)
 }
 
@@ -55,7 +57,7 @@ func (s server) load(n int, command func(i int) []any) {
 // measureWrites measures what an index adds to HSET of a new key, and to a start from a snapshot.
 func measureWrites(b bench) {
 	entries := b.readEntries()
-	_, vectors := b.readImages("train", b.vectors)
+	_, vectors := b.readImages("train", min(b.vectors, 5000))
 	rig.Caption("Skein's CPU time for a pipelined `HSET` of a new key, and for a start that rebuilds the index, in single runs:")
 	rig.Header("Keys", "HSET, µs", "Indexed", "Start, seconds", "Indexed")
 	for _, w := range []struct {
@@ -65,7 +67,7 @@ func measureWrites(b bench) {
 	}{
 		{"with TAG and NUMERIC", "t TAG n NUMERIC", b.documents, func(i int) []any { return []any{"HSET", i, "t", i % 1000, "n", i * 7919 % 100_000} }},
 		{"with TEXT", "body TEXT", len(entries), func(i int) []any { return []any{"HSET", i, "body", entries[i]} }},
-		{"with HNSW", vectorField(b.metric), b.vectors, func(i int) []any { return []any{"HSET", i, "v", vectors[i]} }},
+		{"with HNSW", vectorField(b.metric), len(vectors), func(i int) []any { return []any{"HSET", i, "v", vectors[i]} }},
 	} {
 		measure := func(indexed bool) (writeMicros, startSeconds float64) {
 			dir := rig.Must(os.MkdirTemp(b.Dir, "files-"))

@@ -15,7 +15,7 @@ import (
 	"github.com/skeindb/skein/test/bench/rig"
 )
 
-const pixels, queries, wantedRecall = 784, 100, 0.97
+const pixels, queries, wantedRecall = 784, 100, 0.98
 
 //go:embed hnsw.py
 var hnswlibScript string
@@ -105,15 +105,19 @@ func measureVectors(b bench) {
 			c.truth = append(c.truth, trueNeighbours(rawDocs, q, b.metric))
 		}
 	}
-	rig.Caption("Each index finds the ten nearest of %v images by %s, with the lowest EF tried that gives a recall of %v. Redis's vectors are not quantized.", b.vectors, b.metric, wantedRecall)
+	rig.Caption("Each index finds the ten nearest of %v images by %s, with the lowest EF that gives a recall of %v. Redis's vectors are not quantized.", b.vectors, b.metric, wantedRecall)
 	rig.Header("µs per query", "Skein", "Other", "Ratio", "Recalls")
-	c.inProcess()
-	c.hnswlib()
-	c.finish("Library against hnswlib")
+	if b.python != "" {
+		c.inProcess()
+		c.hnswlib()
+		c.finish("Library against hnswlib")
+	}
 	if len(b.Peers) > 0 && b.Peers[0].Is("Redis 8") && b.metric == "COSINE" {
 		c.server()
 		c.vectorSet()
 		c.finish("FT.SEARCH against Redis's VSIM NOTHREAD")
+	} else {
+		rig.Progress("VSIM is left out: it needs Redis 8 as the first peer, and the metric COSINE")
 	}
 }
 
@@ -128,7 +132,7 @@ func (c *contest) finish(name string) {
 
 // enter adds a contestant with the least effort that reaches the wanted recall.
 func (c *contest) enter(try func(effort int) trial) {
-	for effort := 10; ; effort += max(2, (effort-10)/2) {
+	for effort := 10; ; effort++ {
 		t, right := try(effort), 0.0
 		for q, found := range t.Found {
 			for _, key := range c.truth[q] {
@@ -137,10 +141,12 @@ func (c *contest) enter(try func(effort int) trial) {
 				}
 			}
 		}
-		if recall := right / (10 * queries); recall >= wantedRecall || effort > 200 {
+		if recall := right / (10 * queries); recall >= wantedRecall {
 			c.recalls = append(c.recalls, fmt.Sprintf("%.3f", recall))
 			c.entrants = append(c.entrants, func() float64 { return try(effort).Micros })
 			return
+		} else if effort == 200 {
+			rig.Check(fmt.Errorf("the recall is only %.3f with an EF of %d", recall, effort))
 		}
 	}
 }
@@ -180,6 +186,7 @@ func (c *contest) server() {
 	c.stops = append(c.stops, s.Kill)
 	s.createIndex(vectorField(c.metric))
 	s.load(c.vectors, func(i int) []any { return []any{"HSET", i, "v", c.docs[i]} })
+	s.awaitIndex(c.vectors)
 	c.enter(trials(s.cpu, func(q, effort int) []string {
 		return s.strings("FT.SEARCH", "idx", knn(effort), "NOCONTENT", "PARAMS", 2, "v", c.asks[q], "DIALECT", 2)[1:]
 	}))
