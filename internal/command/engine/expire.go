@@ -36,17 +36,25 @@ func (e *Engine) ExpireCycle(stop func() bool) {
 	}
 	e.localKeys.take() // left from when the node was a replica; this cycle covers every key
 	began := time.Now()
-	due, expired := 0, e.Stats.Expired.Load()
-	for i := range e.Store.DBs() {
-		due += e.Store.DB(i).Expiring()
-	}
+	before := e.Stats.Expired.Load()
 	if !e.expireAll(stop) {
 		e.Stats.ExpireCapped.Add(1)
 	}
-	if due > 0 {
-		e.Stats.noteStale(min(100, 100*float64(e.Stats.Expired.Load()-expired)/float64(due)))
-	}
+	e.Stats.noteStale(e.percentOfVolatile(e.Stats.Expired.Load() - before))
 	e.Stats.ExpireNanos.Add(int64(time.Since(began)))
+}
+
+// percentOfVolatile returns what share of the keys with an expiry some keys were, which have just been deleted.
+func (e *Engine) percentOfVolatile(deleted int64) float64 {
+	if deleted <= 0 {
+		return 0
+	}
+	counts, all := make([]store.Count, e.Store.DBs()), deleted
+	e.Store.Counts(counts, 0, false)
+	for _, c := range counts {
+		all += int64(max(c.Volatile, 0))
+	}
+	return 100 * float64(deleted) / float64(all)
 }
 
 // expireAll makes one round through all databases from where the last one stopped.

@@ -129,11 +129,14 @@ func (e *Engine) collectKeyspace(s *stats.Set) {
 		if count.Keys <= 0 {
 			continue
 		}
-		db := e.Store.DB(i)
+		db, averageTTL := e.Store.DB(i), int64(0)
+		if count.Volatile > 0 {
+			averageTTL = db.AverageTTL(e.Now(), rand.Uint64(), s.GlobalLock)
+		}
 		columns := []stats.Column{
 			stats.Col("keys", stats.Int(count.Keys)),
 			stats.Col("expires", stats.Int(count.Volatile)),
-			stats.Col("avg_ttl", stats.Millis(db.AverageTTL(e.Now(), rand.Uint64(), s.GlobalLock))),
+			stats.Col("avg_ttl", stats.Millis(averageTTL)),
 		}
 		// Many parsers accept only three or four columns, so the dialect of Redis adds those of
 		// Redis 8 and Valkey 9 only if there are hashes with expiring fields.

@@ -161,6 +161,7 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 		return o.Between(&at)
 	}
 	delay := Delay{PerKey: o.KeyDelay}
+	var size announced
 	for n := 0; ; {
 		event, err := r.Next()
 		if err != nil {
@@ -193,6 +194,9 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 			if !st.Reach(r.DB()) {
 				return s, tooManyDBs(r, st.DBs())
 			}
+			size = announced{}
+		case EventSizes:
+			size = announced{st.DB(r.DB()), r.keys, n}
 		case EventPin:
 			if err := loadPin(r, st); err != nil {
 				return s, err
@@ -223,6 +227,7 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 			if p.failed.Load() {
 				return s, nil // close returns the error
 			}
+			size.reserve(n)
 			if err := between(); err != nil {
 				return s, err
 			}
@@ -236,6 +241,7 @@ type recordLoader struct {
 	o     *LoadOptions
 	b     Builder
 	stats *LoadStats
+	obj   store.Obj // as a variable of load it would be allocated for each key
 }
 
 // load stores one key, whose value comes next in s.
@@ -278,15 +284,15 @@ func (l *recordLoader) load(s *source, v *Value, k *Key, slot uint16, hash uint6
 	l.st.Lock(slot)
 	defer l.st.Unlock(slot)
 	db := l.st.DB(k.DB)
-	var obj store.Obj
-	if db.Find(slot, hash, k.Name, &obj) {
+	obj := &l.obj
+	if db.Find(slot, hash, k.Name, obj) {
 		if !o.Replace {
 			l.b.Drop()
 			return &FormatError{Offset: s.offset(), What: "key", Err: fmt.Errorf("%w: %q occurs twice", ErrCorrupt, clip(k.Name))}
 		}
-		db.Delete(&obj)
+		db.Delete(obj)
 	}
-	l.b.Create(db, slot, hash, k.Name, k.ExpireAtMs, second, &obj)
+	l.b.Create(db, slot, hash, k.Name, k.ExpireAtMs, second, obj)
 	obj.SetAccessFacts(second, k.IdleSec, k.Freq)
 	l.stats.Keys++
 	return nil

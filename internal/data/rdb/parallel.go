@@ -28,9 +28,7 @@ import (
 // position, and the first error in the file counts.
 //
 // A single goroutine would spend half of its time on cache misses in the index and a
-// quarter on the kernel's clearing of new pages; with several these overlap. The index is
-// not sized ahead for the announced number of keys: growing it step by step is only 1.6 %
-// of a load, and a table for the mean would be too small for half of the slots.
+// quarter on the kernel's clearing of new pages; with several these overlap.
 const (
 	blockSize  = 128 << 10 // of input; with its records it fits into a core's cache
 	leastHeld  = 4 << 20   // see maxHeld
@@ -262,6 +260,7 @@ type worker struct {
 		value int // place in the block
 	}
 	touch [groupSize]store.Touch
+	_     [64]byte // keeps the next worker out of the last cache line
 }
 
 func (w *worker) run() {
@@ -271,7 +270,7 @@ func (w *worker) run() {
 		b.crc.crc = CRC64(0, b.sum)
 		b.crc.done.Store(true)
 		keys := w.mine.Keys
-		if !p.behind(b.base) {
+		if len(b.records) > 0 && !p.behind(b.base) {
 			w.block(b)
 		}
 		p.keys.Add(int64(w.mine.Keys - keys))
@@ -306,12 +305,19 @@ func (w *worker) block(b *block) {
 	s := &w.src
 	s.resetBytes(b.buf)
 	s.base = b.base
+	// The reader writes next to these fields all the time, so they are not read from there for each record.
+	s.templates, s.valkey, s.redisTypes = w.p.src.templates, w.p.src.valkey, w.p.src.redisTypes
+	reserved := -1 // a slot
 	for records := b.records; len(records) > 0; {
 		n := w.lookAhead(b, records[:min(len(records), groupSize)])
 		for i := range n {
 			if err := w.record(b, &records[i], i); err != nil {
 				w.p.fail(b.base+int64(records[i].at), err)
 				return
+			}
+			if slot := w.touch[i].Slot; int(slot) != reserved && i+leastRun < n && w.touch[i+1].Slot == slot && w.touch[i+leastRun].Slot == slot {
+				reserved = int(slot)
+				w.reserveRun(b, records[i+1:], slot)
 			}
 		}
 		records = records[n:]
@@ -356,8 +362,7 @@ func (w *worker) record(b *block, x *extent, i int) error {
 	}
 	g := &w.group[i]
 	s.r, s.w = g.value, int(x.end)
-	s.templates = w.p.src.templates
-	w.value.open(s, w.p.src.typeOf(b.buf[x.at]))
+	w.value.open(s, s.typeOf(b.buf[x.at]))
 	k := Key{Name: g.name, DB: int(x.db), ExpireAtMs: x.expireAtMs, IdleSec: x.idleSec, Freq: int(x.freq)}
 	if err := w.load(s, &w.value, &k, w.touch[i].Slot, w.touch[i].Hash); err != nil {
 		return err

@@ -45,7 +45,6 @@ func (db *DB) addKeys(slot uint16, keys, volatile int32) {
 	}
 	if volatile != 0 {
 		s.volatile.Store(v + volatile)
-		db.expiring.Add(int64(volatile))
 	}
 	if !db.st.SlotHidden(slot) {
 		db.addVisible(slot, n, v, keys, volatile)

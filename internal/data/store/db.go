@@ -19,7 +19,6 @@ type DB struct {
 	pin          atomic.Int32                    // Pin minus NoPin
 	gathered     atomic.Bool                     // it had keys when it got its pin
 	_            [64]byte                        // every command reads the fields above, and many write those below
-	expiring     atomic.Int64                    // keys with an expiry
 	withFieldTTL atomic.Int64                    // hashes with fields that expire
 	byRDBVersion [maxRDBVersion + 1]atomic.Int64 // keys by LayoutInfo.RDBVersion, unless that is 0
 	inUse        atomic.Int32                    // slots that hold keys
@@ -206,8 +205,13 @@ func (db *DB) NextOccupied(slot int) int {
 	return Slots
 }
 
-// Expiring returns the number of keys with an expiry, without locks.
-func (db *DB) Expiring() int { return int(db.expiring.Load()) }
+// Expiring returns the number of keys with an expiry, without locks. It reads every slot; Counts is cheaper.
+func (db *DB) Expiring() (n int) {
+	for slot := db.NextOccupied(0); slot < Slots; slot = db.NextOccupied(slot + 1) {
+		n += int(db.slot(uint16(slot)).volatile.Load())
+	}
+	return n
+}
 
 // HashesWithTTL returns the number of hashes with fields that expire, without locks.
 func (db *DB) HashesWithTTL() int { return int(db.withFieldTTL.Load()) }

@@ -13,9 +13,6 @@ const (
 // locks one slot at a time and skips those that are busy, unless the caller holds the global
 // lock (global).
 func (db *DB) AverageTTL(nowMs int64, rnd uint64, global bool) int64 {
-	if db.Expiring() == 0 {
-		return 0
-	}
 	n, sum := 0, float64(0)
 	first := int(rnd % Slots)
 	for i := 0; i < Slots && n < ttlSample; i++ {
