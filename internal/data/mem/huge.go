@@ -202,7 +202,7 @@ func (p *pageHeap) anyUnsettled() bool {
 }
 
 // Collapse makes huge pages of blocks in small pages, until none is left or enough
-// returns true. It asks enough about every 2 ms: copying a block takes 0.2 to 0.5 ms,
+// returns true. It asks enough after every two blocks: copying one takes 0.2 to 5 ms,
 // seeing that one is huge already a microsecond. One goroutine calls it, about once a
 // second. between is called after each block, to let others run.
 func (h *Heap) Collapse(enough func() bool, between func()) {
@@ -214,7 +214,7 @@ func (h *Heap) Collapse(enough func() bool, between func()) {
 		c.pass--
 		return
 	}
-	var found [8]uint32
+	var found [2]uint32
 	for !enough() {
 		n := 0
 		n, c.next = h.pages.unsettled(found[:], c.next)

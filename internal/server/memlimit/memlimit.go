@@ -44,8 +44,9 @@ type Limiter struct {
 	container    container
 	holes        Holes
 	output       outputGuard
-	snapshotWait atomic.Int64 // nanoseconds that writers have waited for a snapshot
-	goSpace      int64        // bytes of address space for Go's heap; 0: not limited
+	snapshotWait atomic.Int64  // nanoseconds that writers have waited for a snapshot
+	collapseDebt time.Duration // belongs to the caller of CollapsePages
+	goSpace      int64         // bytes of address space for Go's heap; 0: not limited
 }
 
 // New returns the Limiter of a node whose data is in heap.
@@ -262,7 +263,11 @@ func (l *Limiter) LimitClients() {
 
 // collapseTime is roughly how much of each second is spent on turning small memory pages
 // into huge ones.
-const collapseTime = 8 * time.Millisecond
+const collapseTime = 5 * time.Millisecond
+
+// In a virtual machine a single page can take that long, so the excess is taken from the next seconds.
+// mostCollapseDebt bounds it, because the time includes waits for a processor.
+const mostCollapseDebt = 10 * collapseTime
 
 // CollapsePages turns small memory pages into huge ones for about collapseTime, taking turns with
 // the clients. That makes free pages resident, so it leaves them alone near a container's limit.
@@ -271,7 +276,8 @@ func (l *Limiter) CollapsePages() {
 		return
 	}
 	var t *yield.Yielder // mostly there is nothing to do
-	until := time.Now().Add(collapseTime)
+	until := time.Now().Add(collapseTime - l.collapseDebt)
+	defer func() { l.collapseDebt = min(max(time.Since(until), 0), mostCollapseDebt) }()
 	l.heap.Collapse(func() bool { return time.Now().After(until) }, func() {
 		if t == nil {
 			t = yield.New()
