@@ -108,6 +108,8 @@ type Proto struct {
 	chunk  string
 	line   int // its first line; 0: the chunk itself
 	bytes  int // its size, if a script has created it
+
+	prologue prologue // zero unless it is a chunk
 }
 
 // Bytes returns about how much memory the code takes, with that of the functions in it. p

@@ -1,5 +1,7 @@
 package lua
 
+import "slices"
+
 // Site is a place where a chunk calls a function of a global table, such as
 // redis.call("set", KEYS[1], x).
 type Site struct {
@@ -27,13 +29,7 @@ func Inspect(src string, tables, watched []string) (sites []Site, plain bool) {
 			sites, plain = nil, false // it does not compile
 		}
 	}()
-	in := &inspector{plain: true, tables: map[string]bool{}, watched: map[string]bool{}, means: map[*local]expr{}, changed: map[*local]bool{}, callbacks: map[*funcExpr]bool{}}
-	for _, name := range tables {
-		in.tables[name], in.watched[name] = true, true
-	}
-	for _, name := range watched {
-		in.watched[name] = true
-	}
+	in := &inspector{plain: true, tables: tables, others: watched, means: map[*local]expr{}, changed: map[*local]bool{}, callbacks: map[*funcExpr]bool{}}
 	f := parse(src, "", func() {})
 	in.pass = 1 // find out which variables change
 	in.block(f.body)
@@ -48,13 +44,19 @@ func opensGlobals(name string) bool {
 }
 
 type inspector struct {
-	sites           []Site
-	plain           bool
-	pass            int
-	tables, watched map[string]bool
-	means           map[*local]expr // the expression that a variable which never changes was set to
-	changed         map[*local]bool
-	callbacks       map[*funcExpr]bool // functions that a library registers
+	sites          []Site
+	plain          bool
+	pass           int
+	tables, others []string        // the watched tables: those with functions, and the rest
+	means          map[*local]expr // the expression that a variable which never changes was set to
+	changed        map[*local]bool
+	callbacks      map[*funcExpr]bool // functions that a library registers
+}
+
+func (in *inspector) hasFunctions(table string) bool { return slices.Contains(in.tables, table) }
+
+func (in *inspector) watches(table string) bool {
+	return in.hasFunctions(table) || slices.Contains(in.others, table)
 }
 
 // resolve replaces a variable that never changes by the expression that it stands for.
@@ -85,12 +87,12 @@ func (in *inspector) resolve(e expr) expr {
 func (in *inspector) escapes(e expr) bool {
 	switch e := in.resolve(e).(type) {
 	case *globalExpr:
-		return in.watched[e.name]
+		return in.watches(e.name)
 	case *funcExpr:
 		return in.callbacks[e]
 	}
 	table, key := in.element(e)
-	if k, ok := key.(*constExpr); ok && in.tables[table] {
+	if k, ok := key.(*constExpr); ok && in.hasFunctions(table) {
 		name, _ := k.v.Str()
 		return name == "call" || name == "pcall" || name == "register_function"
 	}
@@ -147,7 +149,7 @@ func (in *inspector) stat(s interface{}) {
 			}
 			in.means[s.vars[i]] = val
 			// local call = redis.call: the uses of the variable are followed instead.
-			if table, _ := in.element(val); !in.tables[table] || !in.escapes(val) || in.changed[s.vars[i]] {
+			if table, _ := in.element(val); !in.hasFunctions(table) || !in.escapes(val) || in.changed[s.vars[i]] {
 				in.expr(val)
 			}
 		}
@@ -163,11 +165,11 @@ func (in *inspector) stat(s interface{}) {
 			case *upvalExpr:
 				in.changed[t.v] = true
 			case *globalExpr:
-				if in.watched[t.name] {
+				if in.watches(t.name) {
 					in.plain = false
 				}
 			case *indexExpr:
-				if g, ok := in.resolve(t.obj).(*globalExpr); ok && in.watched[g.name] {
+				if g, ok := in.resolve(t.obj).(*globalExpr); ok && in.watches(g.name) {
 					in.plain = false
 				}
 				in.expr(t.obj)
@@ -200,7 +202,7 @@ func (in *inspector) stat(s interface{}) {
 		// for i, key in ipairs(KEYS)
 		if c, ok := s.vals[0].(*callExpr); ok && len(s.vals) == 1 && len(c.args) == 1 && len(s.vars) > 1 {
 			if f, ok := c.fn.(*globalExpr); ok && (f.name == "ipairs" || f.name == "pairs") {
-				if g, ok := in.resolve(c.args[0]).(*globalExpr); ok && in.watched[g.name] && !in.tables[g.name] {
+				if g, ok := in.resolve(c.args[0]).(*globalExpr); ok && in.watches(g.name) && !in.hasFunctions(g.name) {
 					in.means[s.vars[1]] = &indexExpr{obj: g, key: &constExpr{}}
 					in.block(s.body)
 					return
@@ -217,7 +219,7 @@ func (in *inspector) stat(s interface{}) {
 func (in *inspector) expr(e expr) {
 	switch e := e.(type) {
 	case *globalExpr:
-		if in.watched[e.name] || opensGlobals(e.name) {
+		if in.watches(e.name) || opensGlobals(e.name) {
 			in.plain = false // it is passed on, and can no longer be followed
 		}
 	case *localExpr, *upvalExpr:
@@ -225,9 +227,9 @@ func (in *inspector) expr(e expr) {
 			in.plain = false
 		}
 	case *indexExpr:
-		if g, ok := in.resolve(e.obj).(*globalExpr); !ok || !in.watched[g.name] {
+		if g, ok := in.resolve(e.obj).(*globalExpr); !ok || !in.watches(g.name) {
 			in.expr(e.obj)
-		} else if in.tables[g.name] {
+		} else if in.hasFunctions(g.name) {
 			if _, ok := e.key.(*constExpr); !ok || in.escapes(e) {
 				in.plain = false
 			}
@@ -236,7 +238,7 @@ func (in *inspector) expr(e expr) {
 	case *callExpr:
 		in.call(e)
 	case *unaryExpr:
-		if g, ok := in.resolve(e.e).(*globalExpr); e.op != "#" || !ok || !in.watched[g.name] || in.tables[g.name] {
+		if g, ok := in.resolve(e.e).(*globalExpr); e.op != "#" || !ok || !in.watches(g.name) || in.hasFunctions(g.name) {
 			in.expr(e.e)
 		}
 	case *binaryExpr:
@@ -304,10 +306,10 @@ func only(list []expr) expr {
 
 func (in *inspector) call(c *callExpr) {
 	table, key := in.element(c.fn)
-	if !in.tables[table] || c.method != "" {
+	if !in.hasFunctions(table) || c.method != "" {
 		in.expr(c.fn)
 		if g, ok := c.fn.(*globalExpr); ok && g.name == "unpack" && len(c.args) > 0 {
-			if t, ok := in.resolve(c.args[0]).(*globalExpr); ok && in.watched[t.name] && !in.tables[t.name] {
+			if t, ok := in.resolve(c.args[0]).(*globalExpr); ok && in.watches(t.name) && !in.hasFunctions(t.name) {
 				in.exprs(c.args[1:])
 				return
 			}

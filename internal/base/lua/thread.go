@@ -44,6 +44,8 @@ type State struct {
 	why  atomic.Pointer[Error]
 	ask  atomic.Pointer[func()]
 	mem  memory
+
+	stock stock
 }
 
 // Thread is a thread of execution: the main one, or a coroutine.
@@ -146,11 +148,13 @@ func (st *State) newHolder(held []Value, f GoFunc) Value {
 	return functionValue(fn)
 }
 
-// Load compiles a chunk. source is its name in errors: a file after @, else the text
-// itself.
-func (st *State) Load(src, source string) (*Proto, error) { return st.compile(src, source, nil) }
+// Compile compiles a chunk. source is its name in errors: a file after @, else the text itself.
+func Compile(src, source string) (*Proto, error) { return compile(src, source, func() {}, nil) }
 
-func (st *State) compile(src, source string, w *watch) (p *Proto, err error) {
+// Load is Compile for a script that runs in st, and can be stopped meanwhile.
+func (st *State) Load(src, source string) (*Proto, error) { return compile(src, source, st.check, nil) }
+
+func compile(src, source string, pass func(), w *watch) (p *Proto, err error) {
 	defer func() {
 		switch e := recover().(type) {
 		case nil:
@@ -161,7 +165,10 @@ func (st *State) compile(src, source string, w *watch) (p *Proto, err error) {
 		}
 	}()
 	chunk := chunkName(source)
-	return generate(parseWatched(src, chunk, st.check, w), chunk), nil
+	tree := parseWatched(src, chunk, pass, w)
+	p = generate(tree, chunk)
+	p.prologue = prologueOf(tree, p)
+	return p, nil
 }
 
 // New returns a function that runs a compiled chunk. States may share chunks.
@@ -247,6 +254,10 @@ func (t *Thread) Call(f Value, args ...Value) (results []Value, err error) {
 			results, err = nil, e
 		}
 	}()
+	if fn := f.Function(); fn != nil && fn.proto != nil && fn.proto.prologue.functions >= leastPrologue {
+		t.st.stock.fill(fn.proto)
+		defer func() { t.st.stock = stock{} }()
+	}
 	results = t.call(f, args)
 	if m := &t.st.mem; t.cur == &t.base && (m.used > m.clean+tidy || m.used < m.clean) {
 		// Unused registers and frames would keep what the script has created in memory.

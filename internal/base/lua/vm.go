@@ -64,7 +64,7 @@ reload:
 		case opSetUp:
 			*fn.up[i.d()] = r[i.a()]
 		case opCell:
-			c := new(Value)
+			c := st.stock.newCell(fn.proto)
 			*c = r[i.a()]
 			r[i.a()] = Value{unsafe.Pointer(c), kindCell}
 			st.grow(cellSize)
@@ -471,25 +471,7 @@ reload:
 		case opClosure:
 			p := fn.proto.protos[i.d()]
 			st.grow(functionSize + 8*len(p.upvals))
-			var f *Function
-			switch n := len(p.upvals); n {
-			case 1: // a single allocation for both
-				x := new(struct {
-					f  Function
-					up [1]*Value
-				})
-				f = &x.f
-				f.up = x.up[:]
-			case 2:
-				x := new(struct {
-					f  Function
-					up [2]*Value
-				})
-				f = &x.f
-				f.up = x.up[:]
-			default:
-				f = &Function{up: make([]*Value, n)}
-			}
+			f := st.stock.newClosure(fn.proto, len(p.upvals))
 			f.proto, f.env, f.id = p, fn.env, st.newID()
 			if len(p.upvals) > 0 {
 				for j, u := range p.upvals {

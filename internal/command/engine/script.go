@@ -260,7 +260,7 @@ func (r *Script) plan(spec *command.Spec) {
 	first, last, _, simple := spec.KeyRange(len(c.Argv))
 	if simple && first == last && first < len(c.Argv) && r.s.e.Store.PinChanges() == 0 {
 		key := c.Argv[first]
-		for _, k := range r.keys[:min(len(r.keys), 4)] {
+		for _, k := range r.keys[:min(len(r.keys), 16)] {
 			if own := r.argv[k.Arg]; len(own) == len(key) && unsafe.SliceData(own) == unsafe.SliceData(key) {
 				k.Arg = first
 				c.Keys = append(c.Keys[:0], k)

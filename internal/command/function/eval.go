@@ -120,7 +120,7 @@ func (l *Libraries) compile(body []byte, name string) *code {
 		}
 		src = src[len(first):] // the line stays, empty, so that line numbers are right
 	}
-	p, err := lua.NewState().Load(src, "@user_script")
+	p, err := lua.Compile(src, "@user_script")
 	if err != nil {
 		k.err = "ERR Error compiling script (new function): " + oneLine(err.Error())
 		return k

@@ -23,7 +23,7 @@ func (l *Libraries) prepare(lib *Library) error {
 	for end < len(src) && src[end] != '\n' {
 		end++
 	}
-	p, err := lua.NewState().Load(src[end:], "@user_function")
+	p, err := lua.Compile(src[end:], "@user_function")
 	if err != nil {
 		return errors.New("Error compiling function: " + oneLine(err.Error()))
 	}
