@@ -47,6 +47,11 @@ func (w *Writer) Int(n int64)         { w.Buf = AppendHeader(w.Buf, Integer, n) 
 func (w *Writer) Bulk(b []byte)       { w.Buf = AppendBulk(w.Buf, b) }
 func (w *Writer) BulkString(s string) { w.Buf = AppendBulkString(w.Buf, s) }
 
+// IntText appends an integer that is already in decimal.
+func (w *Writer) IntText(digits []byte) {
+	w.Buf = append(append(append(w.Buf, byte(Integer)), digits...), '\r', '\n')
+}
+
 // BulkInt appends n as a bulk string of digits.
 func (w *Writer) BulkInt(n int64) { w.Buf = AppendBulkInt(w.Buf, n) }
 

@@ -460,6 +460,9 @@ func (o *Obj) Splice(off, del, ins int) []byte {
 // Reset replaces the layout and the inline value. It frees the memory that the old
 // layout owned, and the new value is n bytes of undefined content. The expiry stays.
 func (o *Obj) Reset(id LayoutID, n int) []byte {
+	if o.sameShape(id, n) {
+		return o.rec[o.valOff:len(o.rec):len(o.rec)]
+	}
 	o.release(o.db.st.lazyDelete.Load())
 	o.SetLayout(id)
 	o.reshape(o.ExpireAt(), n, false, 0)
@@ -476,6 +479,9 @@ func (o *Obj) Recode(id LayoutID, n int) []byte {
 
 // ResetExpire is Reset with another expiry, in one move of the record.
 func (o *Obj) ResetExpire(id LayoutID, n int, at int64) []byte {
+	if at == 0 && o.rec[offFlags]&flagExpire == 0 && o.sameShape(id, n) {
+		return o.rec[o.valOff:len(o.rec):len(o.rec)]
+	}
 	o.release(o.db.st.lazyDelete.Load())
 	o.SetLayout(id)
 	was := o.ExpireAt()
@@ -524,3 +530,8 @@ func (o *Obj) release(background bool) {
 }
 
 func trailingZeros(w uint64) int { return bits.TrailingZeros64(w) }
+
+// sameShape reports whether a new string of n bytes only has to be written over the present one.
+func (o *Obj) sameShape(id LayoutID, n int) bool {
+	return len(o.rec)-int(o.valOff) == n && o.Layout() == id && id.Type() == String && o.rec[offFlags]&(flagApart|flagReading) == 0
+}

@@ -781,7 +781,7 @@ func incrBy(c *command.Ctx, delta int64) {
 		copy(c.Create(1, o, store.Int, len(text)), text)
 	}
 	c.Changed(1, "incrby")
-	c.Int(n)
+	c.IntText(text)
 }
 
 func incrbyfloat(c *command.Ctx) {
