@@ -241,9 +241,7 @@ func (r *recorder) add(buf []byte, from int, cmds []byte, db int, end int64) []b
 	for len(cmds) > 0 {
 		n := len(cmds)
 		if !transaction {
-			if first, err := nextRecord(cmds); err == nil {
-				n = first
-			}
+			n = commandLen(cmds)
 		}
 		size := len(buf) - from + n
 		buf, cmds = append(buf, cmds[:n]...), cmds[n:]

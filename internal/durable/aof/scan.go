@@ -106,6 +106,27 @@ func nextRecord(p []byte) (n int, err error) {
 	return at, nil
 }
 
+// commandLen is nextRecord for commands that this server has encoded or parsed. It runs under the lock of the
+// change log, so it checks no more than it must to stay within p. If p has no whole command, it returns len(p).
+func commandLen(p []byte) int {
+	if p[0] != '*' {
+		return len(p)
+	}
+	at, end := uint(0), uint(len(p))
+	for left := uint(1); left > 0 && at < end; left-- {
+		header, n := at == 0, uint(0)
+		for at++; at < end && p[at] != '\r'; at++ {
+			n = min(n*10+uint(p[at]-'0'), end)
+		}
+		if at += 2; header {
+			left += n
+		} else {
+			at += n + 2
+		}
+	}
+	return int(min(at, end))
+}
+
 // number reads the number after the byte at offset at, and returns where the next line
 // begins.
 func number(p []byte, at int, limit int64) (v int64, next int, err error) {
