@@ -94,12 +94,16 @@ func (f *freezes) isMoving(keys []command.Key) bool {
 // number. The caller holds the slot's lock.
 func (e *Engine) FlushSlot(slot uint16) (n int) {
 	var changes []command.Change
+	logged, observed := e.logOn.Load(), e.interest.Load() != 0
 	for i := range e.Store.DBs() {
 		var effects []byte
 		n += e.Store.DB(i).ClearSlot(slot, func(o *store.Obj) {
-			key := append([]byte(nil), o.Key()...)
-			effects = resp.AppendCommand(effects, []byte("DEL"), key)
-			changes = append(changes, command.Change{DB: i, Slot: slot, Key: key, Event: "del"})
+			if logged {
+				effects = resp.AppendCommand(effects, []byte("DEL"), o.Key())
+			}
+			if observed {
+				changes = append(changes, command.Change{DB: i, Slot: slot, Key: append([]byte(nil), o.Key()...), Event: "del"})
+			}
 		})
 		if len(effects) > 0 {
 			e.Propagate(i, effects)

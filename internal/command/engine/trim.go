@@ -46,9 +46,10 @@ func (s *Session) Trim(slots *SlotSet, ok func(slot uint16) bool) {
 }
 
 const (
-	trimStepKeys = 64
-	trimTurn     = time.Millisecond // for how long a trim keeps a lock
-	trimWindow   = 256 << 10        // bytes of DELs after which a trim waits for the replicas
+	trimStepKeys  = 64
+	trimWholeSlot = 512              // so many keys are deleted in one step, which saves removing each from the index
+	trimTurn      = time.Millisecond // for how long a trim keeps a lock
+	trimWindow    = 256 << 10        // bytes of DELs after which a trim waits for the replicas
 	// trimPatience is how long it waits for them at a time, and trimPacedTime for how long it does so at all.
 	// After that it goes on at full speed, because a failover of this node waits for the trim.
 	trimPatience  = 5 * time.Second
@@ -134,16 +135,25 @@ func (t *trimmer) step(slot uint16, pos uint64) (next uint64) {
 		i++
 	}
 	t.effects, t.names, t.changes = t.effects[:0], t.names[:0], t.changes[:0]
-	next = e.Store.DB(i).ScanSlot(slot, pos, trimStepKeys, func(o *store.Obj) {
+	note := func(o *store.Obj) {
 		start := len(t.names)
 		t.names = append(t.names, o.Key()...)
 		t.changes = append(t.changes, command.Change{DB: i, Slot: slot, Key: t.names[start:]})
-		o.DB().DeleteIn(o, true)
-	})
+	}
+	if db := e.Store.DB(i); db.SlotLen(slot) <= trimWholeSlot {
+		db.ClearSlot(slot, note)
+	} else {
+		next = db.ScanSlot(slot, pos, trimStepKeys, func(o *store.Obj) {
+			note(o)
+			db.DeleteIn(o, true)
+		})
+	}
 	for k := range t.changes {
 		key := t.changes[k].Key
 		t.effects = resp.AppendCommand(t.effects, []byte("DEL"), key)
-		e.Watches.Touch(i, key, "del")
+		if e.interest.Load()&interestWatch != 0 {
+			e.Watches.Touch(i, key, "del")
+		}
 		if e.interest.Load()&interestTracking != 0 {
 			key = bytes.Clone(key) // a message may be held back
 			if e.Tracking.TellReaders(nil, key); e.Tracking.Broadcasts() {

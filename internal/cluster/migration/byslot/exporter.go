@@ -27,7 +27,7 @@ type exporter struct {
 	slots   *Slots
 	ctx     context.Context
 	cancel  context.CancelFunc
-	kick    chan struct{} // capacity 1: there is something in todo, or the job is over
+	kick    chan struct{} // capacity 1: there is something in todo, or the state has changed
 	ended   chan struct{} // closed when the job is in the log
 	brake   brake
 	recs    records
@@ -98,8 +98,9 @@ func (m *Mover) newExporter(j Job) *exporter {
 // goroutine. Any goroutine may call it, without holding locks.
 func (x *exporter) step(ev Event) {
 	x.m.mu.Lock()
+	before := x.x.State
 	acts := x.x.Step(x.m.now(), ev)
-	over := x.x.State.Final()
+	over, advanced := x.x.State.Final(), x.x.State != before
 	conn := x.conn
 	thaw := false
 	revoke := ""
@@ -123,7 +124,7 @@ func (x *exporter) step(ev Event) {
 	case thaw:
 		x.brake.resume()
 	}
-	if len(acts) == 0 {
+	if len(acts) == 0 && !advanced {
 		return
 	}
 	if over {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/data/store"
 )
 
 // Slots is a set of slots.
@@ -64,15 +63,18 @@ func (s *Slots) Common(o *Slots) int {
 
 // Ranges visits the runs of consecutive slots in ascending order.
 func (s *Slots) Ranges(visit func(first, last int)) {
-	for slot := 0; slot < store.Slots; slot++ {
-		if !s.Has(slot) {
-			continue
+	first, end := 0, 0 // of the run so far
+	s.Each(func(slot int) {
+		if slot != end {
+			if end > first {
+				visit(first, end-1)
+			}
+			first = slot
 		}
-		first := slot
-		for slot+1 < store.Slots && s.Has(slot+1) {
-			slot++
-		}
-		visit(first, slot)
+		end = slot + 1
+	})
+	if end > first {
+		visit(first, end-1)
 	}
 }
 
