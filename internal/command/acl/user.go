@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -46,13 +47,15 @@ func fields(s string) []string {
 
 // tabbedSelector is one selector with tabs between its rules, as User.rules writes it: no
 // later rule begins another, and the last one is about commands.
-var tabbedSelector = regexp.MustCompile(`^\([^\t]*(\t[^(\t][^\t]*)*\t[+-][^\t]*\)$`)
+var tabbedSelector = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\([^\t]*(\t[^(\t][^\t]*)*\t[+-][^\t]*\)$`)
+})
 
 // splitLine splits a user line, or its rules, into words. A tabbedSelector stays one word,
 // so that a rule in it may end in a parenthesis.
 func splitLine(line string) (words []string) {
 	for part := range strings.SplitSeq(strings.Trim(line, spaces), " ") {
-		if tabbedSelector.MatchString(part) {
+		if tabbedSelector().MatchString(part) {
 			words = append(words, part)
 		} else {
 			words = append(words, fields(part)...)

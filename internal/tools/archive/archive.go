@@ -20,6 +20,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"filippo.io/age"
 	"github.com/spf13/pflag"
@@ -80,13 +81,15 @@ func Open(where string, o Options) (a *Archive, err error) {
 }
 
 // privateKey matches what is, or looks like a part of, a private key of age or in PEM.
-var privateKey = regexp.MustCompile(`(?i:AGE-SECRET|AGE-PLUGIN|PRIVATE KEY)|[A-Z0-9]{50}`)
+var privateKey = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i:AGE-SECRET|AGE-PLUGIN|PRIVATE KEY)|[A-Z0-9]{50}`)
+})
 
 // readIdentities reads a file with private keys. Its errors never quote a key.
 func readIdentities(path string) ([]age.Identity, error) {
 	content, err := os.ReadFile(path)
 	switch {
-	case err != nil && privateKey.MatchString(path):
+	case err != nil && privateKey().MatchString(path):
 		return nil, errors.New("this looks like a private key; give the name of a file that holds the key")
 	case err != nil:
 		return nil, err
@@ -102,11 +105,11 @@ func (a *Archive) addRecipients(text string) error {
 	if !strings.HasPrefix(text, "age1") {
 		if content, err := os.ReadFile(text); err == nil {
 			text = string(content)
-		} else if !privateKey.MatchString(text) {
+		} else if !privateKey().MatchString(text) {
 			return err
 		}
 	}
-	if privateKey.MatchString(text) {
+	if privateKey().MatchString(text) {
 		return errors.New("this is a private key; give the public key, which begins with age1")
 	}
 	//lint:ignore SA1019 Existing X25519 keys must keep working, beside post-quantum ones.

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
@@ -25,10 +26,12 @@ func Libraries(ask indexcopy.Ask) (map[string]string, error) {
 }
 
 // registration finds the functions that a library registers in the usual way. Only loading it shows any others.
-var registration = regexp.MustCompile(`(?m)^(?:redis|server)\.register_function[\s({]+(?:function_name\s*=\s*)?['"](\w+)['"]\s*,`)
+var registration = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^(?:redis|server)\.register_function[\s({]+(?:function_name\s*=\s*)?['"](\w+)['"]\s*,`)
+})
 
 func functionsOf(source string) (names []string) {
-	for _, match := range registration.FindAllStringSubmatch(source, -1) {
+	for _, match := range registration().FindAllStringSubmatch(source, -1) {
 		names = append(names, strings.ToLower(match[1]))
 	}
 	return names
