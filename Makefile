@@ -294,12 +294,17 @@ $(BIN)/bench: FORCE
 	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
 $(BIN)/bench-search: FORCE
 	CGO_ENABLED=0 $(GO) build -C test/bench/search -trimpath -o $(CURDIR)/$@ .
+$(BIN)/bench-asynq: FORCE
+	CGO_ENABLED=0 $(GO) build -C test/apps -trimpath -o $(CURDIR)/$@ ./asynqjobs
+test/apps/node/node_modules:
+	cd test/apps/node && npm ci --ignore-scripts --no-audit --no-fund
+JOB_LOADS := $(BIN)/bench-asynq test/apps/node/node_modules
 
-results: $(BENCH_NEEDS) $(if $(findstring search,$(or $(ONLY),search)),$(BIN)/bench-search)
+results: $(BENCH_NEEDS) $(if $(findstring jobs,$(or $(ONLY),jobs)),$(JOB_LOADS)) $(if $(findstring search,$(or $(ONLY),search)),$(BIN)/bench-search)
 results: ## on an idle machine: measure, and write performance.md and the README's results; needs PEERS=dir; ONLY=cpu,sync selects, TRIAL=1 only tries
 	$(call RUN_BENCH,results) $(if $(ONLY),--only $(ONLY)) $(if $(TRIAL),--quick)
 
-bench-part: $(BENCH_NEEDS) $(if $(filter search,$(PART)),$(BIN)/bench-search) ## print one part of the results, such as PART=cpu; ARGS=--help lists its flags
+bench-part: $(BENCH_NEEDS) $(if $(filter jobs,$(PART)),$(JOB_LOADS)) $(if $(filter search,$(PART)),$(BIN)/bench-search) ## print one part of the results, such as PART=cpu; ARGS=--help lists its flags
 	$(call RUN_BENCH,$(PART))
 
 $(DIAGNOSTICS): $(BENCH_NEEDS)
@@ -312,10 +317,11 @@ bench-locks: ## for how long GET and SET hold locks that all cores share
 # Go's compiler reads cmd/skein/default.pgo. An old one does no harm; it only helps less. A profile names the
 # binary's path, so that runs as a copy.
 .PHONY: pgo
-pgo: build tools $(BIN)/bench ## renew the profile that guides the compiler, from all rows of the cpu benchmark
-	d=$$(mktemp -d) && trap 'rm -r "$$d"' EXIT && cp $(BIN)/skein $$d && \
-		SKEIN_CPU_PROFILE=$$d/cpu.prof $(BIN)/bench cpu --rows . --alone --skein $$d/skein --rounds 1 --keys 1000000 --requests 1000000 && \
-		cp $$d/cpu.prof cmd/skein/default.pgo
+pgo: $(BENCH_NEEDS) $(JOB_LOADS) ## renew the profile that guides the compiler, from the benchmarks cpu and jobs
+	d=$$(mktemp -d) && trap 'rm -r "$$d"' EXIT && cp $(or $(SKEIN),$(BIN)/skein) $$d/skein && \
+		SKEIN_CPU_PROFILE=$$d/cpu.prof $(BIN)/bench cpu --rows . --alone --skein $$d/skein --rounds 1 --keys 1000000 --requests 500000 && \
+		SKEIN_CPU_PROFILE=$$d/jobs.prof $(BIN)/bench jobs --alone --skein $$d/skein --rounds 1 --jobs 30000 && \
+		$(GO) tool pprof -proto -output cmd/skein/default.pgo $$d/cpu.prof $$d/jobs.prof
 
 .PHONY: release
 release: ## dist/: binaries for Linux and macOS, and their checksums; VERSION=1.2.3 names them, else the tag does

@@ -9,9 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -123,33 +121,6 @@ func runTool(argv ...string) (j job) {
 	j.seconds = time.Since(began).Seconds()
 	j.cpuSeconds = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
 	return j
-}
-
-// p99During returns the p99 latency in ms of a client that sends GET and SET by turns while work
-// runs, with a pause of a millisecond after each reply.
-func p99During(c rig.Cluster, keys int, value func() string, work func()) float64 {
-	var latencies []time.Duration
-	var stop atomic.Bool
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		for i := 0; err == nil && !stop.Load(); i++ {
-			args := []string{"GET", "key:" + itoa(rand.IntN(keys))}
-			if i%2 == 0 {
-				args = []string{"SET", args[1], value()}
-			}
-			began := time.Now()
-			_, err = c.Primaries[c.Shard(args[1])].Try(args...)
-			latencies = append(latencies, time.Since(began))
-			time.Sleep(time.Millisecond)
-		}
-		done <- err
-	}()
-	work()
-	stop.Store(true)
-	rig.Check(<-done)
-	slices.Sort(latencies)
-	return latencies[len(latencies)*99/100].Seconds() * 1000
 }
 
 // loadTogether starts a node from each folder's dump.rdb at the same time.

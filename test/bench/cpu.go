@@ -164,7 +164,7 @@ func (op operation) label() string {
 }
 
 // publishedOperations selects the rows for the page of results.
-const publishedOperations = `^[GS]ET(| of 100 kB)(|, unpipelined)$|^(MGET|INCR|HSET|LPUSH|LRANGE|SADD|ZADD|PFADD|XADD|PUBLISH)|limiter|remainders`
+const publishedOperations = `^PING$|^[GS]ET(| of 100 kB)(|, unpipelined)$|^(MGET|INCR|HSET|LPUSH|LRANGE|SADD|ZADD|PFADD|XADD|PUBLISH)|limiter|remainders`
 
 // cpu measures the time that each server's process runs, so the speed of the client does not matter.
 func cpu(r *rig.Rig) {
@@ -194,11 +194,14 @@ func cpu(r *rig.Rig) {
 	})
 	run := func(s filled, op operation) float64 { return s.run(op, max(*requests*op.share/1000, 1)) }
 	rig.Caption("%v keys with values of %v bytes, 50 connections and pipelines of 16; median of %v rounds.", *keys, *size, *rounds)
-	r.Comparison("µs per command")
-	for _, op := range ops {
-		rig.Lower(op.label(), rig.ByTurns(*rounds, servers, func(s filled) float64 { return run(s, op) }))
-	}
+	r.Comparison("µs per command", "Kernel's share of Skein's time")
 	skein := servers[0]
+	for _, op := range ops {
+		kernel, user := skein.Info("used_cpu_sys"), skein.Info("used_cpu_user")
+		micros := rig.ByTurns(*rounds, servers, func(s filled) float64 { return run(s, op) })
+		kernel, user = skein.Info("used_cpu_sys")-kernel, skein.Info("used_cpu_user")-user
+		rig.Lower(op.label(), micros, fmt.Sprintf("%.0f %%", 100*kernel/(kernel+user)))
+	}
 	if r.Profile {
 		rig.Header(ownColumns(rig.SharesHeader)...)
 		for _, op := range ops {

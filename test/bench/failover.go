@@ -61,7 +61,7 @@ func largeCluster(r *rig.Rig) {
 	if *freezes < 0 || *freezes > *shards {
 		rig.Check(errors.New("--freezes must be between 0 and --shards"))
 	}
-	var percent, resident []float64
+	var percent, resident, private []float64
 	var outages [][]float64
 	for _, p := range r.Programs() {
 		c := r.StartCluster(p, *shards, 1, "--cluster-node-timeout", itoa(*timeout))
@@ -77,6 +77,7 @@ func largeCluster(r *rig.Rig) {
 		time.Sleep(*window)
 		percent = append(percent, 100*(mean((*rig.Server).CPUNanos)-before)/float64(time.Since(began)))
 		resident = append(resident, mean((*rig.Server).Resident)/megabyte)
+		private = append(private, mean((*rig.Server).ResidentData)/megabyte)
 		var times []float64
 		for _, shard := range rand.Perm(*shards)[:*freezes] {
 			times = append(times, outage(c, shard, syscall.SIGSTOP))
@@ -92,6 +93,7 @@ func largeCluster(r *rig.Rig) {
 	r.Comparison(itoa(2**shards) + " nodes")
 	rig.Lower("Idle node, % of a core", percent)
 	rig.Lower("Idle node, resident MB", resident)
+	rig.Lower("Idle node, private MB", private)
 	if *freezes == 0 {
 		return
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os/exec"
 	"path/filepath"
@@ -34,16 +35,46 @@ func locks(r *rig.Rig) {
 			tracker.Close()
 			replica.Kill()
 			s.Shutdown()
-			held := 0.0
-			for _, f := range topFunctions(cpu, `-show=changelog\.\(\*Log\)`, `-ignore=Mutex\)\.(lockSlow|unlockSlow)`) {
-				held += f.percent
-			}
 			var longest []string
 			for _, f := range topFunctions(waits, `-hide=^(internal/)?(sync|runtime)\.|\(\*lock\)`, "-nodecount=3") {
 				longest = append(longest, fmt.Sprintf("`%s` %.0f %%", f.name, f.percent))
 			}
-			rig.Row(command[:3], itoa(row.pipeline), fmt.Sprintf("%.1f %%", held), strings.Join(longest, ", "))
+			rig.Row(command[:3], itoa(row.pipeline), fmt.Sprintf("%.1f %%", underLogLock(cpu)), strings.Join(longest, ", "))
 		}
+	}
+}
+
+// underLogLock returns the percentage of a CPU profile that is in the methods of the change log, without the waits
+// for its lock and for the file.
+func underLogLock(profile string) (percent float64) {
+	for _, f := range topFunctions(profile, `-show=changelog\.\(\*Log\)`, `-ignore=Mutex\)\.(lockSlow|unlockSlow)|AOF\)\.Sendable`) {
+		percent += f.percent
+	}
+	return percent
+}
+
+// logLock measures the parts of a write that only one core can do at a time.
+func logLock(r *rig.Rig) {
+	requests := r.Flags.Int("requests", 6_000_000, "requests of the pipelined row; the other has a tenth")
+	r.Parse("--requests=300000")
+	rig.Caption("Shares of the CPU profile of a primary with an append-only file and a replica, while 50 connections set 1,000,000 keys to values of 64 bytes.")
+	rig.Header("", "% under the change log's lock", "Cores that saturate it", "% writing the file")
+	primaryCores := r.ServerCores
+	for _, row := range []struct{ pipeline, requests int }{{1, *requests / 10}, {16, *requests}} {
+		profile := filepath.Join(r.Dir, "cpu.prof")
+		r.ServerCores = primaryCores
+		s := r.Start(r.Skein.Under("env", "SKEIN_CPU_PROFILE="+profile), "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0")
+		r.ServerCores = r.ClientCores
+		replica := r.Start(r.Skein, "--replicaof", "127.0.0.1", s.Port)
+		replica.AwaitText("master_link_status:up", "INFO", "replication")
+		s.Benchmark("-n", itoa(row.requests), "-r", "1000000", "-c", "50", "-P", itoa(row.pipeline), "-q", "SET", "key:__rand_int__", text(64))
+		replica.Kill()
+		s.Shutdown()
+		held, writing := underLogLock(profile), 0.0
+		for _, f := range topFunctions(profile, `-show=AOF\)\.write$`) {
+			writing += f.percent
+		}
+		rig.Figures(operation{name: "SET", pipeline: row.pipeline}.label(), held, math.Floor(100/held), writing)
 	}
 }
 

@@ -25,6 +25,7 @@ type benchmark struct {
 // parts have a place on the page of results, and run in this order.
 var parts = []benchmark{
 	{"cpu", "CPU time per command", cpu},
+	{"jobs", "CPU time per job of BullMQ and asynq", jobs},
 	{"memory", "bytes per key or element", memory},
 	{"connections", "bytes per connection", connections},
 	{"tails", "the slowest GETs while the server has other work", tails.Run},
@@ -37,6 +38,8 @@ var parts = []benchmark{
 	{"cores", "requests a second with all cores", cores},
 	{"tls", "CPU time of a GET over TLS, and of a handshake", overTLS},
 	{"load", "time to load a data set at the start", load},
+	{"big", "a start with 30 million keys, and the idle server afterwards", bigLoad},
+	{"log", "the share of a SET that runs under the change log's lock", logLock},
 	{"safe", "what cluster-safe-writes costs", safe},
 	{"rebalance", "time to give a new primary its share of the keys", rebalance},
 	{"proxy", "CPU time of a GET at the proxy port, beside nutcracker", proxy},

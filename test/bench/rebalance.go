@@ -12,31 +12,37 @@ import (
 func rebalance(r *rig.Rig) {
 	keys := r.Flags.Int("keys", 2_000_000, "keys in the cluster")
 	size := r.Flags.Int("size", 400, "bytes of a value")
+	rounds := r.Flags.Int("rounds", 3, "rounds, of which the median is taken")
 	r.ServerCores, r.ClientCores = "", ""
-	r.Parse("--keys=30000")
-	seconds := rig.Each(r.Programs(), func(p rig.Program) float64 {
+	r.Parse("--keys=30000", "--rounds=1")
+	p99 := map[string][]float64{}
+	seconds := rig.ByTurns(*rounds, r.Programs(), func(p rig.Program) float64 {
 		target, c := r.StartNode(p), r.StartCluster(p, 3, 0)
 		target.Meet(c.Nodes)
 		c.Nodes = append(c.Nodes, target)
 		defer c.Kill()
 		c.Fill(*keys, randomValues(*size))
 		c.AwaitLinks()
-		began := time.Now()
-		if p.Is("Redis") || p.Is("Valkey") {
-			migrateQuarters(p, c, target)
-		} else {
-			r.Client(r.Skein.Path(), "cluster", "rebalance", "--yes", c.Nodes[0].Addr())
-		}
-		took := time.Since(began)
+		var took time.Duration
+		p99[p.Name] = append(p99[p.Name], p99During(c, *keys, randomValues(*size), func() {
+			began := time.Now()
+			if p.Is("Redis") || p.Is("Valkey") {
+				migrateQuarters(p, c, target)
+			} else {
+				r.Client(r.Skein.Path(), "cluster", "rebalance", "--yes", c.Nodes[0].Addr())
+			}
+			took = time.Since(began)
+		}))
 		if moved := int(target.Do("DBSIZE").Int); moved < *keys*23/100 || moved > *keys*27/100 {
 			rig.Check(fmt.Errorf("%s has moved %d of %d keys, want a quarter", p.Name, moved, *keys))
 		}
 		return took.Seconds()
 	})
-	rig.Caption("Three primaries give a fourth its share of %v values of %v bytes, once, on all cores. "+
-		"Skein runs `skein cluster rebalance`; the peers get their commands for atomic slot migration directly.", *keys, *size)
-	r.Comparison("Seconds")
-	rig.Lower("Adding a shard", seconds)
+	rig.Caption("Three primaries give a fourth its share of %v values of %v bytes, while a client sends `GET` and `SET`, on all cores; median of %v rounds. "+
+		"Skein runs `skein cluster rebalance`; the peers get their commands for atomic slot migration directly.", *keys, *size, *rounds)
+	r.Comparison("")
+	rig.Lower("Seconds", seconds)
+	rig.Lower("p99 ms during", rig.Each(r.Names(), func(name string) float64 { return rig.Median(p99[name]) }))
 }
 
 // migrateQuarters moves a quarter of each primary's slots. Redis imports from one source at a time.

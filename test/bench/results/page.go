@@ -132,21 +132,25 @@ func addRun(list, part, stamp string) (updated string) {
 	return updated
 }
 
-// behind lists the rows with a bold ratio, by section.
+// behind returns a table of the rows with a bold ratio.
 func behind(page string) string {
-	var items []string
+	table := "| Section | Measurement | Skein | Ratio |\n|---|---|---|---|"
 	for _, section := range strings.Split(page, "\n## ")[1:] {
-		var names []string
-		for _, row := range rows(section) {
-			if strings.Contains(strings.Join(row, ""), "**") {
-				names = append(names, row[0])
+		title, _, _ := strings.Cut(section, "\n")
+		for paragraph := range strings.SplitSeq(section, "\n\n") {
+			all := rows(paragraph)
+			for _, row := range all {
+				if i := slices.IndexFunc(row, func(cell string) bool { return strings.HasPrefix(cell, "**") }); i >= 0 {
+					name := row[0]
+					if unit := all[0][0]; unit != "" {
+						name += " (" + unit + ")"
+					}
+					table += "\n| " + strings.Join([]string{title, name, row[1], strings.Trim(row[i], "*")}, " | ") + " |"
+				}
 			}
 		}
-		if title, _, _ := strings.Cut(section, "\n"); names != nil {
-			items = append(items, "- **"+title+":** "+strings.Join(names, "; ")+".")
-		}
 	}
-	return cmp.Or(strings.Join(items, "\n"), "No measured row.")
+	return table
 }
 
 // headlineTable returns the README's rows for the parts that have been measured, and their runs.

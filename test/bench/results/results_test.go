@@ -45,7 +45,7 @@ func TestFailedPartKeepsItsTableAndDate(t *testing.T) {
 		}
 	}
 	page, readme, _ := files.read()
-	for mark, want := range map[string]string{"load": slow, "tails": fast, "behind": "- **Loading:** Full sync.",
+	for mark, want := range map[string]string{"load": slow, "tails": fast, "behind": "| Section | Measurement | Skein | Ratio |\n|---|---|---|---|\n| Loading | Full sync (ms) | 4 | 2.00 |",
 		"runs": "- Monday. Parts: load.\n- Friday. Parts: tails."} {
 		if got := block(page, mark); got != want {
 			t.Errorf("%s = %q, want %q", mark, got, want)

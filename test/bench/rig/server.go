@@ -64,6 +64,13 @@ func (s *Server) AwaitStart() {
 	})
 }
 
+// Reconnect returns the same server with another connection, for another goroutine.
+func (s Server) Reconnect() *Server {
+	s.conn = nil
+	s.AwaitStart()
+	return &s
+}
+
 // FreePort returns a port on which nobody listens. It is below the range that the kernel gives to
 // clients, of which a benchmark opens thousands.
 func FreePort() string {

@@ -37,7 +37,7 @@ type work struct {
 }
 
 var works = []work{
-	{"No other work", nil, 0},
+	{"GET without background work", nil, 0},
 	{"Writes of 1 MB", func(c *conn) error { return c.ask("SET", "big", million) }, 10 * time.Millisecond},
 	{"Reads of long lists", func(c *conn) error { return c.ask("LRANGE", "list", "0", "-1") }, 10 * time.Millisecond},
 	{"Replacing large sets", remake, 20 * time.Millisecond},
