@@ -114,7 +114,7 @@ const layers = `
 	netio: connlimit engine clock stats uring
 	acl: command config engine glob clock
 	admin: command compat config engine glob rdb store
-	observe: command compat config engine hotkeys journal mem stats store
+	observe: resp command compat config engine hotkeys journal mem stats store
 	function: command compat engine glob lua lualib rdb resp stats store
 
 	# The packages below internal/search share one rule, and may import each other.
@@ -172,7 +172,7 @@ const layers = `
 	# the parts of a server process
 	tlsconf: config stats
 	network: config netio tlsconf
-	web: acl model config connlimit dashboard health network nodelogin observe peers
+	web: client resp acl model config connlimit dashboard health network nodelogin observe peers
 	process: config connlimit logfmt netio
 	memlimit: command config engine evict mem clock netio stats store yield
 	confcheck: search/* acl clientcmd command config engine types
@@ -191,7 +191,7 @@ const layers = `
 	labtest: changelog clientcmd command config disk disk/disktest engine mem persist repl resp snapshot store testlimit types
 
 	# a user of servers, from outside
-	devcluster: model config hashslot mem dashboard client cmdline health terminal
+	devcluster: resp model config hashslot mem dashboard client cmdline health terminal
 
 	# nodes inside other programs, and the packages for those
 	embedded: confcheck config server

@@ -44,7 +44,7 @@ func (s *Server) newProxy() *proxy.Proxy {
 // atProxyPort reports whether a client needs the proxy. On a standalone server the proxy port is an ordinary one.
 func (s *Server) atProxyPort(nc *netio.Conn) bool {
 	port := int64(nc.LocalPort())
-	return s.proxy != nil && port != 0 && (port == s.Config.ProxyPort.Get() || port == s.Config.TLSProxyPort.Get())
+	return s.proxy != nil && (nc.WantsProxy() || port != 0 && (port == s.Config.ProxyPort.Get() || port == s.Config.TLSProxyPort.Get()))
 }
 
 // takesLinks is netio.Options.TakesLinks. If this node has a proxy port, the others probably have one too.

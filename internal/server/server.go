@@ -389,7 +389,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		}
 	}
 	if err := web.Serve(ctx, &s.wg, web.Options{Config: s.Config, Log: s.Log, ACL: s.acl, Observer: s.observer, Dialer: s.dialer, Protected: s.protected,
-		Budget: s.budget, Peers: s.peers, View: s.newestView}); err != nil {
+		Budget: s.budget, Peers: s.peers, View: s.newestView, Self: s.net, Embedded: s.env.Guest}); err != nil {
 		return err
 	}
 	if s.bus != nil {

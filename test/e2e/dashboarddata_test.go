@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -68,7 +69,7 @@ func TestDashboardActsAsItsUser(t *testing.T) {
 	c.Nodes[0].Must("CONFIG", "SET", "metrics-port", u.port)
 	u.want("dashboard-data yes", "data/login", object{"user": "ann", "password": "pw"})
 	c.Nodes[0].Must("CONFIG", "SET", "dashboard-data", "yes")
-	for _, path := range strings.Fields("user keys value analyze indexes search run complete") {
+	for _, path := range strings.Fields("user keys slots value analyze indexes search run complete") {
 		u.want("Log in", "data/"+path, nil)
 	}
 	u.await("WRONGPASS", "data/login", nil)
@@ -83,9 +84,82 @@ func TestDashboardActsAsItsUser(t *testing.T) {
 	u.want("HGETALL", "data/complete", object{"line": "HGETA"})
 	u.want("has no node", "data/run", object{"line": "PING", "node": "127.0.0.1:" + newRecorder(t, 0).port})
 	c.Nodes[1].Must("ACL", "SETUSER", "ann", "off")
-	u.want("WRONGPASS", "data/value", object{"id": []byte("open:{foo}")})
+	u.want("NOAUTH", "data/value", object{"id": []byte("open:{foo}")})
 	u.post("data/logout", nil)
 	u.want("Log in", "data/keys", nil)
+}
+
+// No node has a proxy port.
+func TestDashboardSeesOneServer(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0}, "--dashboard-data", "yes", "--cluster-node-timeout", "60000", "--cluster-databases", "4", "--search-timeout", "0")
+	a, b := c.Nodes[0], c.Nodes[1]
+	skeinCluster(t, false, "", "unshard", "--to", b.Addr(), a.Addr(), "1")
+	u := &dashboardUser{t: t, port: testport.Free(t)}
+	a.Must("CONFIG", "SET", "metrics-port", u.port)
+	u.logIn("default", "")
+	u.await(`"cluster":true`, "data/run", object{"line": "PING"})
+	run := func(db int, dialogue ...string) {
+		t.Helper()
+		for pair := range slices.Chunk(dialogue, 2) {
+			u.want(pair[1], "data/run", object{"db": db, "line": pair[0], "confirmed": true})
+		}
+	}
+	run(0, "MSET bar 1 foo 2", "OK", "DBSIZE", "(integer) 2", "CLUSTER INFO", "cluster_state", "GET foo", `"node":"`+b.Addr())
+	u.want("(integer) 1", "data/run", object{"line": "DBSIZE", "node": b.Addr()})
+	run(1, "FT.CREATE docs SCHEMA v VECTOR FLAT 6 TYPE FLOAT16 DIM 5 DISTANCE_METRIC L2", "OK", `HSET doc v "\x00\x3c\x00\xc0\x00\x38\x00\x00\x00\x00"`, "1",
+		"XGROUP CREATE jobs workers 0 MKSTREAM", "OK", "XADD jobs 1 a b", "1-0", "DBSIZE", "(integer) 2")
+	const vector = "[1, -2, 0.5, 0, … (5 dimensions)]"
+	u.want(`"docs"`, "data/indexes", object{"db": 1})
+	u.want(vector, "data/search", object{"db": 1, "index": []byte("docs")})
+	u.want(vector, "data/value", object{"db": 1, "id": []byte("doc")})
+	u.want(`"groups":[["workers","0","0","1","0-0"]]`, "data/value", object{"db": 1, "id": []byte("jobs")})
+	u.await(`"name":"jobs"`, "data/slots", object{"first": 0, "last": 16383})
+	run(1, "FLUSHDB", "OK", "EXISTS doc jobs", "(integer) 0")
+
+	b.Must("EVAL", "for i = 1, 5000 do redis.call('set', 'small:{foo}' .. i, 1) end return redis.call('setrange', 'large:{foo}', 2000000, 'x')", 1, "foo")
+	b.Must("CONFIG", "SET", "slowlog-log-slower-than", 0)
+	u.want(`"done":true,"prefixes":[{"name":"large:","keys":1,`, "data/analyze", object{"sample": 250, "depth": 1})
+	u.want("may be missing", "data/analyze", object{"sample": 10, "depth": 1})
+	u.want(`{"measured":5002,"denied":0,"largest":[{"id":"bGFyZ2U6e2Zvb30=","name":"large:{foo}"`, "data/slots", object{"first": 12182, "last": 12182})
+	u.want("small:", "data/keys", nil)
+	run(0, "STRLEN foo", "1")
+	if seen := fmt.Sprint(b.Must("LATENCY", "HOTKEYS"), b.Must("SLOWLOG", "GET", 128)); regexp.MustCompile(`small:\{foo\}\d|skein-dashboard`).MatchString(seen) || !strings.Contains(seen, "STRLEN") {
+		t.Errorf("want the typed command in the slow log, and none of the dashboard's own there or in the hot keys: %.2000s", seen)
+	}
+
+	// With this login, the node can neither watch the others nor forward to them.
+	for _, n := range c.Nodes {
+		n.Must("ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all")
+		n.Must("ACL", "SETUSER", "repl", "on", ">pw", "+psync", "+replconf", "+ping")
+		n.Must("CONFIG", "SET", "masteruser", "repl", "masterauth", "pw")
+	}
+	u.port = testport.Free(t)
+	a.Must("CONFIG", "SET", "metrics-port", u.port)
+	for _, n := range c.Nodes {
+		n.Must("ACL", "SETUSER", "default", "off")
+	}
+	u.logIn("ann", "pw")
+	u.await(`"keys":5003,`, "data/analyze", object{"sample": 250, "depth": 1})
+	run(0, "DBSIZE", "This covers only "+a.Addr())
+}
+
+func TestDashboardEndsPagesOfAReplacedToken(t *testing.T) {
+	t.Parallel()
+	n, u := standaloneDashboard(t)
+	n.Must("CONFIG", "SET", "metrics-token", "old")
+	r, _ := http.NewRequest("GET", fmt.Sprintf("http://127.0.0.1:%d/live", u.port), nil)
+	r.Header.Set("Authorization", "Bearer old")
+	live, err := (&http.Client{Timeout: proc.Patience}).Do(r)
+	if err != nil || live.StatusCode != http.StatusOK {
+		t.Fatal(live, err)
+	}
+	defer live.Body.Close()
+	n.Must("CONFIG", "SET", "metrics-token", "new", "slowlog-log-slower-than", 0)
+	n.Must("SET", "salary", 1)
+	if sent, err := io.ReadAll(live.Body); err != nil || bytes.Contains(sent, []byte("salary")) {
+		t.Errorf("the page was not closed in time: %v", err)
+	}
 }
 
 func standaloneDashboard(t *testing.T) (*proc.Node, *dashboardUser) {

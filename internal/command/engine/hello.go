@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -156,6 +157,9 @@ func helloRun(c *command.Ctx) {
 		return
 	}
 	if name != nil {
+		if dashboard := string(name) == resp.DashboardName; dashboard || s.Name() == resp.DashboardName {
+			c.NoTouch = dashboard
+		}
 		s.SetName(name)
 	}
 	s.out.Proto = proto

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/hotkeys"
 	"github.com/skeindb/skein/internal/command/monitor"
 
@@ -248,6 +249,12 @@ func raise(most *atomic.Int64, n int64) {
 // samples at random. Subcommands are left out, so that a tool which runs MEMORY USAGE or OBJECT FREQ
 // on many keys does not displace the keys that applications use.
 func (s *Session) sampleHot(cmds int) {
+	if s.ctx.NoTouch { // Origin is too slow to ask of every client
+		if _, name := s.Origin(); name == resp.DashboardName {
+			s.unsampled = 0
+			return
+		}
+	}
 	h := &s.e.Hot
 	every := h.Every()
 	step := min(every, hotkeys.MaxStep)

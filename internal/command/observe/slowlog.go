@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 )
@@ -169,7 +170,7 @@ func (r *Recorder) ThresholdMicros() int64 {
 
 // Add records a command that reached the threshold, without keeping argv.
 func (r *Recorder) Add(nowMs, micros int64, argv [][]byte, addr, name string) {
-	if limit := r.Config.SlowlogLogSlowerThan.Get(); limit >= 0 && micros >= limit {
+	if limit := r.Config.SlowlogLogSlowerThan.Get(); limit >= 0 && micros >= limit && name != resp.DashboardName {
 		if keep := int(r.Config.SlowlogMaxLen.Get()); keep > 0 {
 			r.Slow.Add(nowMs, micros, r.entry(argv), addr, name, keep)
 		}

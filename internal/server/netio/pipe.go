@@ -12,12 +12,23 @@ import (
 // Dial returns a new client connection that needs no socket: a program that has the server
 // in it talks to it through memory. Once the server stops it is refused. Inside is what
 // Conn.Inside will report.
-func (s *Server) Dial(inside bool) (net.Conn, error) {
+func (s *Server) Dial(inside bool) (net.Conn, error) { return s.dial(inside, false) }
+
+// DialProxy is Dial for an ordinary client whose Conn.WantsProxy is true.
+func (s *Server) DialProxy() (net.Conn, error) { return s.dial(false, true) }
+
+// WantsProxy reports whether the connection comes from DialProxy.
+func (c *Conn) WantsProxy() bool {
+	p, ok := c.raw.(*pipeEnd)
+	return ok && p.proxy
+}
+
+func (s *Server) dial(inside, proxy bool) (net.Conn, error) {
 	if s.ctx.Err() != nil {
 		return nil, pipeError("dial", syscall.ECONNREFUSED)
 	}
 	near, far := newPipe()
-	far.inside = inside
+	far.inside, far.proxy = inside, proxy
 	s.admit(far, nil)
 	return near, nil
 }
@@ -43,9 +54,9 @@ const pipeRoom = 64 << 10
 // pipeEnd is one end of a connection through memory. It behaves as a socket does: writes do
 // not wait for the reader while there is room, and what was written before Close is read.
 type pipeEnd struct {
-	in, out   *stream
-	read, wrt deadline
-	inside    bool
+	in, out       *stream
+	read, wrt     deadline
+	inside, proxy bool
 }
 
 // stream is one direction of a pipe. Its goroutines wait for any change.

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/peers"
@@ -45,6 +47,24 @@ func (s *server) ownAddr() string {
 		}
 	}
 	return net.JoinHostPort(host, strconv.FormatInt(port, 10))
+}
+
+// ownTable is health.Options.Table.
+func (s *server) ownTable() client.Table {
+	if s.Peers == nil {
+		return nil
+	}
+	conn, err := s.Self.Dial(true)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	v, err := client.New(conn).Ask(time.Second, "CLUSTER", "NODES")
+	if err != nil {
+		return nil
+	}
+	table, _ := client.ParseTable(v.Text())
+	return table
 }
 
 // ownLogin returns the user and password that the nodes of a cluster use with each other.

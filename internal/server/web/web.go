@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"sync"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/acl"
@@ -33,6 +35,12 @@ type Options struct {
 	View  func() *model.View
 	// Protected reports whether only clients on this machine may connect.
 	Protected func() bool
+	// Self connects to this node through memory.
+	Self interface {
+		Dial(inside bool) (net.Conn, error)
+		DialProxy() (net.Conn, error)
+	}
+	Embedded bool // the process and its environment belong to another program
 }
 
 // server is the HTTP server on the current port. Serve and then CONFIG SET use it, one at a time.
@@ -48,6 +56,7 @@ type server struct {
 func Serve(ctx context.Context, wg *sync.WaitGroup, o Options) error {
 	s := &server{Options: o, wg: wg}
 	s.Config.OnChange("metrics-port", func(_, _ string) error { return s.reopen(ctx) })
+	s.serveLauncher(ctx)
 	return s.reopen(ctx)
 }
 
@@ -72,13 +81,14 @@ func (s *server) reopen(ctx context.Context) error {
 	if s.Config.Port.Get() == 0 {
 		flags = "--tls"
 	}
-	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Flags: flags, Auth: s.ownLogin, LogIn: s.logIn, Dial: s.dial})
+	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Flags: flags, Auth: s.ownLogin, LogIn: s.logIn, Dial: s.dial,
+		Name: resp.DashboardName, Table: s.ownTable})
 	private := func() bool {
 		_, password := s.ownLogin() // it opens other nodes, even if this one needs no password
 		return s.ACL.Required() || password != ""
 	}
 	live := dashboard.New(dashboard.Options{Watcher: look, Login: s.readerLogin, Private: private,
-		Data: &dashboard.Data{Dial: s.dialTrusted, Refusal: s.dataRefusal}})
+		Data: &dashboard.Data{Dial: s.dialTrusted, Proxy: s.dialProxy, Refusal: s.dataRefusal}})
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /metrics", s.serveMetrics)
 	mux.Handle("/", live)

@@ -85,10 +85,7 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cache-Control", "no-store")
-	login := Login{}
-	if p.o.Login != nil {
-		login = p.o.Login()
-	}
+	login := p.login()
 	switch {
 	case r.URL.Path != "/" && crossOrigin(r): // other sites may link to the page
 		http.Error(w, "The dashboard refuses requests from other origins.", http.StatusForbidden)
@@ -105,6 +102,21 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	p.mux.ServeHTTP(w, r)
+}
+
+func (p *Page) login() Login {
+	if p.o.Login == nil {
+		return Login{}
+	}
+	return p.o.Login()
+}
+
+// stillAdmits checks a request again that has been open for a while, because the login may have been replaced.
+func (p *Page) stillAdmits(r *http.Request) bool {
+	if login := p.login(); login.Needed() {
+		return login.Admits(r)
+	}
+	return whyRefused(r) == ""
 }
 
 // crossOrigin reports whether a browser sends a request on behalf of another site.
@@ -175,12 +187,15 @@ func (p *Page) live(w http.ResponseWriter, r *http.Request) {
 	defer beat.Stop()
 	for {
 		changed := p.o.Watcher.Changed()
-		picture := p.o.Watcher.Picture()
+		picture, events := p.o.Watcher.Picture(), p.o.Watcher.Events(seen)
+		if !p.stillAdmits(r) {
+			return
+		}
 		if text := send("picture", picture); text != last && len(picture.Nodes) > 0 {
 			last = text
 			io.WriteString(w, text)
 		}
-		if events := p.o.Watcher.Events(seen); len(events) > 0 {
+		if len(events) > 0 {
 			for _, e := range events {
 				seen = max(seen, e.Number)
 			}

@@ -14,10 +14,15 @@ import (
 // Data says how ACL users reach the keys.
 type Data struct {
 	// Dial connects to a node that may be sent a user's password.
-	Dial client.DialFunc
+	Dial  client.DialFunc
+	Proxy explorer.ProxyFunc
 	// Refusal returns why a reader may not use keys and the console, or "". nil refuses nobody.
 	Refusal func(*http.Request) string
 }
+
+// SocketVariable is the environment variable in which "skein up" tells a node the descriptor of a listening socket.
+// The node serves Data.Proxy there.
+const SocketVariable = "SKEIN_DASHBOARD_FD"
 
 const (
 	maxRequestBytes = 1 << 20
@@ -32,6 +37,7 @@ func (p *Page) routeData() {
 		"user":     p.whoAmI,
 		"analyze":  p.analyze,
 		"keys":     asUser(p, (*explorer.User).Keys),
+		"slots":    asUser(p, (*explorer.User).LargestInSlots),
 		"value":    asUser(p, (*explorer.User).Value),
 		"indexes":  asUser(p, (*explorer.User).Indexes),
 		"search":   asUser(p, (*explorer.User).Search),
@@ -59,7 +65,7 @@ func (p *Page) logIn(w http.ResponseWriter, r *http.Request) {
 	if !decode(w, r, &login) {
 		return
 	}
-	user, err := explorer.LogIn(r.Context(), p.o.Watcher, p.o.Data.Dial, login.User, login.Password)
+	user, err := explorer.LogIn(r.Context(), p.o.Watcher, p.o.Data.Dial, p.o.Data.Proxy, login.User, login.Password)
 	if err != nil {
 		fail(w, err)
 		return
@@ -85,7 +91,13 @@ func (p *Page) analyze(w http.ResponseWriter, r *http.Request) {
 	if user == nil || !decode(w, r, &q) {
 		return
 	}
-	if err := user.Analyze(r.Context(), q, func(a explorer.Analysis) {
+	ctx, stop := context.WithCancel(r.Context())
+	defer stop()
+	if err := user.Analyze(ctx, q, func(a explorer.Analysis) {
+		if !p.stillAdmits(r) {
+			stop()
+			return
+		}
 		reply(w, a)
 		http.NewResponseController(w).Flush()
 	}); err != nil {
@@ -101,7 +113,9 @@ func asUser[Query, Result any](p *Page, method func(*explorer.User, context.Cont
 		if user == nil || !decode(w, r, &q) {
 			return
 		}
-		if result, err := method(user, r.Context(), q); err != nil {
+		if result, err := method(user, r.Context(), q); !p.stillAdmits(r) {
+			p.login().Refuse(w)
+		} else if err != nil {
 			fail(w, err)
 		} else {
 			reply(w, result)
@@ -133,7 +147,7 @@ func decode(w http.ResponseWriter, r *http.Request, v any) bool {
 
 func fail(w http.ResponseWriter, err error) {
 	status := http.StatusUnprocessableEntity
-	if errors.Is(err, explorer.ErrLogin) || client.HasCode(err, "NOPERM") {
+	if errors.Is(err, explorer.ErrLogin) || client.HasCode(err, "NOPERM", "NOAUTH") {
 		status = http.StatusForbidden
 	}
 	http.Error(w, err.Error(), status)

@@ -13,7 +13,7 @@ func (p *Page) hidesData(r *http.Request) bool {
 	if p.o.Private == nil || !p.o.Private() || p.hasToken(r) {
 		return false
 	}
-	return p.o.Login == nil || !p.o.Login().Admits(r)
+	return !p.login().Admits(r)
 }
 
 const hidden = "(hidden)"

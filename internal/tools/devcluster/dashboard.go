@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"os"
+	"os/exec"
 	"strconv"
 	"sync"
 	"syscall"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/dashboard"
 	"github.com/skeindb/skein/internal/tools/health"
 )
@@ -55,11 +58,11 @@ func (c *Cluster) serveDashboard(ctx context.Context, l net.Listener) string {
 		seeds = append(seeds, n.addr())
 	}
 	b := &bench{c: c, look: health.New(health.Options{Seeds: seeds, Auth: func() (user, password string) { return "", c.auth },
-		Dial: client.Dial})}
+		Dial: client.Dial, Name: resp.DashboardName})}
 	secret := make([]byte, 16)
 	crand.Read(secret)
 	token := hex.EncodeToString(secret)
-	p := dashboard.New(dashboard.Options{Watcher: b.look, Token: token, Data: &dashboard.Data{Dial: client.Dial}, Private: func() bool { return c.auth != "" }, Actions: map[string]dashboard.Action{
+	p := dashboard.New(dashboard.Options{Watcher: b.look, Token: token, Data: &dashboard.Data{Dial: client.Dial, Proxy: b.dialProxy}, Private: func() bool { return c.auth != "" }, Actions: map[string]dashboard.Action{
 		"kill": b.signal(syscall.SIGKILL, "was killed and will be restarted"), "pause": b.signal(syscall.SIGSTOP, "is paused"),
 		"resume": b.signal(syscall.SIGCONT, "is running again"), "restart": b.signal(syscall.SIGTERM, "is restarting"),
 		"cut": b.cut(-2, "drops all cluster bus messages from other nodes"), "join": b.cut(-1, "accepts cluster bus messages again"),
@@ -73,6 +76,33 @@ func (c *Cluster) serveDashboard(ctx context.Context, l net.Listener) string {
 		srv.Close()
 	})
 	return fmt.Sprintf("http://%s/#token=%s", l.Addr(), token)
+}
+
+// dashboardSocket gives a node's command a listening socket on this machine. The caller closes the file after the start.
+func dashboardSocket(cmd *exec.Cmd) (file *os.File, addr string, err error) {
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return nil, "", err
+	}
+	defer l.Close()
+	file, err = l.File()
+	cmd.ExtraFiles, cmd.Env = []*os.File{file}, append(cmd.Environ(), dashboard.SocketVariable+"=3")
+	return file, l.Addr().String(), err
+}
+
+// dialProxy is dashboard.Data.Proxy. It uses the first node that serves.
+func (b *bench) dialProxy(ctx context.Context) (conn net.Conn, addr string, err error) {
+	for _, seen := range b.look.Picture().Nodes {
+		if n, err := b.node(map[string]string{"node": seen.Addr}); err == nil && seen.Up && !seen.Loading && seen.Refuses == "" {
+			n.mu.Lock()
+			proxy := n.proxy
+			n.mu.Unlock()
+			if conn, err := client.Dial(ctx, proxy); err == nil {
+				return conn, seen.Addr, nil
+			}
+		}
+	}
+	return nil, "", errors.New("no node serves")
 }
 
 func (n *node) addr() string { return net.JoinHostPort(n.host, strconv.Itoa(n.port)) }

@@ -22,6 +22,7 @@ type node struct {
 
 	mu     sync.Mutex
 	proc   *os.Process // nil while it is not running
+	proxy  string      // where the running process forwards the commands of the dashboard
 	starts int         // how often it was started
 
 	conn *nodeConn // for Run's goroutine
@@ -120,17 +121,22 @@ func (c *Cluster) runOnce(ctx context.Context, n *node) error {
 	}
 	defer output.Close()
 	cmd.Stdout, cmd.Stderr = output, output
-	if err := c.launch.start(cmd); err != nil {
+	socket, proxy, err := dashboardSocket(cmd)
+	if err != nil {
+		return err
+	}
+	err = c.launch.start(cmd)
+	if socket.Close(); err != nil {
 		return err
 	}
 	n.mu.Lock()
-	n.proc = cmd.Process
+	n.proc, n.proxy = cmd.Process, proxy
 	n.starts++
 	n.mu.Unlock()
 	defer context.AfterFunc(ctx, func() { n.signal(syscall.SIGTERM) })()
 	err = cmd.Wait()
 	n.mu.Lock()
-	n.proc = nil
+	n.proc, n.proxy = nil, ""
 	n.mu.Unlock()
 	if err == nil {
 		return fmt.Errorf("exit status 0")

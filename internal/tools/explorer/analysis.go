@@ -1,7 +1,6 @@
 package explorer
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -32,6 +31,8 @@ type Analysis struct {
 	TTLs     []Group  `json:"ttls"`
 	Largest  []Key    `json:"largest"`
 	Warnings []string `json:"warnings"`
+	Measured int64    `json:"measured"`       // keys whose size was read, sampled or not
+	Used     int64    `json:"used,omitempty"` // used_memory of the primaries, with their other databases, indexes and buffers
 }
 
 // Group is an estimate for the keys that have something in common.
@@ -44,7 +45,10 @@ type Group struct {
 const (
 	maxSample   = 10_000_000
 	sampleBatch = 250
-	maxGroups   = 10_000 // counted; beyond that, the lighter half is folded into otherGroups
+	sweepFactor = 100      // up to so many times the sample, the size of every key is read
+	largeFactor = 8        // a key that is so much larger than the typical one counts for itself
+	alwaysLarge = 16 << 10 // and so does one of more bytes than this
+	maxGroups   = 10_000   // counted; beyond that, the lighter half is folded into otherGroups
 	shownGroups = 30
 	largestKeys = 10
 	prefixBytes = 100
@@ -52,16 +56,28 @@ const (
 	otherGroups = "(others)"
 )
 
-// Analyze samples each primary in proportion to its keys, and reports the progress until it is done
+// Analyze samples a database, and reports the progress until it is done
 // or ctx ends. It returns an error only before its first report.
 func (u *User) Analyze(ctx context.Context, q AnalysisQuery, report func(Analysis)) error {
 	if q.Sample < 1 || q.Sample > maxSample || q.Depth < 1 {
 		return fmt.Errorf("the sample must have 1 to %d keys, and a prefix at least one part", maxSample)
 	}
-	l := u.link(ctx, q.DB)
+	l := u.open(ctx, q.DB)
 	defer l.close()
 	a := analyzer{depth: q.Depth, prefixes: groups{}, types: groups{}, ttls: groups{}, report: report}
-	nodes := l.primaries()
+	if l.proxied {
+		if size, _ := l.do("DBSIZE"); size.Int > sweepFactor*q.Sample { // the proxy's RANDOMKEY favours small shards
+			l.close()
+			l = u.link(ctx, q.DB)
+			defer l.close()
+		}
+	}
+	if primaries := l.primaries(); !slices.ContainsFunc(primaries, func(n *health.Node) bool { return !n.Up }) {
+		for _, n := range primaries {
+			a.Used += n.Memory
+		}
+	}
+	nodes := l.sources()
 	sizes, samples := make([]int64, len(nodes)), make([]int64, len(nodes))
 	for i, n := range nodes {
 		var size resp.Reply
@@ -79,9 +95,15 @@ func (u *User) Analyze(ctx context.Context, q AnalysisQuery, report func(Analysi
 		samples[i] = min(size, max(sampleBatch, q.Sample*size/max(a.Keys, 1)))
 		a.Planned += samples[i]
 	}
+	sweeps := l.proxied || a.Keys <= sweepFactor*q.Sample
+	if !sweeps {
+		a.Warnings = append(a.Warnings, fmt.Sprintf("Large keys may be missing or overstated. To measure every key, choose a sample of at least %d.", (a.Keys+sweepFactor-1)/sweepFactor))
+	}
 	for i, n := range nodes {
 		var err error
-		if samples[i] < sizes[i] {
+		if samples[i] < sizes[i] && sweeps {
+			err = a.sweep(l, n, samples[i], sizes[i])
+		} else if samples[i] < sizes[i] {
 			err = a.sample(l, n, samples[i], sizes[i])
 		} else if sizes[i] > 0 {
 			err = a.scan(l, n)
@@ -109,11 +131,60 @@ type analyzer struct {
 func (a *analyzer) scan(l *link, n *health.Node) error {
 	for cursor := "0"; ; {
 		keys, next, err := l.scan(n, KeyQuery{}, cursor, sampleBatch)
+		a.Measured += int64(len(keys))
 		a.add(keys, 1)
 		if cursor = next; err != nil || cursor == "0" {
 			return err
 		}
 	}
+}
+
+// sweep reads the size of all keys of a node. The large ones count exactly once, because a sample would miss or multiply
+// them. Of the others, count in size stand for the rest.
+func (a *analyzer) sweep(l *link, n *health.Node, count, size int64) error {
+	var largest []Key
+	for cursor, due, done := "0", int64(0), false; !done; done = cursor == "0" {
+		keys, next, err := l.weigh(n, cursor, func([]byte) bool { return true })
+		if err != nil {
+			return err
+		}
+		var large, sample []Key
+		limit := min(largeFactor*medianSize(keys), alwaysLarge)
+		for _, k := range keys {
+			if k.Bytes != nil && *k.Bytes > limit {
+				large = append(large, k)
+			} else if due += count; due >= size {
+				sample, due = append(sample, k), due-size
+			}
+		}
+		a.Measured += int64(len(keys))
+		if err := a.addNamed(l, large, 1); err != nil {
+			return err
+		} else if err := a.addNamed(l, sample, float64(size)/float64(count)); err != nil {
+			return err
+		}
+		largest, cursor = keepLargest(append(largest, keys...)), next
+	}
+	largest, err := l.describe(namesOf(largest))
+	a.Largest = keepLargest(append(a.Largest, largest...))
+	return err
+}
+
+func medianSize(keys []Key) int64 {
+	sizes := []int64{0}
+	for _, k := range keys {
+		if k.Bytes != nil {
+			sizes = append(sizes, *k.Bytes)
+		}
+	}
+	slices.Sort(sizes)
+	return sizes[len(sizes)/2]
+}
+
+func (a *analyzer) addNamed(l *link, keys []Key, weight float64) error {
+	keys, err := l.describe(namesOf(keys))
+	a.add(keys, weight)
+	return err
 }
 
 // sample measures random keys of a node. The beginning of a SCAN would have only its first slots.
@@ -133,6 +204,7 @@ func (a *analyzer) sample(l *link, n *health.Node, count, size int64) error {
 		if err != nil {
 			return err
 		}
+		a.Measured += int64(len(keys))
 		a.add(keys, float64(size)/float64(count))
 	}
 	return nil
@@ -151,9 +223,7 @@ func (a *analyzer) add(keys []Key, weight float64) {
 		a.ttls.add(ttlGroup(*k.TTL), weight, size)
 		a.Largest = append(a.Largest, k)
 	}
-	slices.SortFunc(a.Largest, func(x, y Key) int { return cmp.Or(cmp.Compare(*y.Bytes, *x.Bytes), bytes.Compare(x.ID, y.ID)) })
-	a.Largest = slices.CompactFunc(a.Largest, func(x, y Key) bool { return bytes.Equal(x.ID, y.ID) })
-	a.Largest = a.Largest[:min(len(a.Largest), largestKeys)]
+	a.Largest = keepLargest(a.Largest)
 	if len(a.prefixes) > maxGroups {
 		kept := a.prefixes.top(maxGroups / 2)
 		clear(a.prefixes)

@@ -21,6 +21,8 @@ var (
 	connectionCommands = []string{"monitor", "sync", "psync", "replconf", "readonly", "readwrite", "asking",
 		"client|reply", "client|tracking", "client|caching", "client|setname", "client|setinfo", "client|no-evict", "client|no-touch", "script|debug",
 		"client|capa", "client|import-source", "himport|prepare", "himport|discard", "himport|discardall"}
+	// nodeCommands are about one member of the cluster, which the proxy hides.
+	nodeCommands = []string{"cluster", "clusterscan", "replicaof", "slaveof", "failover", "shutdown", "debug", "info", "role", "migrate"}
 	// reports are administrative or scripting commands that change nothing.
 	reports = []string{"config|get", "client|list", "slowlog|get", "slowlog|len", "acl|list", "acl|users", "acl|getuser", "acl|dryrun",
 		"latency|latest", "latency|history", "latency|histogram", "latency|doctor", "latency|graph", "latency|hotkeys", "cluster|events",
@@ -72,27 +74,35 @@ func (c commandInfo) onlyInserts() bool {
 }
 
 // warning returns why a command needs a confirmation, or "".
-func (l *link) warning(c commandInfo, args []string) string {
+func (l *link) warning(c commandInfo, keys []string) string {
 	switch {
 	case c.unchecked:
 		return "The server did not say what " + c.title() + " does, so it may be destructive."
 	case slices.Contains(reports, c.name):
 	case c.has("admin") || c.has("@admin"):
-		return c.title() + " is an administrative command, which can change or disrupt the node."
+		return c.title() + " is an administrative command, which can change or disrupt the server."
 	case c.has("@scripting") && !c.has("readonly"):
 		return c.title() + " can change or delete data or scripts."
-	case c.has("write") && (c.has("@dangerous") || !c.onlyInserts() && !l.keysAreNew(args)):
+	case c.has("write") && (c.has("@dangerous") || !c.onlyInserts() && !l.keysAreNew(keys)):
 		return c.title() + " is a write command. Anything that it overwrites or deletes is lost."
 	}
 	return ""
 }
 
+// keysOf returns the keys of a command.
+func (l *link) keysOf(c commandInfo, args []string) []string {
+	if len(c.keys) == 0 {
+		return nil
+	}
+	keys, _ := l.askCommand(append([]string{"GETKEYS"}, args...)...)
+	return texts(keys)
+}
+
 // keysAreNew reports whether a command has keys, and none of them exists.
-func (l *link) keysAreNew(args []string) bool {
-	keys, err := l.do(append([]string{"COMMAND", "GETKEYS"}, args...)...)
-	if err != nil || len(keys.Elems) == 0 {
+func (l *link) keysAreNew(keys []string) bool {
+	if len(keys) == 0 {
 		return false
 	}
-	existing, err := l.do(append([]string{"EXISTS"}, texts(keys)...)...)
+	existing, err := l.do(append([]string{"EXISTS"}, keys...)...)
 	return err == nil && existing.Int == 0
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,7 +18,7 @@ import (
 // Input is a line of the console.
 type Input struct {
 	DB        int
-	Node      string // where to send it first; "": to a primary
+	Node      string // where to send it first; "": to the cluster as a whole
 	Line      string
 	Confirmed bool // the user has agreed to Output.Confirm
 }
@@ -29,11 +30,17 @@ type Output struct {
 	Node    string `json:"node,omitempty"`    // that has answered
 	DB      *int   `json:"db,omitempty"`      // the database that the line has selected
 	Confirm string `json:"confirm,omitempty"` // if set, the command has not run, and this is the warning
+	// Cluster says that the command takes the path of the proxy port. Node is then the owner of its first key, or else the proxy.
+	Cluster bool   `json:"cluster,omitempty"`
+	Note    string `json:"note,omitempty"` // says that the command covers less than the user may expect
 }
 
 const outputBytes = 256 << 10
 
-const consoleHelp = `Type a command. It goes to the node that has its keys, or else to the selected node.
+// consoleName is the client name for what a user has typed, which counts as an application's command.
+const consoleName = "skein-console"
+
+const consoleHelp = `Type a command. Unless you select a node, a cluster answers it as one server, as at the proxy port.
 
   help COMMAND   describe a command, for example: help set
   help @GROUP    describe a group of commands, for example: help @list
@@ -58,6 +65,8 @@ func (u *User) Run(ctx context.Context, in Input) (out Output, err error) {
 	}
 	l := u.link(ctx, in.DB)
 	defer l.close()
+	whole := in.Node == "" && !slices.Contains(nodeCommands, strings.ToLower(args[0]))
+	out.Cluster = whole && l.enter()
 	if err := l.connect(cmp.Or(in.Node, l.addr)); err != nil {
 		return out, err
 	}
@@ -69,17 +78,25 @@ func (u *User) Run(ctx context.Context, in Input) (out Output, err error) {
 	if info.needsConnection() {
 		return out, fmt.Errorf("%s needs a connection that stays open, and the console opens one for each command; use skein cli", info.title())
 	}
+	keys := l.keysOf(info, args)
+	if whole && !l.proxied && len(keys) == 0 && len(l.primaries()) > 1 && !selects && !info.has("@search") {
+		out.Note = "This covers only " + l.addr + ", because the dashboard's node cannot forward commands to all shards. Select the other nodes in turn."
+	}
 	if !in.Confirmed {
-		if out.Confirm = l.warning(info, args); out.Confirm != "" {
-			out.Node = l.addr
+		if out.Confirm = l.warning(info, keys); out.Confirm != "" {
+			out.Node = l.nodeOf(keys)
 			return out, nil
 		}
+	}
+	l.name = consoleName
+	if _, err := l.do("HELLO", "2", "SETNAME", l.name); err != nil && !client.Refused(err) {
+		return out, err
 	}
 	v, err := l.do(args...)
 	if err != nil && v.Err() == nil {
 		return out, err
 	}
-	out.Node, out.Failed = l.addr, err != nil
+	out.Node, out.Failed = l.nodeOf(keys), err != nil
 	if selects && !out.Failed {
 		db, _ := strconv.Atoi(args[1]) // the node has accepted it
 		out.DB = &db
@@ -94,6 +111,16 @@ func (u *User) Run(ctx context.Context, in Input) (out Output, err error) {
 	}
 	out.Text = strings.TrimSuffix(terminal.EscapeLines(out.Text), "\n")
 	return out, nil
+}
+
+// nodeOf returns Output.Node.
+func (l *link) nodeOf(keys []string) (addr string) {
+	if len(keys) > 0 {
+		_, addr = l.place([]byte(keys[0]))
+	} else if _, unsharded := l.picture.Pins()[l.db]; unsharded {
+		_, addr = l.place(nil)
+	}
+	return cmp.Or(addr, l.addr)
 }
 
 // Completion helps with a line that is being typed.

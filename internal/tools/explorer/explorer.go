@@ -2,7 +2,10 @@
 // own connections and sends AUTH on them, so the nodes enforce the user's present ACL rights. Only
 // the descriptions of commands may come through the watcher's login.
 //
-// Read explorer.go (connections), keys.go, value.go, analysis.go, search.go, and console.go with
+// In a cluster, a request is a client of one node's proxy, which routes its commands. It connects to the nodes themselves
+// only if the user has chosen one, or the proxy cannot reach all shards, as with Redis nodes or during an outage.
+//
+// Read explorer.go (connections), keys.go, value.go, analysis.go, largest.go, search.go with vectors.go, and console.go with
 // caution.go. A User may be used on any goroutine.
 package explorer
 
@@ -11,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,19 +42,30 @@ var ErrLogin = errors.New("the login was refused")
 
 var errNoNode = errors.New("no node answers")
 
+// ProxyFunc connects to a node as a client of its proxy port, and returns the node's ordinary address. If the node
+// cannot reach all shards, it fails or the connection is closed.
+type ProxyFunc func(context.Context) (conn net.Conn, addr string, err error)
+
 // User is an ACL user who has logged in.
 type User struct {
 	name, password string
 	watcher        *health.Watcher
 	dial           client.DialFunc
+	proxy          ProxyFunc
 	manual         atomic.Pointer[prompt.Manual] // nil until the console needs it
 }
 
 // LogIn checks a name and password at one of the watched nodes.
-func LogIn(ctx context.Context, w *health.Watcher, dial client.DialFunc, name, password string) (*User, error) {
-	u := &User{name: cmp.Or(name, "default"), password: password, watcher: w, dial: dial}
+func LogIn(ctx context.Context, w *health.Watcher, dial client.DialFunc, proxy ProxyFunc, name, password string) (*User, error) {
+	u := &User{name: cmp.Or(name, "default"), password: password, watcher: w, dial: dial, proxy: proxy}
 	l := u.link(ctx, 0)
 	defer l.close()
+	if l.enter() {
+		if l.refusal != nil {
+			return nil, l.refusal
+		}
+		return u, nil
+	}
 	err := errNoNode
 	for _, n := range append(l.primaries(), l.picture.Nodes...) {
 		if !n.Running() || n.Witness {
@@ -77,11 +92,23 @@ type link struct {
 	addr    string       // where the next command goes
 	conn    *client.Conn // to addr, or nil
 	release func() bool
+	name    string // of its connections
+
+	proxied bool  // conn leads to the proxy of addr
+	refusal error // why that proxy has not accepted the user or the database
+}
+
+// open returns a link that goes through the proxy if it can.
+func (u *User) open(ctx context.Context, db int) *link {
+	l := u.link(ctx, db)
+	l.enter()
+	return l
 }
 
 // link returns a link to a running node, if possible a primary. It connects on first use.
 func (u *User) link(ctx context.Context, db int) *link {
-	l := &link{ctx: ctx, user: u, picture: u.watcher.Picture(), db: db}
+	u.watcher.Refresh(ctx)
+	l := &link{ctx: ctx, user: u, picture: u.watcher.Picture(), db: db, name: resp.DashboardName}
 	nodes := l.primaries()
 	for _, n := range l.picture.Nodes {
 		if n.Seed {
@@ -94,9 +121,65 @@ func (u *User) link(ctx context.Context, db int) *link {
 	return l
 }
 
-// primaries returns the nodes that together hold all keys. Outside a cluster, the picture also has
+// enter connects to the proxy, and reports whether that has answered.
+func (l *link) enter() bool {
+	l.close()
+	conn, addr, err := l.user.proxy(l.ctx)
+	if err != nil {
+		return false
+	}
+	if i := slices.IndexFunc(l.picture.Nodes, func(n *health.Node) bool { return n.Seed }); i >= 0 && !l.isMember(addr) {
+		addr = l.picture.Nodes[i].Addr
+	}
+	err = l.logIn(conn, addr)
+	if l.proxied = err == nil || errors.Is(err, ErrLogin) || client.Refused(err); l.proxied {
+		l.addr, l.refusal = addr, err
+	}
+	return l.proxied
+}
+
+func (l *link) isMember(addr string) bool {
+	return slices.ContainsFunc(l.picture.Nodes, func(n *health.Node) bool { return n.Addr == addr && !n.Replaced })
+}
+
+// sources returns what a walk over all keys must visit: the proxy alone, or else the primaries.
+func (l *link) sources() []*health.Node {
+	if l.proxied {
+		return []*health.Node{{ID: "proxy", Addr: "the cluster"}}
+	}
+	return l.primaries()
+}
+
+// owner returns the primary of a slot, or nil.
+func (l *link) owner(slot int) *health.Node {
+	for _, s := range l.picture.Shards {
+		if slices.ContainsFunc(s.Slots, func(r health.Range) bool { return r[0] <= slot && slot <= r[1] }) {
+			return l.picture.Nodes[s.Primary]
+		}
+	}
+	return nil
+}
+
+// place returns the slot of a key, or nil if that is unknown, and its node. Without the proxy, the last command has found that node.
+func (l *link) place(key []byte) (slot *uint16, addr string) {
+	knowsPins := l.db == 0 || slices.ContainsFunc(l.primaries(), func(n *health.Node) bool { return n.Up })
+	if l.picture.Cluster && knowsPins {
+		slot = new(l.picture.Pins().Slot(l.db, key))
+	}
+	if !l.proxied {
+		return slot, l.addr
+	} else if slot != nil && l.owner(int(*slot)) != nil {
+		addr = l.owner(int(*slot)).Addr
+	}
+	return slot, addr
+}
+
+// primaries returns the nodes that together hold all keys of the database. Outside a cluster, the picture also has
 // former replicas, which are other databases by now.
 func (l *link) primaries() (nodes []*health.Node) {
+	if slot, ok := l.picture.Pins()[l.db]; ok && l.owner(int(slot)) != nil {
+		return []*health.Node{l.owner(int(slot))}
+	}
 	seed := func(i int) bool { return l.picture.Nodes[i].Seed }
 	for _, s := range l.picture.Shards {
 		if s.Count > 0 || !l.picture.Cluster && (seed(s.Primary) || slices.ContainsFunc(s.Replicas, seed)) {
@@ -118,12 +201,14 @@ func (l *link) close() {
 func (l *link) connect(addr string) error {
 	if l.conn != nil && addr == l.addr {
 		return nil
+	} else if l.proxied {
+		return cmp.Or(l.refusal, net.ErrClosed)
 	}
 	l.close()
 	if addr == "" {
 		return errNoNode
 	}
-	if !slices.ContainsFunc(l.picture.Nodes, func(n *health.Node) bool { return n.Addr == addr && !n.Replaced }) {
+	if !l.isMember(addr) {
 		return fmt.Errorf("the cluster has no node %s", addr)
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, connectTime)
@@ -132,12 +217,22 @@ func (l *link) connect(addr string) error {
 	if err != nil {
 		return fmt.Errorf("cannot connect to %s: %w", addr, err)
 	}
-	l.addr, l.conn, l.release = addr, client.New(conn), context.AfterFunc(l.ctx, func() { conn.Close() })
+	l.addr = addr
+	return l.logIn(conn, addr)
+}
+
+func (l *link) logIn(conn net.Conn, addr string) (err error) {
+	l.conn, l.release = client.New(conn), context.AfterFunc(l.ctx, func() { conn.Close() })
 	l.conn.MaxBytes = maxReplyBytes
 	// Even an empty password is sent: the connection may have a node's login, or that of its certificate.
 	if _, err = l.conn.Ask(connectTime, "AUTH", l.user.name, l.user.password); client.Refused(err) {
 		err = fmt.Errorf("%w by %s: %s", ErrLogin, addr, err.Error())
-	} else if err == nil && l.db != 0 {
+	} else if err == nil {
+		if _, err = l.conn.Ask(connectTime, "HELLO", "2", "SETNAME", l.name); client.Refused(err) {
+			err = nil // the server works without the name
+		}
+	}
+	if err == nil && l.db != 0 {
 		_, err = l.conn.Ask(connectTime, "SELECT", strconv.Itoa(l.db))
 	}
 	if err != nil {
@@ -146,9 +241,11 @@ func (l *link) connect(addr string) error {
 	return err
 }
 
-// visit is connect for a walk over all primaries, which must not wait for those that are down.
+// visit is connect for a walk over all sources, which must not wait for those that are down.
 func (l *link) visit(n *health.Node) error {
-	if !n.Running() {
+	if l.proxied {
+		return l.connect(l.addr)
+	} else if !n.Running() {
 		return errors.New(n.Error)
 	}
 	return l.connect(n.Addr)
@@ -171,7 +268,7 @@ func (l *link) do(args ...string) (v resp.Reply, err error) {
 			return resp.Reply{}, fmt.Errorf("cannot read the reply of %s (the dashboard's limits are %v and %s): %w", l.addr, replyTime, terminal.Size(maxReplyBytes), err)
 		}
 		var redirected bool
-		if to, redirected = client.ParseRedirect(err, l.addr); !redirected {
+		if to, redirected = client.ParseRedirect(err, l.addr); !redirected || l.proxied {
 			break
 		}
 		if !slices.ContainsFunc(l.picture.Nodes, func(n *health.Node) bool { return n.Addr == to.Addr }) {
@@ -188,10 +285,8 @@ func (l *link) holder(to client.Redirect) string {
 			return n.Addr
 		}
 	}
-	for _, n := range l.primaries() {
-		if slices.ContainsFunc(n.Slots(), func(r health.Range) bool { return r[0] <= to.Slot && to.Slot <= r[1] }) {
-			return n.Addr
-		}
+	if n := l.owner(to.Slot); n != nil {
+		return n.Addr
 	}
 	return ""
 }

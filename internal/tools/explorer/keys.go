@@ -40,9 +40,9 @@ type KeyPage struct {
 // scanTime is how long one request looks for keys.
 const scanTime = 500 * time.Millisecond
 
-// Keys scans the primaries, one after the other.
+// Keys scans the database.
 func (u *User) Keys(ctx context.Context, q KeyQuery) (page KeyPage, err error) {
-	l := u.link(ctx, q.DB)
+	l := u.open(ctx, q.DB)
 	defer l.close()
 	// A name such as App\User or item[1] does not match itself as a pattern, so it is tried both ways.
 	if q.Pattern != "" && q.Cursor == "" && !strings.ContainsAny(q.Pattern, "*?") {
@@ -54,7 +54,7 @@ func (u *User) Keys(ctx context.Context, q KeyQuery) (page KeyPage, err error) {
 			return page, err
 		}
 	}
-	nodes, cursor := l.primaries(), "0"
+	nodes, cursor := l.sources(), "0"
 	if q.Cursor != "" {
 		var id string
 		id, cursor, _ = strings.Cut(q.Cursor, " ")
@@ -66,7 +66,7 @@ func (u *User) Keys(ctx context.Context, q KeyQuery) (page KeyPage, err error) {
 	}
 	for began, count := time.Now(), pageSize; len(nodes) > 0; {
 		keys, next, err := l.scan(nodes[0], q, cursor, count)
-		if ctx.Err() != nil || client.HasCode(err, "NOPERM", "ERR") {
+		if ctx.Err() != nil || client.HasCode(err, "NOPERM", "ERR") || l.proxied && err != nil {
 			return page, cmp.Or(ctx.Err(), err)
 		} else if err != nil {
 			page.Warnings, next = append(page.Warnings, leftOut(nodes[0], err)), "0"

@@ -21,9 +21,9 @@ type Index struct {
 	Error     string   `json:"error,omitempty"` // why only the name is known
 }
 
-// Indexes lists the search indexes.
-func (u *User) Indexes(ctx context.Context, _ struct{}) ([]Index, error) {
-	l := u.link(ctx, 0)
+// Indexes lists the search indexes of a database.
+func (u *User) Indexes(ctx context.Context, q struct{ DB int }) ([]Index, error) {
+	l := u.open(ctx, q.DB)
 	defer l.close()
 	names, err := l.do("FT._LIST")
 	if client.Is(err, client.UnknownCommand) {
@@ -54,6 +54,7 @@ func (u *User) Indexes(ctx context.Context, _ struct{}) ([]Index, error) {
 
 // SearchQuery is a query of FT.SEARCH. Offset is 0, or the Next of the page before.
 type SearchQuery struct {
+	DB     int
 	Index  []byte
 	Query  string
 	Offset int
@@ -76,11 +77,18 @@ const searchPage = 20
 
 // Search runs a query in dialect 2.
 func (u *User) Search(ctx context.Context, q SearchQuery) (SearchPage, error) {
-	l := u.link(ctx, 0)
+	l := u.open(ctx, q.DB)
 	defer l.close()
 	v, err := l.do("FT.SEARCH", string(q.Index), cmp.Or(q.Query, "*"), "LIMIT", strconv.Itoa(q.Offset), strconv.Itoa(searchPage), "DIALECT", "2")
 	page := SearchPage{Total: elem(v, 0).Int}
+	vectors := vectorFields{}
+	if len(v.Elems) > 1 {
+		info, _ := l.do("FT.INFO", string(q.Index)) // without the right to it, vectors are shown as binary data
+		vectors.add(prompt.Fields(info))
+	}
 	for i := 1; i+1 < len(v.Elems); i += 2 {
+		vectors.abridge(v.Elems[i+1].Elems)
+		abridgeOthers(v.Elems[i+1].Elems)
 		page.Documents = append(page.Documents, Document{Key{ID: v.Elems[i].Str, Name: flatten(v.Elems[i])}, pairLines(v.Elems[i+1].Elems)})
 	}
 	if next := q.Offset + searchPage; int64(next) < page.Total {

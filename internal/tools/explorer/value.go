@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -37,6 +38,9 @@ type Value struct {
 	Rows    [][]string `json:"rows,omitempty"`
 	Samples [][]string `json:"samples,omitempty"` // a whole time series, as times and values
 	Bucket  int64      `json:"bucket,omitempty"`  // if not 0, each of Samples is the mean of so many milliseconds
+
+	Groups      [][]string `json:"groups,omitempty"`      // of a stream: name, consumers, pending entries, lag, last delivered ID
+	GroupsError string     `json:"groupsError,omitempty"` // why they are not shown
 }
 
 const (
@@ -55,8 +59,8 @@ var viewers = map[string]struct {
 }{
 	"string":    {"STRLEN", readString, nil},
 	"list":      {"LLEN", readList, []string{"Index", "Element"}},
-	"hash":      {"HLEN", readScan("HSCAN"), []string{"Field", "Value"}},
-	"set":       {"SCARD", readScan("SSCAN"), []string{"Member"}},
+	"hash":      {"HLEN", readHash, []string{"Field", "Value"}},
+	"set":       {"SCARD", readSet, []string{"Member"}},
 	"zset":      {"ZCARD", readSortedSet, []string{"Member", "Score"}},
 	"stream":    {"XLEN", readStream, []string{"ID", "Fields"}},
 	"array":     {"ARCOUNT", readArray, []string{"Index", "Element"}},
@@ -72,7 +76,7 @@ var viewers = map[string]struct {
 
 // Value reads one page of a key.
 func (u *User) Value(ctx context.Context, q ValueQuery) (*Value, error) {
-	l := u.link(ctx, q.DB)
+	l := u.open(ctx, q.DB)
 	defer l.close()
 	name := string(q.ID)
 	key, err := l.lookUp(name)
@@ -82,10 +86,8 @@ func (u *User) Value(ctx context.Context, q ValueQuery) (*Value, error) {
 		return nil, errors.New("the key does not exist")
 	}
 	viewer, ok := viewers[key.Type]
-	v := &Value{Key: key, Node: l.addr, Columns: viewer.columns}
-	if l.picture.Cluster {
-		v.Slot = new(l.picture.Pins().Slot(q.DB, q.ID))
-	}
+	v := &Value{Key: key, Columns: viewer.columns}
+	v.Slot, v.Node = l.place(q.ID)
 	if viewer.length != "" {
 		length, _ := l.do(viewer.length, name) // the user may lack the command
 		v.Length = integer(length)
@@ -156,18 +158,38 @@ func readSortedSet(l *link, v *Value, key, cursor string) error {
 	return err
 }
 
-func readScan(command string) reader {
-	return func(l *link, v *Value, key, cursor string) error {
-		r, err := l.do(command, key, cmp.Or(cursor, "0"), "COUNT", strconv.Itoa(pageSize))
-		v.Rows = rowsOf(elem(r, 1).Elems, len(v.Columns))
-		if next := elem(r, 0); next.Text() != "0" {
-			v.Next = next.Str
-		}
-		return err
+func readHash(l *link, v *Value, key, cursor string) error {
+	pairs, err := v.scan(l, "HSCAN", key, cursor)
+	if slices.ContainsFunc(pairs, func(e resp.Reply) bool { return isBinary(e.Str) }) {
+		l.vectorsOfKey(key).abridge(pairs)
 	}
+	v.Rows = rowsOf(pairs, 2)
+	return err
+}
+
+func readSet(l *link, v *Value, key, cursor string) error {
+	members, err := v.scan(l, "SSCAN", key, cursor)
+	v.Rows = rowsOf(members, 1)
+	return err
+}
+
+func (v *Value) scan(l *link, command, key, cursor string) ([]resp.Reply, error) {
+	r, err := l.do(command, key, cmp.Or(cursor, "0"), "COUNT", strconv.Itoa(pageSize))
+	if next := elem(r, 0); next.Text() != "0" {
+		v.Next = next.Str
+	}
+	return elem(r, 1).Elems, err
 }
 
 func readStream(l *link, v *Value, key, cursor string) error {
+	groups, err := l.do("XINFO", "GROUPS", key)
+	if err != nil {
+		v.GroupsError = err.Error()
+	}
+	for _, group := range groups.Elems {
+		f := prompt.Fields(group)
+		v.Groups = append(v.Groups, []string{flatten(f["name"]), flatten(f["consumers"]), flatten(f["pending"]), cmp.Or(flatten(f["lag"]), "unknown"), flatten(f["last-delivered-id"])})
+	}
 	r, err := l.do("XREVRANGE", key, cmp.Or(cursor, "+"), "-", "COUNT", strconv.Itoa(pageSize+1))
 	for _, e := range r.Elems {
 		v.Rows = append(v.Rows, []string{elem(e, 0).Text(), pairLines(elem(e, 1).Elems)})
@@ -195,11 +217,7 @@ func readVectorSet(l *link, v *Value, key, cursor string) error {
 		if err != nil {
 			return err
 		}
-		const shown = 4 // dimensions
-		if len(vector.Elems) > shown {
-			vector.Elems = append(vector.Elems[:shown], resp.Reply{Kind: resp.Bulk, Str: fmt.Appendf(nil, "… (%d dimensions)", len(vector.Elems))})
-		}
-		v.Rows = append(v.Rows, []string{flatten(e), flatten(attributes), flatten(vector)})
+		v.Rows = append(v.Rows, []string{flatten(e), flatten(attributes), showVector(len(vector.Elems), func(i int) string { return flatten(vector.Elems[i]) })})
 	}
 	v.trim(func() string { return "[" + r.Elems[pageSize].Text() })
 	return err

@@ -149,7 +149,11 @@ func (s *source) connect(ctx context.Context, o *Options) error {
 			conn, user, password = ready, "", ""
 		}
 	}
-	s.conn, err = client.On(conn, user, password, askTimeout)
+	if s.conn, err = client.On(conn, user, password, askTimeout); err == nil && o.Name != "" {
+		if _, err = s.tell("HELLO", "2", "SETNAME", o.Name); err != nil { // unlike CLIENT SETNAME, it needs no right
+			s.hangUp()
+		}
+	}
 	return err
 }
 

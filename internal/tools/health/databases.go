@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"strings"
 
@@ -19,6 +20,9 @@ type Database struct {
 
 // KeysIn returns the number of the node's keys in a database.
 func (n *Node) KeysIn(db int) int64 { return client.Keyspace(n.info, "keys")[db] }
+
+// Databases returns the node's databases that have keys.
+func (n *Node) Databases() iter.Seq[int] { return maps.Keys(client.Keyspace(n.info, "keys")) }
 
 // Pins returns the node's unsharded databases.
 func (n *Node) Pins() hashslot.Pins { return hashslot.PinsOf(n.info) }

@@ -69,6 +69,9 @@ func addrHash(addr string) uint64 {
 func (h *history) record(p *Picture, at map[string]*source, now time.Time) time.Duration {
 	f := frame{at: now, shards: []int{0}}
 	values := appendSeries(nil, p.Nodes, at)
+	if h.marked != nil && h.marked != p { // mark has found the owners unsettled, so a shard may be missing
+		values = appendSeries(nil, nil, at)
+	}
 	for _, s := range p.Shards {
 		if s.Number != 0 {
 			members := []*Node{p.Nodes[s.Primary]}
@@ -111,7 +114,8 @@ func (h *history) record(p *Picture, at map[string]*source, now time.Time) time.
 }
 
 // appendSeries appends the values of seriesNames for a group of nodes. Operations and memory are those
-// of the primaries, because a replica also counts the writes that it copies.
+// of the primaries, because a replica also counts the writes that it copies. Memory is unknown unless all owners of slots
+// tell theirs, because a smaller sum would look like lost data.
 func appendSeries(values []float32, nodes []*Node, at map[string]*source) []float32 {
 	unknown := math.NaN()
 	var all, primaries activity
@@ -122,8 +126,10 @@ func appendSeries(values []float32, nodes []*Node, at map[string]*source) []floa
 		}
 		*sum += float64(n)
 	}
-	unlimited := false
+	unlimited, partial := false, false
+	hasOwners := slices.ContainsFunc(nodes, func(n *Node) bool { return len(n.slots) > 0 })
 	for _, n := range nodes {
+		partial = partial || len(n.slots) > 0 && !n.Up || n.Loading && !n.Replica
 		if !n.Up || n.Witness {
 			continue
 		}
@@ -131,6 +137,9 @@ func appendSeries(values []float32, nodes []*Node, at map[string]*source) []floa
 		add(&clients, n.Clients)
 		if !n.Replica {
 			primaries.add(at[n.Addr].activity)
+			if hasOwners && len(n.slots) == 0 {
+				continue // it may have been replaced, and still hold a copy of its shard
+			}
 			add(&memory, n.Memory)
 			add(&limit, n.MaxMemory)
 			unlimited = unlimited || n.MaxMemory == 0
@@ -140,7 +149,10 @@ func appendSeries(values []float32, nodes []*Node, at map[string]*source) []floa
 			}
 		}
 	}
-	if unlimited {
+	if partial {
+		memory = unknown
+	}
+	if unlimited || partial {
 		limit = unknown
 	}
 	if !primaries.known {
@@ -156,8 +168,8 @@ func appendSeries(values []float32, nodes []*Node, at map[string]*source) []floa
 // mark notes the failovers and migrations since the last picture.
 func (h *history) mark(p *Picture, now time.Time) {
 	old := cmp.Or(h.marked, p)
-	if len(p.Free) > len(old.Free) && now.Sub(h.markedAt) < 2*pointEvery {
-		return // slots are between two owners
+	if (len(p.Free) > len(old.Free) || p.epoch < old.epoch) && now.Sub(h.markedAt) < 2*pointEvery {
+		return // slots are between two owners, or only a node that has missed a failover answers
 	}
 	h.marked, h.markedAt = p, now
 	for _, s := range p.Shards {

@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"runtime"
@@ -96,4 +97,28 @@ func TestRefreshDoesNotWaitForAHungNode(t *testing.T) {
 			t.Errorf("Refresh took %v", time.Since(began))
 		}
 	})
+}
+
+// b fails, e takes over, and b returns without having heard of that.
+func TestOneFailoverHasOneMarkAndAGap(t *testing.T) {
+	const b = "10.0.0.2:7000"
+	replaced := table("master - 0 1 2 connected 5461-10922", "master,fail - 0 1 2 disconnected", "slave "+id("b")+" 0 1 2 connected", "master - 0 1 4 connected 5461-10922")
+	returned := sources(replaced)
+	returned[b] = sources(table())[b]
+	w := New(Options{})
+	for i, at := range []map[string]*source{sources(table()), sources(table(), b), sources(replaced, b), returned, sources(replaced)} {
+		for _, s := range at {
+			if s.info != nil {
+				s.info["used_memory"] = "100"
+			}
+		}
+		p, now := pictureFrom(at), time.Unix(60*int64(i), 0)
+		w.lineage.follow(p, nil)
+		w.history.mark(p, now)
+		w.history.record(p, at, now)
+	}
+	h := w.History(0)
+	if memory, _ := json.Marshal(h.Series["memory"]); string(memory) != "[300,null,300,300,300]" || len(h.Marks) != 1 {
+		t.Errorf("the memory is %s and the marks are %v; want one gap and one mark", memory, h.Marks)
+	}
 }

@@ -96,7 +96,7 @@ func (s *source) tell(args ...string) (resp.Reply, error) {
 func (d *Details) slow(s *source) error {
 	v, err := s.tell("SLOWLOG", "GET", strconv.Itoa(showMost))
 	for _, e := range v.Elems {
-		if len(e.Elems) < 4 {
+		if len(e.Elems) < 4 || len(e.Elems) > 5 && e.Elems[5].Text() == resp.DashboardName { // other servers log those
 			continue
 		}
 		var words []string

@@ -33,6 +33,8 @@ type Picture struct {
 
 	// Unserved says that some keys cannot even be read. An Alarm without it is about refused writes.
 	Unserved bool `json:"-"`
+
+	epoch uint64 // the highest configEpoch
 }
 
 // Node is a node in the picture.
@@ -226,13 +228,30 @@ type Point struct {
 // build makes the picture from what the nodes said, and returns the addresses of nodes that
 // have not been asked yet.
 func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing []string) {
-	*p = Picture{}
-	var table *source // from the best-informed node
+	var informed []*source
+	owners := map[string]uint64{}
 	for _, s := range at {
-		if asked[s.addr] && s.err == "" && s.table != nil && !s.outsider && (table == nil || better(s, table)) {
+		if asked[s.addr] && s.err == "" && s.table != nil && !s.outsider {
+			informed = append(informed, s)
+			for _, n := range s.table {
+				if len(n.Slots) > 0 {
+					owners[n.ID] = max(owners[n.ID], n.Epoch)
+				}
+			}
+		}
+	}
+	var table *source
+	for _, s := range informed {
+		if table == nil || better(s, table, owners) {
 			table = s
 		}
 	}
+	return p.buildFrom(table, at, asked)
+}
+
+// buildFrom is build with the table of the best-informed node, which is nil outside a cluster.
+func (p *Picture) buildFrom(table *source, at map[string]*source, asked map[string]bool) (missing []string) {
+	*p = Picture{}
 	if table != nil {
 		p.Cluster = true
 		p.fromTable(table)
@@ -303,9 +322,10 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 
 // better reports whether a's table is preferred to b's. In this order, it prefers a table that
 // lists other nodes at all; one with more members that have lost their address, of which nodes
-// that joined later never hear; one with fewer unreachable nodes; and the smaller address, so
-// that the choice is stable.
-func better(a, b *source) bool {
+// that joined later never hear; one that has missed fewer failovers; one with fewer unreachable nodes; and the
+// smaller address, so that the choice is stable. owners has the latest epoch in which any table gives a node slots.
+func better(a, b *source, owners map[string]uint64) bool {
+	promoted := func(n client.Node) bool { return n.Replica && owners[n.ID] > n.Epoch }
 	noAddr := func(n client.Node) bool { return n.NoAddr }
 	unreachable := func(n client.Node) bool { return n.Failed || n.Suspect } // a node that is cut off lists the most
 	if x, y := len(a.table) > 1, len(b.table) > 1; x != y {
@@ -313,6 +333,9 @@ func better(a, b *source) bool {
 	}
 	if x, y := countNodes(a.table, noAddr), countNodes(b.table, noAddr); x != y {
 		return x > y
+	}
+	if x, y := countNodes(a.table, promoted), countNodes(b.table, promoted); x != y {
+		return x < y
 	}
 	if x, y := countNodes(a.table, unreachable), countNodes(b.table, unreachable); x != y {
 		return x < y
@@ -336,6 +359,7 @@ func (p *Picture) fromTable(s *source) {
 		if line.Myself {
 			n.Addr = s.addr // a node may not know its own address
 		}
+		p.epoch = max(p.epoch, line.Epoch)
 		n.roleKnown, n.noFailover = true, line.NoFailover
 		n.linked = line.Connected && !n.Failed && !n.Suspect
 		if line.NoAddr { // it remains a member, and may own slots

@@ -32,6 +32,10 @@ type Options struct {
 	Flags string
 	// Brief leaves out events, metrics and running migrations.
 	Brief bool
+	// Name, if set, is the client name of the connections.
+	Name string
+	// Table, if set, returns the nodes that the first seed knows, or nil. It is used if no node lets the watcher ask for them.
+	Table func() client.Table
 }
 
 // The last keepEvents events are kept, of which at most keepSlow are slow commands.
@@ -168,7 +172,11 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 		wg.Wait()
 		w.markOutsiders(last)
 		p = &Picture{}
-		wanted = p.build(w.at, asked)
+		if wanted = p.build(w.at, asked); !p.Cluster && w.o.Table != nil {
+			if table := w.o.Table(); table != nil {
+				wanted = p.buildFrom(&source{addr: w.o.Seeds[0], table: table}, w.at, asked)
+			}
+		}
 		last = p
 	}
 	w.markSeeds(p)

@@ -7,7 +7,7 @@ let recalled = 0, waiting = null, completion = { line: null };
 views.console = () => { if (document.activeElement !== $('db')) input.focus(); };
 
 function offerNodes() {
-  offer($('console-node'), [['', 'First primary'], ...picture.nodes.filter(n => !n.replaced).map(n => [n.addr, `${role(n)} ${name(n.addr)}`])]);
+  offer($('console-node'), [['', picture.cluster ? 'Whole cluster' : 'Primary'], ...picture.nodes.filter(n => !n.replaced).map(n => [n.addr, `${role(n)} ${name(n.addr)}`])]);
 }
 
 function log(text, className = '') {
@@ -20,7 +20,7 @@ function log(text, className = '') {
 function confirmed(command, out) {
   const box = $('confirm');
   $('confirm-line').textContent = command.line;
-  $('confirm-why').textContent = out.confirm + (picture?.cluster ? ` It will be sent to ${out.node}.` : '');
+  $('confirm-why').textContent = out.confirm + (out.cluster ? ' The whole cluster acts as one server for it.' : picture?.cluster ? ` ${out.note ?? `It will be sent to ${out.node}.`}` : '');
   $('confirm-yes').onclick = () => box.close('yes');
   $('confirm-no').onclick = () => box.close();
   box.returnValue = '';
@@ -38,9 +38,10 @@ onSubmit('console-form', async () => {
   const slow = setTimeout(() => $('console-stop').hidden = false, 500);
   try {
     let out = await ask('run', command, signal);
-    if (out.confirm) out = await confirmed(command, out) ? await ask('run', { ...command, node: out.node, confirmed: true }, signal) : { text: 'Cancelled.' };
-    echo.prepend(out.node ?? '');
+    if (out.confirm) out = await confirmed(command, out) ? await ask('run', { ...command, node: out.cluster ? '' : out.node, confirmed: true }, signal) : { text: 'Cancelled.' };
+    echo.prepend(out.cluster ? 'cluster' : out.node ?? '');
     log(out.text, out.failed ? 'error' : '');
+    if (out.note) log(out.note, 'error');
     if (out.db !== undefined) $('db').value = out.db;
   } catch (err) {
     log(signal.aborted ? 'Stopped waiting. The command may have run.' : sentence(err.message), 'error');

@@ -41,13 +41,17 @@ function drawHeat({ at, weights, sampled, plan, command, error }, by) {
   const most = Math.max(...cells) || 1;
   $('heat').hidden = false;
   $('heat').replaceChildren(...cells.map((w, i) => {
-    const cell = make('i', { title: `Slots ${i * HEAT_CELL}-${(i + 1) * HEAT_CELL - 1}: ${unit(w)}` });
+    const slots = `${i * HEAT_CELL}-${(i + 1) * HEAT_CELL - 1}`;
+    const cell = make('i', { title: `Slots ${slots}: ${unit(w)}`, onclick: () => location.hash = `memory/${slots}` });
     cell.style.setProperty('--heat', percent(Math.sqrt(w / most))); // the root keeps light slots visible
     return cell;
   }));
   const top = [...weights.keys()].filter(s => weights[s] > 0).sort((a, b) => weights[b] - weights[a]).slice(0, 3);
-  $('heat-note').textContent = `${by === 'keys' ? 'Counted' : 'Estimated'} at ${timeOfDay(Date.parse(at) / 1000)}: ${unit(cells.reduce((a, b) => a + b))} in total.`
-    + (top.length ? ` A stronger colour means more. Top slots: ${top.map(s => `${s} (${unit(weights[s])})`).join(', ')}.` : '');
+  $('heat-note').textContent = `${by === 'keys' ? 'Counted' : 'Estimated'} at ${timeOfDay(Date.parse(at) / 1000)}: ${unit(cells.reduce((a, b) => a + b))} in total.`;
+  if (top.length) {
+    $('heat-note').append(' A stronger colour means more. Click the map or a slot for its largest keys. Top slots: ',
+      ...top.flatMap((s, i) => [make('a', { href: `#memory/${s}` }, s), ` (${unit(weights[s])})${i < top.length - 1 ? ', ' : '.'}`]));
+  }
   if (sampled) $('heat-note').append('\nThis comes from a sample, which can miss or overstate large keys. A rebalance measures every key, so its plan may differ.');
   if (error) $('heat-note').append('\n', make('span', { className: 'error' }, sentence(error)));
   if (plan?.notes) $('heat-note').append('\n', plan.notes.join(' '));

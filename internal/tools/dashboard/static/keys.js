@@ -80,7 +80,7 @@ function openKey(k, db) {
   if (!$('value').open) $('value').showModal();
   paged($('value-body'), valueTask, async (cursor, signal) => {
     const v = await ask('value', { db, id: k.id, cursor }, signal);
-    const facts = { Type: typeName(v.type), TTL: ttlOf(v), Memory: sizeOf(v), Length: v.length?.toLocaleString('en'), Slot: v.slot, Node: v.node };
+    const facts = { Type: typeName(v.type), TTL: ttlOf(v), Memory: sizeOf(v), Length: v.length?.toLocaleString('en'), Slot: v.slot, Node: v.node || undefined };
     $('value-note').textContent = '';
     return [v.next, [make('dl', { className: 'metrics' }, ...Object.entries(facts).filter(([, value]) => value !== undefined)
       .map(([label, value]) => make('div', {}, make('dt', {}, label), make('dd', {}, value)))), ...content(v)]];
@@ -95,7 +95,11 @@ function content(v) {
     const tree = /^\s*[{[]/.test(v.text) && jsonTree(v.text);
     return [...tree ? [tree, make('h3', {}, 'As stored')] : [], make('pre', {}, v.text)];
   }
-  return [...v.samples ? series(v) : [], grid(v.columns, v.rows ?? [], 'text')];
+  return [...v.samples ? series(v) : [], ...v.type === 'stream' ? consumerGroups(v) : [], grid(v.columns, v.rows ?? [], 'text')];
+}
+
+function consumerGroups(v) {
+  return [...table('Consumer groups', ['Group', 'Consumers', 'Pending', 'Lag', 'Last delivered'], v.groups ?? [], v.groupsError ?? 'None.'), make('h3', {}, 'Entries, newest first')];
 }
 
 function hexDump(data, offset) {

@@ -2,9 +2,10 @@
 // The sampled analysis of memory.
 
 const memoryTask = task($('memory-note'), $('memory-stop'));
-views.memory = () => {};
+views.memory = slots => slots && showSlots(...slots.split('-').map(Number));
 
 onSubmit('memory-form', () => memoryTask(async signal => {
+  history.replaceState(null, '', '#memory');
   const query = { db: +$('db').value, sample: +$('memory-sample').value, depth: +$('memory-depth').value };
   $('memory-result').replaceChildren();
   $('memory-note').textContent = 'No keys sampled yet.';
@@ -20,14 +21,16 @@ onSubmit('memory-form', () => memoryTask(async signal => {
 }));
 
 function drawAnalysis(a, db) {
-  Object.assign($('memory-progress'), { hidden: a.done, max: a.planned || 1, value: a.sampled });
+  Object.assign($('memory-progress'), { hidden: a.done, max: 1, value: a.measured > a.sampled ? a.measured / a.keys : a.sampled / (a.planned || 1) });
+  const total = (a.types ?? []).reduce((sum, g) => sum + g.bytes, 0);
   $('memory-note').textContent = [
-    !a.done ? `Sampled ${number(a.sampled)} of ${count(a.planned, 'key')}. The results are incomplete.`
-      : a.planned < a.keys ? `Estimated from ${count(a.sampled, 'sample')} of the ${count(a.keys, 'key')} in database ${db}. A sample can miss a few very large keys.`
+    !a.done ? `Measured ${count(a.measured, 'key')} so far. The results are incomplete.`
+      : a.measured > a.sampled ? `Measured ${count(a.measured, 'key')} in database ${db}. Large keys are counted exactly, and the others are estimated from a sample.`
+      : a.planned < a.keys ? `Estimated from ${count(a.sampled, 'sample')} of the ${count(a.keys, 'key')} in database ${db}.`
         : `Scanned ${count(a.sampled, 'key')} in database ${db}.`,
+    ...a.done && a.used ? [`They take about ${bytes(total)}. The primaries use ${bytes(a.used)}, which includes other databases, search indexes and buffers.`] : [],
     ...a.denied ? [`Left out ${count(a.denied, 'key')} for which TYPE, PTTL or MEMORY USAGE was refused.`] : [], ...a.warnings ?? []].join('\n');
   if (!a.types) return;
-  const total = a.types.reduce((sum, g) => sum + g.bytes, 0);
   const card = (title, head, rows) => make('div', { className: 'card' }, make('h3', {}, title), grid(head, rows, 'numbers'));
   const groups = (what, list, label) => card(`By ${what}`, [sentence(what), 'Keys', 'Memory', 'Share'], list.map(g => {
     const share = make('span', { className: 'share' }, percent(g.bytes / total));
@@ -48,4 +51,20 @@ function prefixLink(prefix, db) {
     location.hash = 'keys';
   };
   return make('button', { className: 'link', onclick }, prefix);
+}
+
+// The heat map leads here, with #memory/first-last.
+function showSlots(first, last = first) {
+  const which = first === last ? `slot ${first}` : `slots ${first}-${last}`;
+  memoryTask(async signal => {
+    $('memory-result').replaceChildren();
+    $('memory-progress').hidden = true;
+    $('memory-note').textContent = `Measuring the keys of ${which}…`;
+    const found = await ask('slots', { first, last }, signal);
+    $('memory-note').textContent = [`Measured ${count(found.measured, 'key')} of ${which}, in all databases.`,
+      ...found.denied ? [`Left out ${count(found.denied, 'key')} for which MEMORY USAGE was refused.`] : [], ...found.warnings ?? []].join('\n');
+    if (!found.largest?.length) return;
+    $('memory-result').append(make('div', { className: 'card whole' }, make('h3', {}, `Largest keys of ${which}`),
+      grid([...keyColumns, 'Database', 'Slot'], found.largest.map(k => [...keyCells(k, k.db), k.db, k.slot]), 'numbers')));
+  });
 }

@@ -324,6 +324,9 @@ addEventListener('DOMContentLoaded', () => {
   const live = new EventSource('live');
   live.onopen = () => { $('link').className = 'on'; events = []; slow = []; };
   live.onerror = () => { $('link').className = ''; $('verdict').textContent = 'The dashboard\'s server does not answer. Reconnecting…'; $('verdict').className = 'alarm'; };
+  live.addEventListener('error', async () => { // if the login was replaced, a reload removes all data and asks for the new one
+    if (live.readyState === EventSource.CLOSED && [401, 403].includes((await fetch('.')).status)) forgetUser();
+  });
   live.addEventListener('actions', e => {
     actions = JSON.parse(e.data) || [];
     if (!token) return;

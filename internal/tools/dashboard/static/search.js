@@ -2,20 +2,26 @@
 // Lists the search indexes, and runs queries.
 
 const searchTask = task($('search-note'));
+let searchedDB;
 
 views.search = () => searchTask(async signal => {
+  if (searchedDB !== +$('db').value) {
+    $('search-result').replaceChildren();
+    $('search-form').hidden = $('indexes').hidden = true;
+  }
+  searchedDB = +$('db').value;
   const indexes = await ask('indexes', {}, signal);
   $('search-form').hidden = $('indexes').hidden = !indexes.length;
-  $('search-note').textContent = indexes.length ? '' : 'There are no search indexes. FT.CREATE makes one.';
+  $('search-note').textContent = indexes.length ? '' : `Database ${searchedDB} has no search indexes. FT.CREATE makes one.`;
   $('indexes').replaceChildren(grid(['Index', 'Documents', 'Keys', 'Fields'], indexes.map(i => [i.name, i.documents, i.covers, i.error ?? i.fields?.join(', ')])));
   offer($('search-index'), indexes.map(i => [i.id, i.name]));
 });
 
 onSubmit('search-form', () => {
-  const query = { index: $('search-index').value, query: $('search-query').value };
+  const query = { db: searchedDB, index: $('search-index').value, query: $('search-query').value };
   paged($('search-result'), searchTask, async (offset, signal) => {
     const page = await ask('search', { ...query, offset }, signal);
     $('search-note').textContent = `Found ${count(page.total, 'document')}.`;
-    return [page.next, page.documents ? [grid(['Key', 'Fields'], page.documents.map(d => [keyLink(d, 0), d.fields]), 'text')] : []];
+    return [page.next, page.documents ? [grid(['Key', 'Fields'], page.documents.map(d => [keyLink(d, query.db), make('div', { className: 'fields' }, d.fields)]), 'text')] : []];
   });
 });

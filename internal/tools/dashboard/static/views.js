@@ -23,7 +23,7 @@ function forgetUser() {
 }
 
 async function showView() {
-  const hash = location.hash, view = Object.keys(views).find(v => hash === '#' + v) ?? 'overview';
+  const hash = location.hash, [named, detail] = hash.split('/'), view = Object.keys(views).find(v => named === '#' + v) ?? 'overview';
   let refusal;
   if (view !== 'overview' && user === null) await ask('user').then(found => user = found, err => refusal = err);
   if (hash !== location.hash) return;
@@ -35,7 +35,7 @@ async function showView() {
   $('data-off').hidden = !refusal || !!refusal.needsLogin;
   $('data-off').textContent = refusal?.message ?? '';
   if (refusal) $('login-password').focus();
-  else views[view]();
+  else views[view](detail);
 }
 
 const loginTask = task($('login-note'));
