@@ -81,10 +81,10 @@ func TestDashboardActsAsItsUser(t *testing.T) {
 		u.want("NOPERM", "data/run", object{"line": "DEL open:" + tag, "confirmed": true})
 	}
 	u.await(`"sampled":4,"denied":2,"done":true`, "data/analyze", object{"sample": 100, "depth": 1})
-	u.want("HGETALL", "data/complete", object{"line": "HGETA"})
+	u.await("HGETALL", "data/complete", object{"line": "HGETA"})
 	u.want("has no node", "data/run", object{"line": "PING", "node": "127.0.0.1:" + newRecorder(t, 0).port})
 	c.Nodes[1].Must("ACL", "SETUSER", "ann", "off")
-	u.want("NOAUTH", "data/value", object{"id": []byte("open:{foo}")})
+	u.await("NOAUTH", "data/value", object{"id": []byte("open:{foo}")})
 	u.post("data/logout", nil)
 	u.want("Log in", "data/keys", nil)
 }
@@ -99,13 +99,15 @@ func TestDashboardSeesOneServer(t *testing.T) {
 	a.Must("CONFIG", "SET", "metrics-port", u.port)
 	u.logIn("default", "")
 	u.await(`"cluster":true`, "data/run", object{"line": "PING"})
+	u.await(`"node":"`+b.Addr(), "data/run", object{"line": "GET foo"})
+	u.await("cluster_state", "data/run", object{"line": "CLUSTER INFO"})
 	run := func(db int, dialogue ...string) {
 		t.Helper()
 		for pair := range slices.Chunk(dialogue, 2) {
 			u.want(pair[1], "data/run", object{"db": db, "line": pair[0], "confirmed": true})
 		}
 	}
-	run(0, "MSET bar 1 foo 2", "OK", "DBSIZE", "(integer) 2", "CLUSTER INFO", "cluster_state", "GET foo", `"node":"`+b.Addr())
+	run(0, "MSET bar 1 foo 2", "OK", "DBSIZE", "(integer) 2")
 	u.want("(integer) 1", "data/run", object{"line": "DBSIZE", "node": b.Addr()})
 	run(1, "FT.CREATE docs SCHEMA v VECTOR FLAT 6 TYPE FLOAT16 DIM 5 DISTANCE_METRIC L2", "OK", `HSET doc v "\x00\x3c\x00\xc0\x00\x38\x00\x00\x00\x00"`, "1",
 		"XGROUP CREATE jobs workers 0 MKSTREAM", "OK", "XADD jobs 1 a b", "1-0", "DBSIZE", "(integer) 2")

@@ -196,7 +196,7 @@ func TestSearchWhileIndexesAreRebuilt(t *testing.T) {
 	// A word without a field waits for a new TEXT field if it can. Otherwise the old fields answer.
 	sayTo(t, n, "HSET 2 title red", "1", "HSET 3 body red", "1", "FT.ALTER all SCHEMA ADD title TEXT", "OK", "FT.SEARCH all red NOCONTENT TIMEOUT 600000", "[1 2]")
 	raw := n.Raw(2)
-	for _, line := range []string{"MULTI", "FT.ALTER all SCHEMA ADD body TEXT", "DEBUG SLEEP 0.3", "FT.SEARCH all red LIMIT 0 0 TIMEOUT 5000"} {
+	for _, line := range []string{"MULTI", "FT.ALTER all SCHEMA ADD body TEXT", "DEBUG SLEEP 1", "FT.SEARCH all red LIMIT 0 0 TIMEOUT 1000"} {
 		raw.Do(strings.Fields(line)...)
 	}
 	if got := raw.Do("EXEC"); !strings.Contains(got, ":1") {

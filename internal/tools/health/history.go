@@ -129,7 +129,7 @@ func appendSeries(values []float32, nodes []*Node, at map[string]*source) []floa
 	unlimited, partial := false, false
 	hasOwners := slices.ContainsFunc(nodes, func(n *Node) bool { return len(n.slots) > 0 })
 	for _, n := range nodes {
-		partial = partial || len(n.slots) > 0 && !n.Up || n.Loading && !n.Replica
+		partial = partial || len(n.slots) > 0 && !n.Up || n.Up && !n.Replica && (n.Loading || at[n.Addr].recovering)
 		if !n.Up || n.Witness {
 			continue
 		}

@@ -43,7 +43,7 @@ func rejection(err error) *refusal {
 			advice: "Set requirepass and masterauth in its configuration, and restart it. Then give the password with -a."}
 	case code == "NOPERM":
 		return &refusal{state: noAccess, text: "denies this user a command: " + text,
-			advice: "Log in with --user as a user that may run INFO, PING, CLUSTER NODES and CLUSTER INFO."}
+			advice: "Log in with --user as a user that may run INFO, PING, CLUSTER NODES and CLUSTER INFO. For a node's dashboard, give these rights to masteruser."}
 	case code == "NOAUTH":
 		return &refusal{state: noAccess, text: "requires a password (NOAUTH)", advice: passwordAdvice}
 	case code == "WRONGPASS", client.Is(err, client.LoginFailed):

@@ -94,7 +94,7 @@ function draw() {
     for (const [first, last] of s.slots) {
       const i = at(first, last, `${first}-${last}: ${name(primary.addr)}${primary.state === 'ok' ? '' : ` (${primary.state})`}`);
       i.style.setProperty('--hue', hue(s));
-      i.classList.toggle('down', primary.level === 'alarm');
+      i.classList.toggle('down', primary.level === 'alarm' && primary.state !== 'no access');
       parts.push(i);
     }
   }
