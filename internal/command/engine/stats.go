@@ -172,7 +172,7 @@ func histBucket(nanos int64) int { return min(bits.Len64(uint64(nanos)/1000), 31
 // noteSlow reports a finished command to the slow log if it took long.
 func (s *Session) noteSlow(spec *command.Spec, argv [][]byte, d time.Duration) {
 	if thr := s.e.slowMicros(); thr >= 0 && int64(d) >= thr*1000 && spec.Flags&command.SkipSlowlog == 0 {
-		if s.special&specialPrimary != 0 && s.e.Gate(GateLoading) {
+		if s.special&specialPrimary != 0 && s.terms.gates&GateLoading != 0 {
 			return // it is replayed from the append-only file
 		}
 		addr, name := s.Origin()
