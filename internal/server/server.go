@@ -279,7 +279,8 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.defrag.Urgency = s.memory.Holes(s.defrag.Wake)
 	s.memory.DropCursors = s.search.DropCursors
 	s.shutdown = shutdown.New(shutdown.Options{Config: cfg, Log: log, Engine: s.engine, Scripts: &s.functions, Saver: s.saver, AOF: s.aof,
-		Repl: s.repl, Durability: s.durability, Bus: s.bus, Context: s.ctx, Stop: s.stop, Drain: s.drainProxy, IndexesBuilt: s.search.Built, Embedded: env.Guest})
+		Repl: s.repl, Durability: s.durability, Bus: s.bus, Context: s.ctx, Stop: s.stop,
+		Drain: s.drainProxy, HasProxyPort: s.bus != nil && s.hasProxyPort(), IndexesBuilt: s.search.Built, Embedded: env.Guest})
 	s.registerStats()
 	table := s.table()
 	s.engine.SetTable(table)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -304,4 +306,28 @@ func TestShutdownStopsListeningBeforeItHangsUp(t *testing.T) {
 			n.Exit()
 		}
 	})
+}
+
+func TestShutdownIsAbortedAtTheProxyPort(t *testing.T) {
+	t.Parallel()
+	nodes := proc.FormShards(t, []int{1}, "--proxy-port", proc.OwnProxyPort, "--shutdown-timeout", "600", "--cluster-node-timeout", "120000").Nodes
+	n, replica := nodes[0], nodes[1]
+	proc.WaitForSync(t, n, replica)
+	n.WaitSet("k", 1)
+	awaitText(t, "state=online", func() string { return n.Text("INFO", "replication") })
+	c := redis.NewClient(&redis.Options{Addr: n.ProxyAddr(), MaxRetries: -1, ReadTimeout: proc.Patience})
+	defer c.Close()
+	id := c.ClientID(t.Context()).Val()
+	replica.Freeze()
+	defer replica.Kill()
+	n.Must("INCR", "k")
+	reply := make(chan string, 1)
+	go func() { reply <- errorOf(n, "SHUTDOWN") }()
+	awaitText(t, "The proxy port stays open", n.Log)
+	if err := c.Do(t.Context(), "SHUTDOWN", "ABORT").Err(); err != nil {
+		t.Fatal(err)
+	}
+	if got := <-reply; !strings.Contains(got, "Errors trying to SHUTDOWN") || c.Incr(t.Context(), "k").Val() != 3 || c.ClientID(t.Context()).Val() != id {
+		t.Errorf("SHUTDOWN has answered %q, or the client was not kept", got)
+	}
 }

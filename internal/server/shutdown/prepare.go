@@ -19,7 +19,15 @@ var (
 
 // prepare does what must be done before the node may stop. An error says that it must not
 // stop. If ctx ends, it stops waiting for replicas.
-func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown) error {
+func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain func()) error {
+	timeout := time.Duration(c.o.Config.ShutdownTimeout.Get()) * time.Second
+	// The proxy port is best drained while this node still takes writes, which its clients' last commands may need.
+	// But during a long wait for replicas it stays open, so that SHUTDOWN ABORT works there.
+	if !how.Now && timeout > 0 && c.o.HasProxyPort && c.pauseIfReplicasLag(ctx) {
+		timeout -= lagTime
+	} else if ctx.Err() == nil {
+		drain()
+	}
 	if c.o.Engine.Store.Incomplete() {
 		c.o.Log.Warn(notSaved)
 		return nil
@@ -30,10 +38,8 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown) error {
 	c.o.Engine.BeginPause("shutdown", 1<<62, false)
 	c.endScripts(c.o.Engine.Running())
 	c.o.Repl.HoldStream(true) // pauses what a primary writes here too
-	if timeout := time.Duration(c.o.Config.ShutdownTimeout.Get()) * time.Second; !how.Now && timeout > 0 {
-		if err := c.awaitReplicas(ctx, timeout); err != nil {
-			return err
-		}
+	if !how.Now && timeout > 0 && !c.awaitReplicas(ctx, timeout) && ctx.Err() != nil {
+		return errAborted
 	}
 	c.mu.Lock()
 	aborted := c.abort == nil
@@ -52,6 +58,7 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown) error {
 	if err := c.leaveCluster(ctx, how); err != nil {
 		return err
 	}
+	drain()
 	return c.saveForExit(how)
 }
 
@@ -80,15 +87,29 @@ func (c *Coordinator) awaitIndexes(ctx context.Context, how admin.Shutdown) erro
 	return nil
 }
 
+// lagTime is how long healthy replicas may take to catch up.
+const lagTime = time.Second
+
+// pauseIfReplicasLag reports whether the replicas need more than lagTime. If so, writes stay paused.
+func (c *Coordinator) pauseIfReplicasLag(ctx context.Context) bool {
+	c.o.Engine.BeginPause("shutdown", 1<<62, false)
+	if !c.awaitReplicas(ctx, lagTime) {
+		c.o.Log.Info("The proxy port stays open while the shutdown waits for replicas")
+		return true
+	}
+	c.o.Engine.Unpause("shutdown")
+	return false
+}
+
 // ackPoll is how often a node that is shutting down checks replicas that lag behind.
 const ackPoll = 10 * time.Millisecond
 
-// awaitReplicas waits until the replicas have received everything.
-func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) error {
+// awaitReplicas waits until the replicas have received everything, and reports whether they have.
+func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) bool {
 	late := time.After(timeout)
 	for told := false; ; told = true {
 		if in, of, _ := c.o.Repl.InSync(); in == of {
-			return nil
+			return true
 		}
 		if !told {
 			c.o.Log.Info("Waiting for replicas before shutting down.")
@@ -96,9 +117,9 @@ func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) 
 		}
 		select {
 		case <-ctx.Done():
-			return errAborted
+			return false
 		case <-late:
-			return nil
+			return false
 		case <-time.After(ackPoll):
 		}
 	}

@@ -44,7 +44,8 @@ type Options struct {
 	Durability *ondisk.Tracker
 	Bus        *bus.Bus // nil on a standalone node
 	// Drain closes the clients of the proxy port, once they have the replies to their forwarded commands.
-	Drain func() (resume func())
+	Drain        func() (resume func())
+	HasProxyPort bool
 	// IndexesBuilt reports whether the node has search indexes, all of which are built.
 	IndexesBuilt func() bool
 
@@ -107,8 +108,7 @@ func (c *Coordinator) Begin(how admin.Shutdown, failed func()) (again bool) {
 		defer abort()
 		resume, err := func() {}, c.awaitIndexes(ctx, how)
 		if err == nil {
-			resume = c.o.Drain()
-			err = c.prepare(ctx, how)
+			err = c.prepare(ctx, how, sync.OnceFunc(func() { resume = c.o.Drain() }))
 		}
 		if err != nil {
 			if err != errAborted {
