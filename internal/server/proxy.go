@@ -32,12 +32,11 @@ func (s *Server) newProxy() *proxy.Proxy {
 		Moving:    func() bool { return s.mover.Busy() != "" },
 		LogOffset: s.changes.LastWrite,
 		DialSelf:  func() (net.Conn, error) { return s.net.Dial(true) },
-		Dial: func(ctx context.Context, id model.NodeID) (net.Conn, error) {
-			conn, err := s.peers.Dial(ctx, id, peers.Internal)
+		Tune: func(conn net.Conn) net.Conn {
 			if tcp, ok := conn.(*net.TCPConn); ok {
 				tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
 			}
-			return netio.Direct(conn), err
+			return netio.Direct(conn)
 		}})
 }
 

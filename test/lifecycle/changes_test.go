@@ -1,6 +1,10 @@
 package lifecycle
 
-import "time"
+import (
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
 
 func changeSettings(d *deployment) {
 	primary := d.home()
@@ -27,8 +31,18 @@ func changeUsers(d *deployment) {
 	d.traffic.provoke("NOPERM", func() { primary.Must("ACL", "SETUSER", "app", "resetkeys", "~found:*") }) // a search omits denied keys without an error
 	primary.Must("ACL", "SETUSER", "app", "allkeys")
 	d.traffic.waitProgress(2)
-	d.traffic.provoke(disconnected, func() { primary.Must("ACL", "DELUSER", "app") })
-	primary.Must(restore...)
+	admin := primary.Client()
+	if d.layout.balanced { // the clients are on all nodes
+		admin = redis.NewClient(&redis.Options{Addr: primary.ProxyAddr(), ReadTimeout: patience})
+		defer admin.Close()
+	}
+	change := func(args ...any) {
+		if err := admin.Do(d.t.Context(), args...).Err(); err != nil {
+			d.t.Fatal(args, err)
+		}
+	}
+	d.traffic.provoke(disconnected, func() { change("ACL", "DELUSER", "app") })
+	change(restore...)
 }
 
 func changeScripts(d *deployment) {

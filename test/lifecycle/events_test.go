@@ -52,8 +52,7 @@ var events = []event{
 	// Administration: changes_test.go.
 	{name: "settings", run: repeat(15, changeSettings), errors: []string{"NOREPLICAS"}},
 	{name: "pause", run: repeat(15, pauseWrites)},
-	{name: "users", run: repeat(10, changeUsers), proxyErrors: []string{"ERR The proxy port cannot use node"}, // only one node loses the user
-		errors: []string{"NOPERM", "ERR ACL failure in script", disconnected}},
+	{name: "users", run: repeat(10, changeUsers), errors: []string{"NOPERM", "ERR ACL failure in script", disconnected}},
 	{name: "scripts", run: repeat(15, changeScripts), errors: []string{"ERR Function not found"}},
 
 	// Credentials: rotations_test.go.

@@ -72,12 +72,15 @@ func (s *Shards) Search(c *command.Ctx, argv [][]byte) ([]command.Found, string)
 		return a.found, errText
 	}
 	var all []command.Found
-	for end := time.Now().Add(settleTime); ; time.Sleep(retryAfter) {
+	for began := time.Now(); ; time.Sleep(retryAfter) {
 		found, errText := s.round(c, q, left)
+		if resp.ReplyError(errText).Code() == "NOAUTH" && time.Since(began) < peers.AccessPatience {
+			continue
+		}
 		if all = append(all, found...); errText != "" || left.Empty() {
 			return all, errText
 		}
-		if time.Now().After(end) || s.o.Context.Err() != nil {
+		if time.Since(began) > settleTime || s.o.Context.Err() != nil {
 			return nil, fmt.Sprintf("CLUSTERDOWN The command needs all shards, but the owner of slot %d does not serve it", left.Next(0))
 		}
 	}
@@ -110,7 +113,9 @@ func (s *Shards) round(c *command.Ctx, q question, left *model.SlotSet) ([]comma
 	if errText == "" && len(first.shared) > 0 {
 		found, errText = s.followMoves(c, v, q, &first)
 	}
-	*left = *left.Without(done)
+	if errText == "" {
+		*left = *left.Without(done)
+	}
 	return found, errText
 }
 

@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
@@ -20,6 +21,10 @@ import (
 type Caller []string
 
 const atProxyPort = "p"
+
+// AccessPatience is how long a request is tried again while a node does not admit its client. A change of a password
+// or a user reaches all nodes within that time, and the client then fares as it would on one server.
+const AccessPatience = time.Second
 
 // CallerOf returns the client of a running command.
 func CallerOf(c *command.Ctx) Caller {

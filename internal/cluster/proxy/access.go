@@ -1,9 +1,11 @@
 package proxy
 
 import (
+	"errors"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 )
@@ -14,16 +16,24 @@ import (
 const (
 	errNoAuth  = "NOAUTH Authentication required."
 	codeNoAuth = "NOAUTH"
-
-	// guestPatience is how long such a command is tried again. While a password is being set on all nodes, this
-	// one gets it within that time, and its connected clients then stay logged in, as on one server.
-	guestPatience = time.Second
 )
 
-// lockedOut reports whether an owner has declined a call for good because of the client's standing.
+// lockedOut settles a call that an owner keeps turning away because of the client's standing or the link's login.
 func (c *Client) lockedOut(one *call) bool {
-	code, _ := one.refusal()
-	return code == codeNoAuth && !c.troubled.IsZero() && time.Since(c.troubled) > min(guestPatience, c.p.timeout()/2)
+	refused := one.state == unsent && errors.As(one.err, new(refusedError))
+	switch code, _ := one.refusal(); {
+	case refused && c.dismissed.Load(): // its user has been deleted here too
+		one.state = unknown
+	case c.troubled.IsZero() || time.Since(c.troubled) <= min(peers.AccessPatience, c.p.timeout()/2):
+		return false
+	case refused:
+		one.fail("ERR The proxy port cannot use " + one.why())
+	case code == codeNoAuth:
+		one.fail(errNoAuth)
+	default:
+		return false
+	}
+	return true
 }
 
 // admits reports whether the link's client may use this node. It may always withdraw a blocked command.

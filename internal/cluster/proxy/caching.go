@@ -10,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -74,7 +75,7 @@ func (c *Client) findRedirect(id int64) bool {
 		c.redirectNode.Store(nil)
 		return true
 	}
-	for _, one := range c.askSome(c.p.request("cluster", "forward", "find", strconv.FormatInt(id, 10)), clientsPatience, reachable) {
+	for _, one := range c.askSome(c.p.request("cluster", "forward", "find", strconv.FormatInt(id, 10)), clientsPatience, peers.Reachable) {
 		if node, ok := model.ParseID(string(one.text())); ok {
 			c.redirectNode.Store(&linkKey{node, c.identity, c.lane})
 			return true
@@ -109,7 +110,9 @@ func (k *caching) register(newOptions bool) {
 // update makes the registrations match the primaries, and does not wait for them. The caller holds mu.
 func (k *caching) update(newOptions, cacheEmpty bool) (confirmations []chan struct{}) {
 	p, v := k.c.p, k.c.p.o.View()
-	needed := func(n *model.NodeView) bool { return reachable(n) && n.Flags.Has(model.FlagPrimary) && !n.Witness }
+	needed := func(n *model.NodeView) bool {
+		return peers.Reachable(n) && n.Flags.Has(model.FlagPrimary) && !n.Witness
+	}
 	for node, r := range k.at {
 		if !r.link.usable() || !needed(v.Node(node)) {
 			if k.withdraw(node); r.confirmed {

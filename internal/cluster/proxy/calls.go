@@ -3,12 +3,12 @@ package proxy
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -146,7 +146,6 @@ func (c *Client) settle(calls []*call) {
 		switch {
 		case head.state == fresh || code == codeSkipped:
 		case c.lockedOut(head):
-			head.fail(errNoAuth)
 			return
 		case code == "CROSSSLOT":
 			head.fail(errCrossSlot)
@@ -164,11 +163,8 @@ func (c *Client) settle(calls []*call) {
 				head.fail(code + " " + rest)
 				return
 			}
-		case head.state == unsent && errors.As(head.err, new(refusedError)) && (c.troubled.IsZero() || time.Since(c.troubled) > guestPatience):
-			head.fail("ERR The proxy port cannot use " + head.why())
-			return
 		default:
-			if id, ok := model.ParseID(rest); ok && hops < maxHops && reachable(v.Node(id)) && c.blocked.Load().resume(head) {
+			if id, ok := model.ParseID(rest); ok && hops < maxHops && peers.Reachable(v.Node(id)) && c.blocked.Load().resume(head) {
 				hops++
 				c.redirect(head, id, code == "ASK")
 				continue
@@ -319,7 +315,7 @@ func (c *Client) outOfPatience() bool {
 
 // reaches is reachable, except for the node that such a command has waited for.
 func (c *Client) reaches(n *model.NodeView) bool {
-	return reachable(n) && !(c.outOfPatience() && n.ID == c.silent)
+	return peers.Reachable(n) && !(c.outOfPatience() && n.ID == c.silent)
 }
 
 func (c *Client) noteSilence(one *call) {

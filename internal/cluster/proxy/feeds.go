@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/pubsub"
 )
@@ -120,7 +121,7 @@ func (f *feeds) update(wanted []subscription) bool {
 			}
 		}
 		if len(want) > 0 {
-			if nodes = append(nodes, n.ID); !reachable(n) || !f.connect(n.ID) || !f.change(f.conns[n.ID], want) {
+			if nodes = append(nodes, n.ID); !peers.Reachable(n) || !f.connect(n.ID) || !f.change(f.conns[n.ID], want) {
 				return false
 			}
 		} else if one := f.conns[n.ID]; one != nil {
@@ -233,7 +234,7 @@ func (f *feeds) check(v *model.View) {
 	f.checked = v
 	for _, n := range v.Nodes {
 		fed := slices.Contains(f.nodes, n.ID)
-		if fed && !(reachable(n) && n.Flags.Has(model.FlagPrimary)) || !fed && slices.ContainsFunc(f.wanted, func(s subscription) bool { return f.needs(n, s) }) {
+		if fed && !(peers.Reachable(n) && n.Flags.Has(model.FlagPrimary)) || !fed && slices.ContainsFunc(f.wanted, func(s subscription) bool { return f.needs(n, s) }) {
 			f.c.Kill()
 		}
 	}

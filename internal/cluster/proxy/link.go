@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/acl"
 )
 
@@ -91,7 +92,7 @@ var (
 	errSilent = errors.New("it has not answered within proxy-timeout")
 )
 
-// refusedError says that a node is there, and does not accept the link. Waiting does not help.
+// refusedError says that a node is there, and does not accept the link.
 type refusedError struct{ error }
 
 func newLink(p *Proxy, key linkKey) *link {
@@ -271,7 +272,7 @@ func (l *link) check(v *model.View) {
 	switch n := v.Node(l.key.node); {
 	case n == nil || n.Flags.Has(model.FlagFail):
 		l.close(errFailed)
-	case waits && l.silent > l.p.timeout() && (l.key.lane >= 0 || !reachable(n)):
+	case waits && l.silent > l.p.timeout() && (l.key.lane >= 0 || !peers.Reachable(n)):
 		l.close(errSilent)
 	}
 }
@@ -288,11 +289,12 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name ...string) (conn 
 	case n == v.Myself():
 		conn, err = p.o.DialSelf()
 	default:
-		conn, err = p.o.Dial(setup, n.ID)
+		conn, err = p.o.Peers.Dial(setup, n.ID, peers.Internal)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
+	conn = p.o.Tune(conn)
 	raw := conn
 	context.AfterFunc(ctx, func() { raw.Close() })
 	defer context.AfterFunc(setup, func() { raw.Close() })()

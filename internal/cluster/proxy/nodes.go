@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -22,45 +23,44 @@ func (c *Client) askNodes(r request) []reply {
 	return c.askSome(r, patience, func(*model.NodeView) bool { return true })
 }
 
-func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeView) bool) (replies []reply) {
+// askSome returns the replies of the nodes that which selects, and that answer within limit.
+func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeView) bool) []reply {
 	r.argv = cloneArgs(r.argv) // a call may outlast the command
-	nodes, lane := c.p.o.View().Nodes, c.lane
+	c.signed()                 // now, because several goroutines sign the calls
+	nodes := slices.DeleteFunc(slices.Clone(c.p.o.View().Nodes), func(n *model.NodeView) bool { return !peers.Reachable(n) || !which(n) })
+	replies := peers.Each(nodes, func(n *model.NodeView) reply { return c.askNode(n.ID, r, limit) })
+	return slices.DeleteFunc(replies, func(one reply) bool { return one == nil })
+}
+
+// askNode returns a node's reply, or nil. Several may run at a time.
+func (c *Client) askNode(node model.NodeID, r request, limit time.Duration) reply {
+	lane := c.lane
 	if r.spec.Group == command.Scripting && r.spec.Flags&command.AllowBusy != 0 || r.spec.Group == command.Connection {
 		lane = privateLane // the shared link may be waiting for the script, or for the client
 	}
-	results, asked := make(chan *call, len(nodes)), 0
-	for _, n := range nodes {
-		if !reachable(n) || !which(n) {
-			continue
-		}
-		l, one := c.p.link(linkKey{n.ID, c.identity, lane}), c.sign(newCall(r, noSlot), false)
-		if l.stalled.Load() && limit == patience && lane >= 0 {
-			continue
-		}
-		asked++
-		c.p.spawn(func() {
-			if !c.p.policies[r.spec.ID].onClients || l.awaitCurrent() {
-				l.do("", one)
-			}
-			if lane == privateLane {
-				c.p.release(l)
-			}
-			results <- one
-		})
+	l, one, done := c.p.link(linkKey{node, c.identity, lane}), c.sign(newCall(r, noSlot), false), make(chan struct{})
+	if l.stalled.Load() && limit == patience && lane >= 0 {
+		return nil
 	}
-	for late := time.After(limit); asked > 0; asked-- {
-		select {
-		case one := <-results:
-			if one.state == answered {
-				replies = append(replies, one.reply)
-			} else if code, _ := one.refusal(); code == codeNoAuth && r.spec.Flags&command.Peers != 0 {
-				replies = append(replies, errorReply(errNoAuth))
-			}
-		case <-late:
-			return replies
+	c.p.spawn(func() {
+		defer close(done)
+		if !c.p.policies[r.spec.ID].onClients || l.awaitCurrent() {
+			l.do("", one)
 		}
+		if lane == privateLane {
+			c.p.release(l)
+		}
+	})
+	select {
+	case <-done:
+		if one.state == answered {
+			return one.reply
+		} else if code, _ := one.refusal(); code == codeNoAuth && r.spec.Flags&command.Peers != 0 {
+			return errorReply(errNoAuth)
+		}
+	case <-time.After(limit):
 	}
-	return replies
+	return nil
 }
 
 // refusedElsewhere returns the error reply if a primary would not let the client run a command that affects all nodes, or

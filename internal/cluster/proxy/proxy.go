@@ -5,6 +5,10 @@
 // links; one that blocks or watches keys borrows a private one. Whatever is more than a plain command
 // reaches this node over a link too, in memory, so that there is one path for it.
 //
+// Package peers connects a link and logs it in, but its pool cannot replace links. The pool has one request
+// on a connection, and repeats it after a failure. A link pipelines the writes of many clients, must know
+// which of them have left, and has state at its other end: a user, a database, watched and tracked keys.
+//
 // Two rules keep a write from running twice or out of order:
 //
 //   - A write is sent again only if it never left, or if the owner has declined it (engine.Declined). If
@@ -53,7 +57,7 @@ type Options struct {
 	Moving    func() bool        // whether this node takes part in an atomic slot migration
 	LogOffset func() int64       // the end of the last write in the change log
 
-	Dial     func(context.Context, model.NodeID) (net.Conn, error)
+	Tune     func(net.Conn) net.Conn  // prepares a connection from Peers for long and heavy use
 	DialSelf func() (net.Conn, error) // its other end reports Inside
 }
 
@@ -249,11 +253,6 @@ func (p *Proxy) supervise() {
 			p.standIns.sweep(p.o.Engine)
 		}
 	}
-}
-
-// reachable reports whether it is worth sending to a node, which may be nil.
-func reachable(n *model.NodeView) bool {
-	return n != nil && n.Flags&(model.FlagPFail|model.FlagFail|model.FlagHandshake|model.FlagNoAddr) == 0
 }
 
 // homeSlot returns a slot of this node's shard, or any slot if that has none.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -84,7 +85,7 @@ func (c *Client) startRelay() bool {
 
 func (c *Client) connectRelay() *relay {
 	n := c.p.o.View().SoleOwner()
-	if !reachable(n) {
+	if !peers.Reachable(n) {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(c.p.ctx)
@@ -176,7 +177,7 @@ func (c *Client) endRelay(r *relay) {
 
 // check ends the relay once its node no longer has all slots.
 func (r *relay) check(v *model.View) {
-	if n := v.SoleOwner(); !reachable(n) || n.ID != r.node {
+	if n := v.SoleOwner(); !peers.Reachable(n) || n.ID != r.node {
 		r.cancel()
 	}
 }

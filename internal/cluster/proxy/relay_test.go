@@ -43,7 +43,13 @@ func TestOneShardServesCommandsThatNeedASession(t *testing.T) {
 	writer := dial(t, nodes[1].ProxyAddr())
 	writer.want("SET a 1", "OK")
 	dial(t, nodes[1].Addr()).want("CLUSTER FAILOVER TAKEOVER", "OK")
-	c.hears("closed")
+	got := c.next()
+	for got == "[invalidate nil]" { // the old primary may drop its data before the relay ends
+		got = c.next()
+	}
+	if got != "closed" {
+		t.Errorf("got %q, want the connection closed", got)
+	}
 	writer.want("CLIENT TRACKING ON", "closed")
 }
 

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -53,10 +52,7 @@ func (c *Client) askShard(node model.NodeID, r request) *share {
 // failure returns the client's reply if one node's call ends the command.
 func (c *Client) failure(s *call) (r reply, ends bool) {
 	if c.noteSilence(s); c.lockedOut(s) {
-		return errorReply(errNoAuth), true
-	}
-	if s.state == unsent && errors.As(s.err, new(refusedError)) {
-		return errorReply("ERR The proxy port cannot use " + s.why()), true
+		return s.result(), true
 	}
 	return s.result(), s.state == unknown || s.state == answered && s.reply.failed()
 }
@@ -275,7 +271,7 @@ func cutScan(r reply, first, end int) (keys []reply, cursor uint64) {
 func (c *Client) scanMoving(r request, slot int, owner model.NodeID) (keys []reply, ok bool) {
 	nodes := []model.NodeID{owner}
 	for _, n := range c.p.o.View().Nodes {
-		if n.ID != owner && n.Flags.Has(model.FlagPrimary) && !n.Witness && reachable(n) {
+		if n.ID != owner && n.Flags.Has(model.FlagPrimary) && !n.Witness && peers.Reachable(n) {
 			nodes = append(nodes, n.ID)
 		}
 	}

@@ -56,7 +56,7 @@ func (c *Client) wait(r request) reply {
 	}
 	calls := peers.Each(w.at, func(p process) *call {
 		one := newCall(r, noSlot)
-		if one.private = b != nil; reachable(v.Node(p.node)) {
+		if one.private = b != nil; peers.Reachable(v.Node(p.node)) {
 			c.linkFor(p.node, one).do(flagWait, one)
 		}
 		return one
@@ -71,7 +71,7 @@ func (c *Client) wait(r request) reply {
 		}
 		var got []reply
 		switch n := c.p.o.View().Node(w.at[i].node); {
-		case one.state == unsent && reachable(n), one.state == fresh && n != nil && !n.Slots.Empty(): // it may answer next time
+		case one.state == unsent && peers.Reachable(n), one.state == fresh && n != nil && !n.Slots.Empty(): // it may answer next time
 		case one.state != answered || one.link.peer.Load().runID != w.at[i].runID:
 			w.at[i].lost, w.counted = true, true
 		case one.reply.failed():
