@@ -22,7 +22,7 @@ const layerFolders = `
 	search: search/*
 	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy unshard
-	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
+	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testseed fakepeer labtest
 `
@@ -157,13 +157,14 @@ const layers = `
 	explorer: client health prompt resp terminal
 	dashboard: balance client explorer health
 	kube: client cmdline health terminal
-	clusteradmin: config balance dbrule resp client cmdline health terminal
+	libcopy: client resp rdb
+	clusteradmin: libcopy config balance dbrule resp client cmdline health terminal
 	indexcopy: client resp search/*
 	archive: hashslot resp
 	s3store: archive
 	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
-	transfer: rdb dataset dbrule indexcopy search/* hashslot resp client terminal
-	importer: replclient indexcopy search/* hashslot resp client cmdline terminal dataset transfer
+	transfer: libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
+	importer: libcopy replclient indexcopy search/* hashslot resp client cmdline terminal dataset transfer
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
 	restorer: transfer hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp rdb archive dataset client cmdline terminal

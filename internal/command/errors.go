@@ -23,7 +23,6 @@ const (
 	ErrOutOfRange    = "ERR value is out of range"
 	ErrMustPositive  = "ERR value is out of range, must be positive"
 	ErrDBIndex       = "ERR DB index is out of range"
-	ErrInvalidDB     = "ERR invalid DB index"
 	ErrSameObject    = "ERR source and destination objects are the same"
 	ErrNoCluster     = "ERR This instance has cluster support disabled"
 	ErrBadSlot       = "ERR Invalid or out of range slot"

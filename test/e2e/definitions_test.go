@@ -176,6 +176,13 @@ func TestDefinitions(t *testing.T) {
 			t.Errorf("after a restore: %s", missing)
 		}
 	}
+
+	// The joiner has the catalog's library. With its first slot, it also gets one from an ordinary port.
+	b.Must("FUNCTION", "LOAD", "#!lua name=own\nredis.register_function('own', function() return 'there' end)")
+	if out := s.skein("cluster", "move", "--yes", "--from", b.Addr(), "--to", joiner.Addr(), b.Addr(), "16383-16383"); strings.Contains(out, "may lack") {
+		t.Error(out)
+	}
+	sayTo(t, joiner, "FCALL own 0", "there")
 }
 
 func TestDefinitionsInARollingUpgradeAndBack(t *testing.T) {

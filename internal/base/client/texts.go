@@ -30,7 +30,9 @@ const (
 	AlreadySlotOwner
 	NotSlotOwner
 	SlotUnassigned
+	NoSuchDatabase
 	NoSuchLibrary
+	LibraryExists // or one of its functions
 	NoSuchSeries
 	SeriesRuleRefused // a series of a compaction rule is missing, or has another rule
 	NotASeries
@@ -50,7 +52,9 @@ var refusalTexts = [...][]string{
 	AlreadySlotOwner:  {"already the owner"},
 	NotSlotOwner:      {"not the owner"},
 	SlotUnassigned:    {"already unassigned"},
+	NoSuchDatabase:    {"DB index is out of range", "SELECT is not allowed in cluster mode"},
 	NoSuchLibrary:     {"Library not found"},
+	LibraryExists:     {"already exists"},
 	NoSuchSeries:      {"ERR TSDB: the key does not exist"},
 	SeriesRuleRefused: {"ERR TSDB: the "},
 	NotASeries:        {"ERR WRONGTYPE"},

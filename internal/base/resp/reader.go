@@ -30,6 +30,25 @@ func (r Reply) Err() error {
 	return nil
 }
 
+// Field returns a value of a reply that lists names and values in turn, or the zero Reply.
+func (r Reply) Field(name string) Reply {
+	for i := 0; i+1 < len(r.Elems); i += 2 {
+		if r.Elems[i].Text() == name {
+			return r.Elems[i+1]
+		}
+	}
+	return Reply{}
+}
+
+// Fields returns all values of such a reply as texts, by their names.
+func (r Reply) Fields() map[string]string {
+	all := map[string]string{}
+	for i := 0; i+1 < len(r.Elems); i += 2 {
+		all[r.Elems[i].Text()] = r.Elems[i+1].Text()
+	}
+	return all
+}
+
 // Text returns the reply's bytes as a string, or its number in decimal.
 func (r Reply) Text() string {
 	switch r.Kind {

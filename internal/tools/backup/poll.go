@@ -287,7 +287,7 @@ func (p *poller) queryDefinitions(addr string, c *contact) error {
 		return fmt.Errorf("%s: CLUSTER DEFINITIONS: %w", addr, err)
 	default:
 		if !r.Users {
-			all = transfer.WithoutUsers(all)
+			all = transfer.WithoutSecrets(all)
 		}
 		r.mu.Lock()
 		r.definitions, r.exported = transfer.FormatDefinitions(all), time.Now()

@@ -30,8 +30,8 @@ func (p *probe) newUsage() *usage {
 	names, _ := p.conn.Ask(replyTime, "FT._LIST")
 	for _, name := range names.Elems {
 		info, _ := p.conn.Ask(replyTime, "FT.INFO", name.Text())
-		x := &searchIndex{prefixes: field(field(info, "index_definition"), "prefixes").Elems,
-			size: number(field(info, "total_index_memory_sz_mb")), docs: number(field(info, "num_docs"))}
+		x := &searchIndex{prefixes: info.Field("index_definition").Field("prefixes").Elems,
+			size: number(info.Field("total_index_memory_sz_mb")), docs: number(info.Field("num_docs"))}
 		if x.docs > 0 {
 			u.indexes = append(u.indexes, x)
 		}
@@ -84,16 +84,6 @@ func (w *Weights) total() (sum float64) {
 		sum += weight
 	}
 	return sum
-}
-
-// field returns a value from a list of names and values.
-func field(v resp.Reply, name string) resp.Reply {
-	for i := 0; i+1 < len(v.Elems); i += 2 {
-		if v.Elems[i].Text() == name {
-			return v.Elems[i+1]
-		}
-	}
-	return resp.Reply{}
 }
 
 func number(v resp.Reply) float64 {

@@ -80,13 +80,3 @@ func replyLines(v resp.Reply) (lines []string) {
 	}
 	return lines
 }
-
-// field returns the value of a name in a reply that lists names and values in turn.
-func field(v resp.Reply, name string) resp.Reply {
-	for i := 0; i+1 < len(v.Elems); i += 2 {
-		if v.Elems[i].Text() == name {
-			return v.Elems[i+1]
-		}
-	}
-	return resp.Reply{}
-}

@@ -39,7 +39,7 @@ func (t *tool) eachDatabase(addr string, f func(db string) error) error {
 func (t *tool) addDatabases(m transfer) {
 	count := func(addr string) int {
 		v, _ := t.do(addr, "CONFIG", "GET", "cluster-databases")
-		n, _ := strconv.Atoi(field(v, "cluster-databases").Text())
+		n, _ := strconv.Atoi(v.Field("cluster-databases").Text())
 		return n
 	}
 	info, _ := t.do(m.from.Addr, "INFO", "keyspace")

@@ -39,7 +39,7 @@ func (t *tool) confirmWithPolicy(p *health.Picture, db, slot int, policy string,
 		for _, n := range p.Nodes {
 			if v, err := t.do(n.Addr, "CONFIG", "GET", policyDirective); err != nil {
 				return err.Error()
-			} else if has := field(v, policyDirective).Text(); has != all.String() {
+			} else if has := v.Field(policyDirective).Text(); has != all.String() {
 				return fmt.Sprintf("%s has %s %q", n.Addr, policyDirective, has)
 			}
 		}

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/libcopy"
 )
 
 var errOpenSlots = errors.New("a slot migration was interrupted; run skein cluster fix first")
@@ -50,7 +52,7 @@ func (t *tool) canReceive(p *health.Picture, n *health.Node) error {
 	if !n.Safe || slices.ContainsFunc(p.Nodes, func(r *health.Node) bool { return r.Primary == n.ID && r.InSync() }) {
 		return nil
 	}
-	if alone, err := t.do(n.Addr, "CONFIG", "GET", "cluster-safe-alone"); err == nil && field(alone, "cluster-safe-alone").Text() == "yes" {
+	if alone, err := t.do(n.Addr, "CONFIG", "GET", "cluster-safe-alone"); err == nil && alone.Field("cluster-safe-alone").Text() == "yes" {
 		return nil
 	}
 	return fmt.Errorf("%s has no replica in sync, which it needs to receive slots while cluster-safe-writes is on. Start its replica, or add one: skein cluster add --replica-of %[2]s %[2]s NEW-HOST:PORT", n.Addr, client.Quote(n.Addr))
@@ -93,7 +95,7 @@ func (t *tool) carryGroup(p *health.Picture, group []transfer, b *progress) erro
 		if err := t.awaitRules(p, m); err != nil {
 			return err
 		}
-		if err := t.copyFunctions(m); err != nil {
+		if err := t.copyFunctions(p, m); err != nil {
 			t.out.Linef("Warning: %s may lack the function libraries of %s. Load them there with FUNCTION LOAD. The cause: %v", m.to.Addr, m.from.Addr, err)
 		}
 	}
@@ -139,20 +141,20 @@ func (t *tool) awaitTrim(n *health.Node, b *progress) {
 	}
 }
 
-// copyFunctions gives the source's function libraries to a target that has none, such as a new node.
-// Most kinds of migration move only keys.
-func (t *tool) copyFunctions(m transfer) error {
+// copyFunctions gives the source's function libraries to a target that has none, or has no slots and perhaps only
+// those of the catalog. Most kinds of migration move only keys.
+func (t *tool) copyFunctions(p *health.Picture, m transfer) error {
 	if has, err := t.hasFunctions(m.from.Addr); err != nil || !has {
 		return err
 	}
-	if has, err := t.hasFunctions(m.to.Addr); err != nil || has {
+	shard, _ := shardOf(p, m.to)
+	if has, err := t.hasFunctions(m.to.Addr); err != nil || has && shard.Count > 0 {
 		return err
 	}
-	dump, err := t.do(m.from.Addr, "FUNCTION", "DUMP")
-	if err == nil {
-		_, err = t.do(m.to.Addr, "FUNCTION", "RESTORE", dump.Text())
+	at := func(n *health.Node) libcopy.Ask {
+		return func(args ...string) (resp.Reply, error) { return t.do(n.Addr, args...) }
 	}
-	return err
+	return libcopy.Missing(at(m.from), at(m.to))
 }
 
 func (t *tool) hasFunctions(addr string) (bool, error) {
@@ -229,16 +231,10 @@ func pollDelay(began time.Time) time.Duration {
 // lastJob returns the latest migration that a node reports.
 func (t *tool) lastJob(addr string) (map[string]string, error) {
 	v, err := t.do(addr, "CLUSTER", "GETSLOTMIGRATIONS")
-	if err != nil {
+	if err != nil || len(v.Elems) == 0 {
 		return nil, err
 	}
-	job := map[string]string{}
-	if len(v.Elems) > 0 {
-		for i := 0; i+1 < len(v.Elems[0].Elems); i += 2 {
-			job[v.Elems[0].Elems[i].Text()] = v.Elems[0].Elems[i+1].Text()
-		}
-	}
-	return job, nil
+	return v.Elems[0].Fields(), nil
 }
 
 // migrateKeys is how many keys one MIGRATE takes.

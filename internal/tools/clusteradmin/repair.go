@@ -256,8 +256,8 @@ func (t *tool) successorOf(p *health.Picture, seed string, old *health.Node) (*h
 	shards, _ := t.do(seed, "CLUSTER", "SHARDS")
 	for _, shard := range shards.Elems {
 		var members []*health.Node
-		for _, n := range field(shard, "nodes").Elems {
-			members = append(members, p.ByID(field(n, "id").Text()))
+		for _, n := range shard.Field("nodes").Elems {
+			members = append(members, p.ByID(n.Field("id").Text()))
 		}
 		i := slices.IndexFunc(members, func(n *health.Node) bool { return n != nil && n.Up && len(n.Slots()) > 0 })
 		if i >= 0 && slices.Contains(members, old) {

@@ -50,7 +50,7 @@ func (t *tool) byTask(m transfer, b *progress) error {
 		if err != nil {
 			return fmt.Errorf("the migration from %s to %s was interrupted: %w. Run the command again when the cluster has recovered", m.from.Addr, m.to.Addr, err)
 		}
-		state, why := field(task, "state").Text(), field(task, "last_error").Text()
+		state, why := task.Field("state").Text(), task.Field("last_error").Text()
 		if state == "failed" && failingSince.IsZero() {
 			failingSince = time.Now()
 		}
@@ -65,8 +65,8 @@ func (t *tool) byTask(m transfer, b *progress) error {
 		case state == "failed" && client.NeedsKeyByKey(why):
 			return t.cancelTask(m.to.Addr, id, errNotAtOnce)
 		case state == "failed" && time.Since(failingSince) > settleTime:
-			if atSource, _ := t.task(m.from.Addr, id); field(atSource, "last_error").Text() != "" {
-				why += "; the source says: " + field(atSource, "last_error").Text()
+			if atSource, _ := t.task(m.from.Addr, id); atSource.Field("last_error").Text() != "" {
+				why += "; the source says: " + atSource.Field("last_error").Text()
 			}
 			return t.cancelTask(m.to.Addr, id, fmt.Errorf("the migration from %s to %s keeps failing: %s", m.from.Addr, m.to.Addr, why))
 		}
@@ -106,7 +106,7 @@ func (t *tool) cancelTask(addr, id string, reason error) error {
 func (t *tool) releaseSource(addr, id string) {
 	for began := time.Now(); time.Since(began) < 2*time.Second; time.Sleep(pollDelay(began)) {
 		task, _ := t.task(addr, id) // a source that is down has no task
-		switch field(task, "state").Text() {
+		switch task.Field("state").Text() {
 		case "", "completed", "canceled":
 			return
 		case "failed":

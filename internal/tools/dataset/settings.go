@@ -2,6 +2,7 @@ package dataset
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -21,12 +22,10 @@ func AskSettings(c *client.Conn, limit time.Duration) (map[string]string, error)
 	if err != nil {
 		return nil, err
 	}
-	settings := map[string]string{}
-	for i := 0; i+1 < len(v.Elems); i += 2 {
-		if p := (config.Pair{Name: v.Elems[i].Text(), Value: v.Elems[i+1].Text()}); !slices.Contains(defaultSettings(), p) {
-			settings[p.Name] = p.Value
-		}
-	}
+	settings := v.Fields()
+	maps.DeleteFunc(settings, func(name, value string) bool {
+		return slices.Contains(defaultSettings(), config.Pair{Name: name, Value: value})
+	})
 	return settings, nil
 }
 

@@ -78,7 +78,7 @@ func histogramOf(v resp.Reply) (h histogram) {
 		if housekeeping(v.Elems[i].Text()) {
 			continue
 		}
-		buckets, below := fieldOf(v.Elems[i+1], "histogram_usec").Elems, int64(0)
+		buckets, below := v.Elems[i+1].Field("histogram_usec").Elems, int64(0)
 		for j := 0; j+1 < len(buckets); j += 2 {
 			micros, cumulative := max(buckets[j].Int, 1), buckets[j+1].Int
 			h[min(bits.Len64(uint64(micros)), len(h))-1] += float64(cumulative - below)
@@ -102,14 +102,4 @@ func (h *histogram) quantile(q float64) float64 {
 		rank -= n
 	}
 	return math.NaN()
-}
-
-// fieldOf returns a value of a map reply.
-func fieldOf(v resp.Reply, name string) resp.Reply {
-	for i := 0; i+1 < len(v.Elems); i += 2 {
-		if v.Elems[i].Text() == name {
-			return v.Elems[i+1]
-		}
-	}
-	return resp.Reply{}
 }

@@ -223,10 +223,7 @@ func (s *source) askExports() error {
 		return nil
 	}
 	for _, job := range jobs.Elems {
-		f := map[string]string{}
-		for i := 0; i+1 < len(job.Elems); i += 2 {
-			f[job.Elems[i].Text()] = job.Elems[i+1].Text()
-		}
+		f := job.Fields()
 		if f["operation"] != "EXPORT" || slices.Contains([]string{"success", "failed", "canceled", "cancelled"}, f["state"]) {
 			continue
 		}

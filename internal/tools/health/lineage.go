@@ -80,8 +80,8 @@ func (w *Watcher) askShards(p *Picture) (groups [][]string) {
 		}
 		for _, shard := range v.Elems {
 			var ids []string
-			for _, member := range fieldOf(shard, "nodes").Elems {
-				ids = append(ids, fieldOf(member, "id").Text())
+			for _, member := range shard.Field("nodes").Elems {
+				ids = append(ids, member.Field("id").Text())
 			}
 			groups = append(groups, ids)
 		}

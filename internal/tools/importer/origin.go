@@ -99,10 +99,7 @@ func watched(l *link, name string) (string, error) {
 	}
 	found := map[string]string{}
 	for _, m := range v.Elems {
-		f := map[string]string{}
-		for i := 0; i+1 < len(m.Elems); i += 2 {
-			f[m.Elems[i].Text()] = m.Elems[i+1].Text()
-		}
+		f := m.Fields()
 		if name == "" || name == f["name"] {
 			found[f["name"]] = net.JoinHostPort(f["ip"], f["port"])
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/indexcopy"
+	"github.com/skeindb/skein/internal/tools/libcopy"
 	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
@@ -86,7 +87,7 @@ func (r *round) readDefinitions(ctx context.Context, s *shard, from *transfer.Co
 	}
 	defer l.Close()
 	if r.from.functions && !r.t.noFunctions {
-		libraries, err := transfer.Libraries(l.one)
+		libraries, err := libcopy.List(l.one)
 		if err != nil {
 			return fmt.Errorf("cannot read the origin's functions (%w); allow FUNCTION LIST, or leave functions out with --no-functions", err)
 		}
@@ -190,14 +191,11 @@ func (r *round) define() (*transfer.Plan, error) {
 			r.t.libraries[name] = true
 		}
 	}
+	r.t.indexes = append(r.t.indexes, plan.NewIndexes...) // now, because Define may fail halfway
 	if err := plan.Define(); err != nil {
 		return nil, fmt.Errorf("%w; to leave it out, add --no-indexes or --no-functions", err)
 	}
-	for _, index := range from.Indexes {
-		if r.t.indexes.Find(index.DB, index.Def.Name) != nil {
-			continue
-		}
-		r.t.indexes = append(r.t.indexes, index)
+	for _, index := range plan.NewIndexes {
 		if r.t.say("Created the search index %q. The target builds it in the background; FT.INFO shows the progress.", index.Def.Name); !r.exactIndexes {
 			r.t.say("The origin may not show its %s. If the index has any, they may be missing.", indexcopy.NotShown)
 		}

@@ -124,3 +124,20 @@ func TestImportWithTheRightsThatEarlierReleasesNeeded(t *testing.T) {
 	wantText(t, out, "--users would copy it")
 	wantText(t, do(t, target, "FCALL f 0; SELECT 1; GET a"), "copied")
 }
+
+func TestIndexThatTheTargetHadIsKept(t *testing.T) {
+	t.Parallel()
+	origin, target := servers(t)
+	do(t, origin, "FT.CREATE had SCHEMA a TAG; FT.CREATE new SCHEMA a TAG")
+	do(t, target, "FT.CREATE had SCHEMA a TAG")
+	cmd, o := Command(), &operator{after: `Created the search index "new"`, act: func() { do(t, origin, "FT.DROPINDEX had; FT.DROPINDEX new") }}
+	cmd.SetIn(strings.NewReader(""))
+	cmd.SetOut(o)
+	cmd.SetArgs([]string{"--now", "--hold=0s", origin.Addr(), target.Addr()})
+	if err := cmd.Execute(); err != nil || strings.Contains(o.output, `"had"`) {
+		t.Error(o.output, err)
+	}
+	if v, _ := open(t, target.Addr(), 0).Call("FT._LIST"); len(v.Elems) != 1 || v.Elems[0].Text() != "had" {
+		t.Errorf("the target has the indexes %v", v)
+	}
+}

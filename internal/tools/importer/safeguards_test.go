@@ -28,14 +28,14 @@ func do(t *testing.T, n *skeintest.Node, commands string) (reply string) {
 	return reply
 }
 
-// operator reads the output of an import, and acts once, just before the hand-over.
+// operator reads the output of an import, and acts once, when a text appears.
 type operator struct {
-	output string
-	act    func()
+	output, after string
+	act           func()
 }
 
 func (o *operator) Write(p []byte) (int, error) {
-	if o.output += string(p); o.act != nil && strings.Contains(o.output, "In step") {
+	if o.output += string(p); o.act != nil && strings.Contains(o.output, o.after) {
 		o.act()
 		o.act = nil
 	}
@@ -43,7 +43,7 @@ func (o *operator) Write(p []byte) (int, error) {
 }
 
 func importWith(act func(), args ...string) (output string, err error) {
-	cmd, o := Command(), &operator{act: act}
+	cmd, o := Command(), &operator{after: "In step", act: act}
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	cmd.SetIn(strings.NewReader(""))
 	cmd.SetOut(o)

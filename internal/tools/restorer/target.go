@@ -94,9 +94,7 @@ func (t *target) onMarker(ctx context.Context, args ...string) error {
 func (t *target) clear(pattern string) error {
 	if pattern == "" && t.oneDB {
 		for _, p := range t.Primaries {
-			if _, err := t.Ask(p.Addr, "SELECT", strconv.Itoa(t.db)); client.HasCode(err, "ERR") { // it gets the database later
-				continue
-			} else if _, err := t.AskIn(t.db, p.Addr, "FLUSHDB"); err != nil {
+			if _, err := t.AskIn(t.db, p.Addr, "FLUSHDB"); err != nil && !client.Is(err, client.NoSuchDatabase) { // it gets the database later
 				return err
 			}
 		}

@@ -113,11 +113,11 @@ func (t *Target) raiseDatabases(n int) error {
 	const name = "cluster-databases"
 	for _, addr := range t.Nodes {
 		v, err := t.Ask(addr, "CONFIG", "GET", name, "database-maxmemory-policy")
-		if err == nil && len(members(v)) < 2 { // servers without the second directive accept only the present value
+		if err == nil && len(v.Fields()) < 2 { // servers without the second directive accept only the present value
 			err = errors.ErrUnsupported
 		}
 		if err == nil {
-			_, err = t.Ask(addr, "CONFIG", "SET", name, fmt.Sprint(max(int64(n), client.Number(members(v), name))))
+			_, err = t.Ask(addr, "CONFIG", "SET", name, fmt.Sprint(max(int64(n), client.Number(v.Fields(), name))))
 		}
 		if err != nil {
 			return err

@@ -11,13 +11,23 @@ import (
 )
 
 // Definition is an entry of a cluster's catalog that is not in its data, such as a user or a setting.
-// The tools treat all kinds alike, except users.
-type Definition struct{ Kind, Name, Text string }
+// The tools treat all kinds alike.
+type Definition struct {
+	Kind, Name, Text string
+	Secret           bool // it gives access, as a user does, so it is copied only with --users
+}
 
-func (d Definition) isUser() bool { return d.Kind == "user" }
+const userKind = "user"
 
-// WithoutUsers removes the users. They have password hashes and give access, so they are copied only on request.
-func WithoutUsers(all []Definition) []Definition { return slices.DeleteFunc(all, Definition.isUser) }
+// WithoutSecrets removes the secret definitions.
+func WithoutSecrets(all []Definition) []Definition {
+	return slices.DeleteFunc(all, func(d Definition) bool { return d.Secret })
+}
+
+// newDefinition takes a user for secret even without the mark, which the first builds with a catalog did not write.
+func newDefinition(kind, name, text string, marked bool) Definition {
+	return Definition{kind, name, text, marked || kind == userKind}
+}
 
 // Export returns the definitions of a cluster. A server without a catalog has none.
 func Export(ask indexcopy.Ask) (all []Definition, err error) {
@@ -27,7 +37,7 @@ func Export(ask indexcopy.Ask) (all []Definition, err error) {
 	}
 	for _, e := range v.Elems {
 		if len(e.Elems) >= 3 {
-			all = append(all, Definition{e.Elems[0].Text(), e.Elems[1].Text(), e.Elems[2].Text()})
+			all = append(all, newDefinition(e.Elems[0].Text(), e.Elems[1].Text(), e.Elems[2].Text(), len(e.Elems) > 3))
 		}
 	}
 	return all, err
@@ -37,13 +47,13 @@ func lacksCatalog(err error) bool {
 	return client.Is(err, client.UnknownCommand, client.UnknownSubcommand, client.ClusterDisabled)
 }
 
-const definitionLine = "definition %q %q %q\n"
+const definitionLine = "definition %q %q %q %t\n"
 
 // FormatDefinitions returns the lines that a backup stores.
 func FormatDefinitions(all []Definition) string {
 	var lines []string
 	for _, d := range all {
-		lines = append(lines, fmt.Sprintf(definitionLine, d.Kind, d.Name, d.Text))
+		lines = append(lines, fmt.Sprintf(definitionLine, d.Kind, d.Name, d.Text, d.Secret))
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "")
@@ -53,8 +63,8 @@ func FormatDefinitions(all []Definition) string {
 func ParseDefinitions(text string) (all []Definition) {
 	for line := range strings.Lines(text) {
 		var d Definition
-		if _, err := fmt.Sscanf(line, definitionLine, &d.Kind, &d.Name, &d.Text); err == nil {
-			all = append(all, d)
+		if n, _ := fmt.Sscanf(line, definitionLine, &d.Kind, &d.Name, &d.Text, &d.Secret); n >= 3 {
+			all = append(all, newDefinition(d.Kind, d.Name, d.Text, d.Secret))
 		}
 	}
 	return all
@@ -62,8 +72,8 @@ func ParseDefinitions(text string) (all []Definition) {
 
 func (p *Plan) planDefinitions() error {
 	for _, d := range p.from.Definitions {
-		if d.isUser() && p.o.Users == SkipUsers {
-			note(&p.Steps, "The user %q is left out; --users would copy it", d.Name)
+		if d.Secret && p.o.Users == SkipUsers {
+			note(&p.Steps, "The %s %q is left out; --users would copy it", d.Kind, d.Name)
 			continue
 		}
 		switch v, err := p.t.askFirst("CLUSTER", "DEFINITIONS", "COMPARE", d.Kind, d.Name, d.Text); {
@@ -76,8 +86,8 @@ func (p *Plan) planDefinitions() error {
 		case v.Text() == "absent":
 			note(&p.Steps, "The %s %q is added after the data", d.Kind, d.Name)
 			p.definitions = append(p.definitions, d)
-		case d.isUser() && p.o.Users == OverwriteUsers:
-			if d.Name != p.t.Login.User { // that would end our access
+		case d.Secret && p.o.Users == OverwriteUsers:
+			if d.Kind != userKind || d.Name != p.t.Login.User { // that would end our access
 				p.definitions = append(p.definitions, d)
 			}
 		case v.Text() != "same":
@@ -92,7 +102,7 @@ func (p *Plan) planDefinitions() error {
 func (p *Plan) Finish(out *terminal.Progress) error {
 	var all []Definition
 	for i := 0; i < len(p.shared) && p.t.Cluster; i++ {
-		all = append(all, Definition{"function", p.shared[i], p.from.Functions[p.shared[i]]})
+		all = append(all, Definition{Kind: "function", Name: p.shared[i], Text: p.from.Functions[p.shared[i]]})
 	}
 	for _, d := range append(all, p.definitions...) {
 		switch _, err := p.t.askFirst("CLUSTER", "DEFINITIONS", "SET", d.Kind, d.Name, d.Text); {

@@ -9,21 +9,8 @@ import (
 	"sync"
 
 	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/data/rdb"
-	"github.com/skeindb/skein/internal/tools/indexcopy"
+	"github.com/skeindb/skein/internal/tools/libcopy"
 )
-
-// Libraries returns the sources of a server's function libraries, by name.
-func Libraries(ask indexcopy.Ask) (map[string]string, error) {
-	v, err := ask("FUNCTION", "LIST", "WITHCODE")
-	all := map[string]string{}
-	for _, e := range v.Elems {
-		library := members(e)
-		all[library["library_name"]] = library["library_code"]
-	}
-	return all, err
-}
 
 // registration finds the functions that a library registers in the usual way. Only loading it shows any others.
 var registration = sync.OnceValue(func() *regexp.Regexp {
@@ -41,7 +28,7 @@ func (p *Plan) planFunctions() error {
 	differs, copies := map[string]bool{}, map[string]int{} // by library
 	holders := map[string]string{}                         // the libraries that stay, by function
 	for i := 0; i < len(p.t.Primaries) && len(p.from.Functions) > 0 && !p.o.FlushAll; i++ {
-		present, err := Libraries(func(args ...string) (resp.Reply, error) { return p.t.Ask(p.t.Primaries[i].Addr, args...) })
+		present, err := libcopy.List(p.t.at(p.t.Primaries[i].Addr))
 		if client.Refused(err) {
 			note(&p.Warnings, "the target's function libraries cannot be compared: %v", err)
 			break
@@ -97,24 +84,10 @@ func (p *Plan) Loads(name string) bool {
 func (p *Plan) loadFunctions() error {
 	for _, l := range p.libraries {
 		for i, n := range p.t.Primaries { // cluster-acl-sync may bring it to the later ones first
-			if err := p.t.loadLibrary(n.Addr, p.from.Functions[l.name], l.replace || i > 0); err != nil {
+			if err := libcopy.Load(p.t.at(n.Addr), p.from.Functions[l.name], l.replace || i > 0); err != nil {
 				return fmt.Errorf("function library %s: %w", l.name, err)
 			}
 		}
 	}
 	return nil
-}
-
-// loadLibrary needs the right to run either FUNCTION LOAD or FUNCTION RESTORE.
-func (t *Target) loadLibrary(addr, source string, replace bool) error {
-	load, policy := []string{"FUNCTION", "LOAD"}, "APPEND"
-	if replace {
-		load, policy = append(load, "REPLACE"), "REPLACE"
-	}
-	_, err := t.Ask(addr, append(load, source)...)
-	if client.HasCode(err, "NOPERM") {
-		payload := rdb.AppendDumpFooter(rdb.AppendFunction(nil, []byte(source), false), 0)
-		_, err = t.Ask(addr, "FUNCTION", "RESTORE", string(payload), policy)
-	}
-	return err
 }

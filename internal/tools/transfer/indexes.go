@@ -57,6 +57,7 @@ func (p *Plan) planIndexes() error {
 		})
 		commands := wanted.Commands()
 		if own == nil {
+			p.NewIndexes = append(p.NewIndexes, index)
 			note(&p.Steps, "The search index %q is created in database %d", name, db)
 		} else if commands = commands[1:]; len(commands) == 0 || indexcopy.Same(own, index) {
 			continue

@@ -24,7 +24,7 @@ func (l loan) explains(limit int64) bool { return limit == l.limit || limit == l
 // setLimit returns a node's maxmemory, or 0 if that is unknown or the limit comes from its container.
 func (t *Target) setLimit(addr string) int64 {
 	v, _ := t.Ask(addr, "CONFIG", "GET", "maxmemory")
-	return client.Number(members(v), "maxmemory")
+	return client.Number(v.Fields(), "maxmemory")
 }
 
 // Loans returns the limits that LendRoom raises. The caller stores them first, in case it is killed.
@@ -49,7 +49,7 @@ func (p *Plan) LendRoom(out *terminal.Progress) (takeBack func()) {
 		for _, l := range p.lent {
 			limit := l.limit + spares*spare(l.limit)
 			v, err := t.Ask(l.addr, "CONFIG", "GET", "maxmemory")
-			if now := client.Number(members(v), "maxmemory"); err == nil && now != limit && l.explains(now) {
+			if now := client.Number(v.Fields(), "maxmemory"); err == nil && now != limit && l.explains(now) {
 				_, err = t.Ask(l.addr, "CONFIG", "SET", "maxmemory", fmt.Sprint(limit))
 			}
 			if err != nil {

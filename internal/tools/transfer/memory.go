@@ -25,7 +25,7 @@ func (t *Target) Scale() (*dataset.Scale, error) {
 		return nil, nil
 	}
 	v, _ := t.askFirst("CONFIG", "GET", "*-max-listpack-*", "set-max-intset-entries", "list-compress-depth", "dialect") // or else the defaults
-	return dataset.NewScale(members(v))
+	return dataset.NewScale(v.Fields())
 }
 
 // CountIndexes adds the memory of a source's search indexes to a database that gets n of its keys.

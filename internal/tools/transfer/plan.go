@@ -41,7 +41,7 @@ type Options struct {
 	Users    UserRule
 }
 
-// UserRule says what happens to the users among the definitions.
+// UserRule says what happens to users and other secret definitions.
 type UserRule int
 
 // The rules for users.
@@ -56,6 +56,8 @@ type Plan struct {
 	Steps, Warnings []string
 	// Conflicts are indexes, aliases and functions that the target has in another form. It keeps those.
 	Conflicts []string
+	// NewIndexes are the search indexes that Define creates.
+	NewIndexes indexdefs.Set
 	// Pins are the unsharded databases of the target after Prepare.
 	Pins hashslot.Pins
 

@@ -107,6 +107,10 @@ func (t *Target) AskIn(db int, addr string, args ...string) (v resp.Reply, err e
 	return v, err
 }
 
+func (t *Target) at(addr string) func(...string) (resp.Reply, error) {
+	return func(args ...string) (resp.Reply, error) { return t.Ask(addr, args...) }
+}
+
 func (t *Target) askFirst(args ...string) (resp.Reply, error) {
 	return t.Ask(t.Primaries[0].Addr, args...)
 }
@@ -119,13 +123,4 @@ func (t *Target) OnPrimaries(args ...string) error {
 		}
 	}
 	return nil
-}
-
-// members reads a reply that has names and values.
-func members(v resp.Reply) map[string]string {
-	m := map[string]string{}
-	for e := v.Elems; len(e) > 1; e = e[2:] {
-		m[e[0].Text()] = e[1].Text()
-	}
-	return m
 }
