@@ -9,7 +9,7 @@ import (
 )
 
 // Flag restricts how a directive may be used.
-type Flag uint8
+type Flag uint16
 
 const (
 	Immutable  Flag = 1 << iota // can be set only at start: CONFIG SET refuses
@@ -19,8 +19,14 @@ const (
 	NoEffect                    // accepted and kept so that files load, but changes nothing in Skein
 	NotLoading                  // CONFIG SET refuses while a data set is being loaded
 	PerNode                     // it belongs to one node, so CONFIG SET at the proxy port changes only one
-	Uniform                     // applications notice if nodes differ in it: skein status compares it, and backups carry it
+	Uniform                     // applications notice if nodes differ in it: skein status compares it
+	Deployment                  // it depends on the machines, the layout or the security of one cluster
 )
+
+// Portable reports whether backup, restore and import take the directive's shared value to another cluster.
+func (d *Directive) Portable() bool {
+	return d.Has(Uniform) || d.Flags&(Deployment|Sensitive|Hidden|PerNode|Immutable|Protected) == 0
+}
 
 // Directive is one entry of the table.
 type Directive struct {

@@ -86,8 +86,9 @@ func (c *Catalog) applyOne(k *Kind, name string, texts map[string]string) (chang
 	}
 	switch {
 	case errors.Is(err, ErrLater):
+		c.tried[at] = attempt{entry: e, err: ErrLater}
 	case err != nil:
-		if last.entry != e || last.err == nil {
+		if last.entry != e || last.err == nil || last.err == ErrLater {
 			c.o.Log.Warn("Cannot apply a definition of the cluster", "kind", k.Name, "name", name, "node", e.Node, "err", err)
 		}
 		c.tried[at] = attempt{entry: e, err: err, retry: last.retry.after(c.o.Clock.Now(), round)}
@@ -121,9 +122,14 @@ func (c *Catalog) resolve(k *Kind, name string, conflict *ConflictError, texts m
 	if entries[name].compare(other) < 0 {
 		winner, loser = loser, winner
 	}
+	// The clocks may be wrong about which is older, so nothing is deleted without a copy.
+	suffix := fmt.Sprintf("%s.%.12s", deletedSuffix, Sum(entries[loser].Text))
+	if err := c.o.Files.Write(suffix, entries[loser].Text); err != nil {
+		return fmt.Errorf("%w, and %s cannot be set aside: %w", conflict, loser, err)
+	}
 	c.publish(Table{k.Name: {loser: {Count: entries[loser].Count, Node: entries[loser].Node, Gone: true}}})
-	c.o.Log.Warn("Changes made on two nodes conflict. The older change is deleted on all nodes",
-		"kind", k.Name, "deleted", loser, "kept", winner, "err", conflict, "text", entries[loser].Text)
+	c.o.Log.Warn("Changes made on two nodes conflict. The older change is deleted on all nodes, and set aside beside nodes.conf",
+		"kind", k.Name, "deleted", loser, "kept", winner, "err", conflict, "suffix", suffix)
 	return nil
 }
 

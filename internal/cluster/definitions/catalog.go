@@ -2,7 +2,7 @@
 // settings, search indexes and the rules of databases.
 //
 // Each node has a Table with the last change of each definition. Tables merge in any order with the same result, so
-// there is no leader, and a node that is down or refuses a change holds up no other. Nodes exchange them over their
+// there is no leader, and a node that is down or cannot apply a change keeps it from no other. Nodes exchange them over their
 // client ports, because the bus may trust whoever connects. A node whose catalog is empty sends nothing.
 //
 // Read table.go, kind.go, catalog.go (the node's table, and the rule for joiners), change.go (changes made here), apply.go
@@ -78,9 +78,10 @@ const (
 )
 
 const (
-	fileSuffix   = ".definitions"
-	formerSuffix = ".definitions.former" // what the node has given up
-	fileHeader   = "definitions 1\n"
+	fileSuffix    = ".definitions"
+	formerSuffix  = ".definitions.former"  // what the node has given up
+	deletedSuffix = ".definitions.deleted" // followed by a checksum: the text that has lost a conflict
+	fileHeader    = "definitions 1\n"
 )
 
 // New returns a catalog with the table that the last process saved, merged with inherited.

@@ -201,3 +201,33 @@ func TestFileOfFormat1(t *testing.T) {
 		}
 	})
 }
+
+func TestReplyWaitsForANodeThatPutsAChangeOff(t *testing.T) {
+	inWorld(t, 2, false, func(w *world, a, b *node) {
+		w.do(func() { b.paused = true })
+		if err := a.set(ProxyPort, "x", "first"); err == nil {
+			t.Error("a change that a node still lacks is confirmed")
+		}
+		time.AfterFunc(patience/4, func() { w.do(func() { b.paused = false }) })
+		if err := a.set(ProxyPort, "x", "second"); err != nil {
+			t.Error(err)
+		}
+		b.has("[] [x:second]")
+	})
+}
+
+func TestConflictDeletesNoLibraryWithoutACopy(t *testing.T) {
+	inWorld(t, 2, true, func(w *world, a, b *node) {
+		w.do(func() { a.away, a.noDisk, b.noDisk = true, true, true })
+		a.set(OrdinaryPort, "x", "f()")
+		time.Sleep(round)
+		b.set(OrdinaryPort, "y", "f()")
+		w.do(func() { a.away = false })
+		w.endWith("[] [x:f()]", "[] [y:f()]")
+		w.do(func() { a.noDisk = false })
+		w.endWith("[] [y:f()]")
+		if text, _ := a.Read(deletedSuffix + "." + Sum("f()")[:12]); text != "f()" {
+			t.Errorf("the copy is %q", text)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package definitions
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -49,10 +50,15 @@ func (cs Commands) Exchange(ctx context.Context, n *model.NodeView, q Message) (
 		}
 	}
 	reply, err := cs.Peers.Ask(ctx, n.ID, rights, args...)
-	if errors.Is(err, peers.ErrUntrusted) { // the other kinds need not wait for that to be mended
+	if peers.TurnedAway(err) {
+		a.Refusal = err.Error()
+	}
+	if errors.Is(err, peers.ErrUntrusted) { // the other kinds need no trust
 		q.Sums = maps.Clone(q.Sums)
 		if maps.DeleteFunc(q.Sums, cs.needsTrust); len(q.Sums) > 0 {
-			return cs.Exchange(ctx, n, Message{Sums: q.Sums, Entries: q.Entries.Only(func(kind string) bool { return q.Sums[kind] != "" })})
+			rest, err := cs.Exchange(ctx, n, Message{Sums: q.Sums, Entries: q.Entries.Only(func(kind string) bool { return q.Sums[kind] != "" })})
+			rest.Refusal = a.Refusal
+			return rest, err
 		}
 	}
 	if err != nil {
@@ -83,6 +89,7 @@ func (cs Commands) answer(c *command.Ctx) (err error) {
 	for i := 3; i+1 < len(c.Argv); i += 2 {
 		q.Sums[string(c.Arg(i))] = string(c.Arg(i + 1))
 	}
+	asked := len(q.Sums)
 	if !cs.Peers.Trusted(s) {
 		maps.DeleteFunc(q.Sums, cs.needsTrust)
 	}
@@ -91,6 +98,8 @@ func (cs Commands) answer(c *command.Ctx) (err error) {
 	}
 	if err != nil {
 		return errors.New("ERR " + err.Error())
+	} else if len(q.Sums) < asked {
+		a.Refusal = peers.ErrUntrusted.Error()
 	}
 	c.Array(3 + 2*len(a.Sums))
 	c.Int(int64(a.Standing))
@@ -125,24 +134,25 @@ func (cs Commands) Run(c *command.Ctx, run func(*command.Ctx)) {
 		run(c)
 		return
 	}
-	s, ctx, before, replyAt := engine.SessionOf(c), cs.Peers.KeepCredentials(cs.Context), cs.Catalog.edits.news.Load(), len(c.Buf)
+	s, ctx, before, replyAt := engine.SessionOf(c), cs.Peers.KeepCredentials(cs.Context), cs.Catalog.Table(), len(c.Buf)
 	if cs.Peers.Shield(s, func() { run(c) }); c.Failed {
 		return
 	}
 	alone, replyEnd := !s.InTransaction(), len(c.Buf)
 	s.AfterLocks(func() {
-		if cs.Catalog.Merge(nil); cs.Catalog.edits.news.Load() == before {
-			return
-		}
-		if err := cs.spread(ctx); err != nil && alone && len(c.Buf) == replyEnd {
+		if err := cs.spread(ctx, before); err != nil && alone && len(c.Buf) == replyEnd {
 			c.Buf = c.Buf[:replyAt]
 			c.Error(err.Error())
 		}
 	})
 }
 
-func (cs Commands) spread(ctx context.Context) error {
-	if err := cs.Catalog.Spread(ctx, func(model.NodeID) bool { return true }); err != nil {
+// spread gives all nodes what the catalog has gained since before.
+func (cs Commands) spread(ctx context.Context, before Table) error {
+	cs.Catalog.Merge(nil)
+	if news := before.Lacks(cs.Catalog.Table()); len(news) == 0 {
+		return nil
+	} else if err := cs.Catalog.Confirm(ctx, news); err != nil {
 		return errors.New("ERR The change was made, but " + command.Clean([]byte(err.Error()), 500))
 	}
 	return nil
@@ -151,24 +161,28 @@ func (cs Commands) spread(ctx context.Context) error {
 // serve runs CLUSTER DEFINITIONS:
 //
 //	SUMS                      kind, name and checksum of this node's definitions that should be the same on all nodes
-//	EXPORT                    kind, name and text of the catalog's definitions that may be taken to another cluster
+//	EXPORT                    kind, name, text and perhaps "secret", for the definitions that may go to another cluster
 //	COMPARE kind name text    "same", "differs", or "absent" if SET would replace nothing that someone has chosen
 //	SET kind name text        changes a definition on all nodes
 func (cs Commands) serve(c *command.Ctx) error {
 	is := func(form string, args int) bool { return command.Word(c.Arg(2), form) && len(c.Argv) == 3+args }
-	var rows [][3]string
+	var rows [][]string
 	switch cat := cs.Catalog; {
 	case is("sums", 0):
 		cat.eachPresent(func(k *Kind, name, text string, _ bool) {
 			if k.Scope(name)&Compared != 0 {
-				rows = append(rows, [3]string{k.Name, name, Sum(text)})
+				rows = append(rows, []string{k.Name, name, Sum(text)})
 			}
 		})
 	case is("export", 0):
 		for _, k := range cat.kinds {
 			for name, e := range cat.Table()[k.Name] {
-				if k.Scope != nil && k.Scope(name)&Portable != 0 && !e.Gone && (e.ForAll() || cat.o.Syncs()) {
-					rows = append(rows, [3]string{k.Name, name, e.Text})
+				switch {
+				case k.Scope == nil || k.Scope(name)&(Shared|NotExported) != Shared || e.Gone || k.Released(e) || !e.ForAll() && !cat.o.Syncs():
+				case k.Scope(name)&Secret != 0:
+					rows = append(rows, []string{k.Name, name, e.Text, "secret"})
+				default:
+					rows = append(rows, []string{k.Name, name, e.Text})
 				}
 			}
 		}
@@ -182,7 +196,7 @@ func (cs Commands) serve(c *command.Ctx) error {
 			return err
 		}
 	}
-	slices.SortFunc(rows, func(a, b [3]string) int { return slices.Compare(a[:], b[:]) })
+	slices.SortFunc(rows, slices.Compare)
 	c.Array(len(rows))
 	for _, row := range rows {
 		c.Array(len(row))
@@ -212,7 +226,7 @@ func (cs Commands) serveOne(c *command.Ctx, k *Kind, name, text string, set bool
 		}
 		return nil
 	}
-	ctx, err := cs.Peers.KeepCredentials(cs.Context), error(nil)
+	ctx, before, err := cs.Peers.KeepCredentials(cs.Context), cs.Catalog.Table(), error(nil)
 	cs.Catalog.update(func() {
 		if text, err = k.Apply(name, Entry{Text: text}); err == nil {
 			cs.Catalog.Changed(k.Name, name, Entry{Text: text}, ProxyPort)
@@ -223,7 +237,7 @@ func (cs Commands) serveOne(c *command.Ctx, k *Kind, name, text string, set bool
 		return errors.New("TRYAGAIN This node is a replica, or takes no writes now")
 	} else if err != nil {
 		return errors.New("ERR " + command.Clean([]byte(strings.TrimPrefix(err.Error(), "ERR ")), 500))
-	} else if err = cs.spread(ctx); err == nil {
+	} else if err = cs.spread(ctx, before); err == nil {
 		c.OK()
 	}
 	return err
@@ -231,9 +245,12 @@ func (cs Commands) serveOne(c *command.Ctx, k *Kind, name, text string, set bool
 
 // checkRight fails unless the client could change definitions of a kind with that kind's own command.
 func checkRight(c *command.Ctx, k *Kind) error {
+	if k.Right == nil {
+		return nil
+	}
 	full := strings.Join(k.Right, "|")
 	if name, _ := c.Env.Table.NameFor(k.Right[0]); !strings.EqualFold(name, k.Right[0]) ||
-		!engine.SessionOf(c).Permits(c.Env.Table.ByName(full), [][]byte{[]byte(k.Right[0]), []byte(k.Right[1])}) {
+		!engine.SessionOf(c).Permits(c.Env.Table.ByName(full), bytes.Split([]byte(full), []byte("|"))) {
 		return errors.New("NOPERM This needs the right to run the '" + full + "' command, which must not be renamed")
 	}
 	return nil

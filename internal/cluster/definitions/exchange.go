@@ -15,7 +15,7 @@ type Message struct {
 	Entries Table
 
 	Standing Standing // of the node that answers
-	Refusal  string   // why it could not apply some of the news
+	Refusal  string   // why it has not applied some of the news; also set with an error, if the node is up
 }
 
 // entries returns this node's entries of the kinds that which selects.

@@ -28,9 +28,13 @@ type Scope uint8
 const (
 	Shared   Scope = 1 << iota // a change at the proxy port is for all nodes
 	Synced                     // so is any other, with cluster-acl-sync
-	Portable                   // backup, restore and import take it to other clusters
 	Compared                   // skein status reports nodes that differ in it
 	Unset                      // it has its default on this node
+
+	// Backup, restore and import carry each Shared definition that is in the catalog, with these exceptions.
+
+	Secret      // only with --users
+	NotExported // it would not suit another cluster, or is copied with the data
 )
 
 // Data is a kind whose entries have a place in the order of the writes. They are stored and replicated with the data,
@@ -43,7 +47,7 @@ type Data interface {
 }
 
 // ErrLater is returned by Kind.Apply if the change cannot be made now. It is tried again within a second.
-var ErrLater = errors.New("the change has to wait")
+var ErrLater = errors.New("the node is paused or busy, and applies it later")
 
 // ConflictError is returned by Kind.Apply if a definition cannot exist beside the one called Name.
 type ConflictError struct {

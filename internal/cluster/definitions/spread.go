@@ -18,6 +18,8 @@ const (
 	round    = time.Second     // between two exchanges when nothing changes
 	patience = 2 * time.Second // with a node that hangs, while a client waits
 
+	firstPause = 25 * time.Millisecond // after a failed exchange
+
 	// SlowExchange is the least time that an exchange should be given. A login takes four round trips.
 	SlowExchange = 5 * time.Second
 )
@@ -30,22 +32,44 @@ func others(v *model.View) []*model.NodeView {
 }
 
 // Spread saves the changes made here so far, and gives them to the nodes that which selects. One that cannot
-// be asked within patience gets them later. The error says that a node has refused to apply one.
-func (c *Catalog) Spread(ctx context.Context, which func(model.NodeID) bool) error {
+// be asked within patience gets them later.
+func (c *Catalog) Spread(ctx context.Context, which func(model.NodeID) bool) {
+	c.withOthers(ctx, func(ctx context.Context, n *model.NodeView) error {
+		if which(n.ID) {
+			c.tell(ctx, n, nil)
+		}
+		return nil
+	})
+}
+
+// Confirm is Spread to all nodes. The error names one that is up, and has refused or put off the news until patience ran out.
+func (c *Catalog) Confirm(ctx context.Context, news Table) error {
+	return c.withOthers(ctx, func(ctx context.Context, n *model.NodeView) (err error) {
+		for retry := (backoff{}); peers.Reachable(n) && (err == nil || n.Answers); n = c.o.View().Node(n.ID) {
+			if r := c.tell(ctx, n, news); r.Refusal != "" {
+				err = fmt.Errorf("node %s has not confirmed it: %s", n.ID, r.Refusal)
+			} else if r.err == nil || ctx.Err() == nil {
+				return nil
+			}
+			retry = retry.after(c.o.Clock.Now(), firstPause)
+			select {
+			case <-ctx.Done():
+				return err
+			case <-c.o.Clock.NewTimer(retry.pause).C:
+			}
+		}
+		return nil
+	})
+}
+
+func (c *Catalog) withOthers(ctx context.Context, ask func(context.Context, *model.NodeView) error) error {
 	if c.Merge(nil); c.Standing() == Outside {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	defer c.Wake()
-	return cmp.Or(peers.Each(others(c.o.View()), func(n *model.NodeView) error {
-		if !which(n.ID) {
-			return nil
-		} else if r := c.tell(ctx, n); r.Refusal != "" {
-			return fmt.Errorf("node %s cannot apply the %s", n.ID, r.Refusal)
-		}
-		return nil
-	})...)
+	return cmp.Or(peers.Each(others(c.o.View()), func(n *model.NodeView) error { return ask(ctx, n) })...)
 }
 
 // MarkUnflushed gives the next Flush something to do. The caller may hold any lock.
@@ -150,17 +174,20 @@ func (c *Catalog) contact(n *model.NodeView) *contact {
 	return c.contacts.byNode[n.ID]
 }
 
-// tell exchanges the kinds of which this node has entries. Of the others, n tells it.
-func (c *Catalog) tell(ctx context.Context, n *model.NodeView) (r result) {
+// tell exchanges the kinds of which this node has entries. Of the others, n tells it. Without news, it sends the latest.
+func (c *Catalog) tell(ctx context.Context, n *model.NodeView, news Table) (r result) {
 	occasion, primaries := c.occasion(n), isPrimary(n) && isPrimary(c.o.View().Myself())
+	if news == nil && occasion.news != nil {
+		news = *occasion.news
+	}
 	if mine := c.entries(func(k *Kind, es Entries) bool { return len(es) > 0 && (k.Data == nil || primaries) }); len(mine) > 0 {
-		if r = c.exchange(ctx, n, mine, *cmp.Or(occasion.news, &Table{})); r.err == nil && r.Standing == Outside {
+		if r = c.exchange(ctx, n, mine, news); r.err == nil && r.Standing == Outside {
 			r.err = errors.New("it knows no node with slots")
 		}
 	}
 	c.contacts.mu.Lock()
 	defer c.contacts.mu.Unlock()
-	const firstPause, loggedPause = 25 * time.Millisecond, 1600 * time.Millisecond // a new node refuses logins for a moment
+	const loggedPause = 64 * firstPause // a new node refuses logins for a moment
 	if with := c.contact(n); r.err == nil {
 		with.told, with.retry = occasion, backoff{}
 	} else if with.retry = with.retry.after(c.o.Clock.Now(), firstPause); with.retry.pause == loggedPause {
@@ -197,7 +224,7 @@ func (c *Catalog) Run(ctx context.Context) {
 			if due && n.Answers && !with.busy {
 				with.busy = true
 				wg.Go(func() {
-					c.tell(ctx, n)
+					c.tell(ctx, n, nil)
 					c.contacts.mu.Lock()
 					defer c.contacts.mu.Unlock()
 					if with.busy = false; with.told != c.occasion(n) {

@@ -28,7 +28,7 @@ type node struct {
 	w    *world
 	stop context.CancelFunc
 
-	syncs, alone, away, frozen, noDisk, replica bool
+	syncs, alone, away, frozen, noDisk, replica, paused bool
 
 	failing                    int // so many more changes cannot be applied
 	files, config, users, libs map[string]string
@@ -106,6 +106,9 @@ func (n *node) kind(name string, texts *map[string]string) *Kind {
 		Apply: func(name string, e Entry) (string, error) {
 			n.w.mu.Lock()
 			defer n.w.mu.Unlock()
+			if n.paused {
+				return "", ErrLater
+			}
 			if n.failing--; n.failing >= 0 {
 				return "", errors.New("not possible")
 			}
@@ -141,6 +144,7 @@ func (n *node) restart() {
 
 // set changes a user or, if the name is a single letter, a library. The text "" deletes it.
 func (n *node) set(origin Origin, name, text string) (err error) {
+	before := n.Table()
 	n.w.do(func() {
 		kind, texts := "user", n.users
 		if len(name) == 1 {
@@ -152,7 +156,8 @@ func (n *node) set(origin Origin, name, text string) (err error) {
 		n.Changed(kind, name, Entry{Text: text, Gone: text == ""}, origin)
 	})
 	if origin == ProxyPort {
-		err = n.Spread(context.Background(), func(model.NodeID) bool { return true })
+		n.Merge(nil)
+		err = n.Confirm(context.Background(), before.Lacks(n.Table()))
 	}
 	synctest.Wait()
 	return err

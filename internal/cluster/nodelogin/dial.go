@@ -26,6 +26,9 @@ var (
 	ErrEnded       = errors.New("the login has ended, because the node was forgotten or a secret was changed")
 )
 
+// ErrStranger is the refusal of a node that has yet to hear of this one, or has forgotten it.
+const ErrStranger = resp.ReplyError(errNotMember)
+
 // Unauthorized reports whether a login has failed for lack of a credential or of trust, on either side.
 // The connection is then still open, and not logged in.
 func Unauthorized(err error) bool {
@@ -53,6 +56,11 @@ func (l *Logins) LogIn(ctx context.Context, conn net.Conn, id model.NodeID, righ
 	list := l.Credentials(ctx).list()
 	if rights == Internal && len(list) > 1 && !list[0].full && list[1].full && list[1].password != "" {
 		list[0], list[1] = list[1], list[0] // requirepass proves more than a restricted masteruser
+	}
+	for _, c := range l.Credentials(context.Background()).list() { // the node may have the change already: see KeepCredentials
+		if !slices.Contains(list, c) {
+			list = append(list, c)
+		}
 	}
 	return l.logInWith(ctx, conn, id, rights, list)
 }

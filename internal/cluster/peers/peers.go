@@ -66,6 +66,11 @@ const (
 // ErrUntrusted is the error for the rights Trusted.
 var ErrUntrusted = errors.New("the nodes share neither a cluster-secret nor the password of a user who may run ACL SYNC")
 
+// TurnedAway reports whether an error of Ask comes from a node that is up and knows this one, but refuses the login or the command.
+func TurnedAway(err error) bool {
+	return errors.Is(err, ErrUntrusted) || nodelogin.Unauthorized(err) && !errors.Is(err, nodelogin.ErrStranger)
+}
+
 // Reachable reports whether it is worth sending to a node, which may be nil.
 func Reachable(n *model.NodeView) bool {
 	return n != nil && !n.Flags.Any(model.FlagPFail|model.FlagFail|model.FlagHandshake|model.FlagNoAddr)

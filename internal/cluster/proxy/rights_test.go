@@ -50,5 +50,6 @@ func TestNodeReportsThatItCannotLogIn(t *testing.T) {
 	first, second := dial(t, nodes[0].Addr()), dial(t, nodes[1].Addr())
 	second.want("AUTH 1; CONFIG SET requirepass 2", "OK; OK")
 	dial(t, nodes[0].ProxyAddr()).want("AUTH 1; GET a", "OK; ERR ...cannot log in...")
+	dial(t, nodes[0].ProxyAddr()).want("AUTH 1; CONFIG SET timeout 900", "OK; ERR The change was made, but node "+second.do("CLUSTER MYID")+"...")
 	first.await("AUTH 1; CLUSTER INFO", "...cluster_logins_refused_by:"+second.do("CLUSTER MYID")+"...")
 }

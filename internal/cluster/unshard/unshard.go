@@ -6,6 +6,9 @@
 // of an empty database to follow its rule, and replicas follow their primary. While pin and rule differ,
 // clients cannot use the database. The exception is a cluster of one shard (gather.go). Nothing here deletes a key.
 //
+// A node also takes rules from those confirmations. Release 0.4.0 sends them in no other way, and later nodes need
+// it too: unsharded databases work in clusters whose nodes cannot log in to each other, where the catalog cannot spread.
+//
 // A rule changes in two steps (commands.go): every node first holds the database, which proves that it is
 // empty and keeps it so, and then takes the new rule.
 //

@@ -22,7 +22,9 @@ func functions(n Node) *definitions.Kind {
 		return !n.Engine.View().Replica && !n.Engine.Gate(engine.GateLoading|engine.GateRecovery) && !v.Recovery.Active && !v.Safe.Behind
 	}
 	return &definitions.Kind{Name: command.FunctionKind, Right: []string{"function", "load"}, Replicated: true,
-		Scope: func(string) definitions.Scope { return definitions.Shared | definitions.Synced | definitions.Compared },
+		Scope: func(string) definitions.Scope {
+			return definitions.Shared | definitions.Synced | definitions.Compared | definitions.NotExported // snapshots have them
+		},
 		Present: func() (map[string]string, bool) {
 			before, libs := ready(), map[string]string{}
 			for _, l := range n.Functions.All() {

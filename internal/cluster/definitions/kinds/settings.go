@@ -18,11 +18,11 @@ func settings(n Node) *definitions.Kind {
 				return 0
 			}
 			for flag, set := range map[definitions.Scope]bool{
-				definitions.Shared:   d.Flags&(config.PerNode|config.Immutable|config.Protected) == 0,
-				definitions.Synced:   c.SyncedName(d) != "",
-				definitions.Portable: d.Has(config.Uniform),
-				definitions.Compared: d.Has(config.Uniform),
-				definitions.Unset:    d.Value() == d.Default(),
+				definitions.Shared:      d.Flags&(config.PerNode|config.Immutable|config.Protected) == 0,
+				definitions.Synced:      c.SyncedName(d) != "",
+				definitions.NotExported: !d.Portable(),
+				definitions.Compared:    d.Has(config.Uniform),
+				definitions.Unset:       d.Value() == d.Default(),
 			} {
 				if set {
 					scope |= flag

@@ -15,9 +15,9 @@ func users(n Node) *definitions.Kind {
 	return &definitions.Kind{Name: command.UserKind, Right: []string{"acl", "setuser"},
 		Present: func() (map[string]string, bool) { return n.ACL.Lines(), true },
 		Scope: func(name string) definitions.Scope {
-			scope := definitions.Shared | definitions.Synced | definitions.Compared
-			if name != "default" && name != n.Config.MasterUser.Get() { // another cluster's nodes have their own logins
-				scope |= definitions.Portable
+			scope := definitions.Shared | definitions.Synced | definitions.Compared | definitions.Secret
+			if name == "default" || name == n.Config.MasterUser.Get() { // another cluster's nodes have their own logins
+				scope |= definitions.NotExported
 			}
 			return scope
 		},
