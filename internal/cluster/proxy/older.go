@@ -3,6 +3,7 @@ package proxy
 import (
 	"crypto/sha256"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -28,9 +29,9 @@ func (c *Client) changeFunctions(r request) reply {
 	if r.spec.Flags&command.RestoresFunctions != 0 && command.Word(r.argv[len(r.argv)-1], "flush") {
 		return c.onAllShards(r) // each may have libraries that the catalog does not know
 	}
-	older, deletes := c.p.o.View().HasOlderSkein(), r.spec.Flags&command.DenyOOM == 0
+	older := c.p.o.View().HasOlderSkein()
 	if !older {
-		if home := c.atHomeAlone(r); home == nil || !home.failed() || !deletes { // otherwise another shard may have the library
+		if home := c.atHomeAlone(r); home == nil || !home.failed() || !client.Is(resp.ReplyError(home.text()), client.NoSuchLibrary) { // another shard may have it
 			return home
 		}
 	}
