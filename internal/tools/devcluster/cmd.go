@@ -36,7 +36,7 @@ Directives after -- are passed to every node.`,
 				if err != nil {
 					return fmt.Errorf("find own program: %w", err)
 				}
-				o.Server = []string{exe, "server"}
+				o.Server, o.OwnServer = []string{exe, "server"}, true
 			}
 			return run(o, cmd.OutOrStdout())
 		},

@@ -79,7 +79,11 @@ func (c *Cluster) serveDashboard(ctx context.Context, l net.Listener) string {
 }
 
 // dashboardSocket gives a node's command a listening socket on this machine. The caller closes the file after the start.
-func dashboardSocket(cmd *exec.Cmd) (file *os.File, addr string, err error) {
+// Other programs get none: they would keep it open without answering.
+func (c *Cluster) dashboardSocket(cmd *exec.Cmd) (file *os.File, addr string, err error) {
+	if !c.opts.OwnServer {
+		return nil, "", nil
+	}
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return nil, "", err
@@ -97,6 +101,9 @@ func (b *bench) dialProxy(ctx context.Context) (conn net.Conn, addr string, err 
 			n.mu.Lock()
 			proxy := n.proxy
 			n.mu.Unlock()
+			if proxy == "" {
+				continue
+			}
 			if conn, err := client.Dial(ctx, proxy); err == nil {
 				return conn, seen.Addr, nil
 			}

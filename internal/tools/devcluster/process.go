@@ -121,7 +121,7 @@ func (c *Cluster) runOnce(ctx context.Context, n *node) error {
 	}
 	defer output.Close()
 	cmd.Stdout, cmd.Stderr = output, output
-	socket, proxy, err := dashboardSocket(cmd)
+	socket, proxy, err := c.dashboardSocket(cmd)
 	if err != nil {
 		return err
 	}

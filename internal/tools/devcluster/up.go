@@ -42,6 +42,7 @@ type Options struct {
 	Dir           string   // each node's data is in Dir/<port>
 	Fresh         bool     // delete what an earlier cluster left in Dir
 	Server        []string // the nodes' program and its first arguments
+	OwnServer     bool     // Server is this program, so it serves the dashboard's socket
 	Args          []string // directives for every node, "--name value ..."
 }
 

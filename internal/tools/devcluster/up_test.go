@@ -58,7 +58,7 @@ func TestParse(t *testing.T) {
 	var o Options
 	cmd := command(func(parsed Options, _ io.Writer) error { o = parsed; return nil })
 	cmd.SetArgs(strings.Fields("--primaries 5 --replicas 0 --port 9000 --dashboard-port 9100 --dir d --fresh --server x -- --maxmemory 1gb"))
-	want := Options{5, 0, 9000, 0, 9100, "d", true, []string{"x"}, []string{"--maxmemory", "1gb"}}
+	want := Options{5, 0, 9000, 0, 9100, "d", true, []string{"x"}, false, []string{"--maxmemory", "1gb"}}
 	if err := cmd.Execute(); err != nil || !reflect.DeepEqual(o, want) {
 		t.Errorf("options = %+v, %v, want %+v", o, err, want)
 	}
@@ -224,6 +224,11 @@ func TestCluster(t *testing.T) {
 	}
 
 	victim := s.c.nodes[5]
+	victim.mu.Lock()
+	if victim.proxy != "" {
+		t.Error("the dashboard would wait for Redis to answer on an inherited socket")
+	}
+	victim.mu.Unlock()
 	pid, _ := victim.process()
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
