@@ -154,7 +154,7 @@ const layers = `
 	status: client cmdline health terminal
 	prompt: resp terminal
 	balance: config client health resp terminal
-	explorer: client health prompt resp terminal
+	explorer: client hashslot health prompt resp terminal
 	dashboard: balance client explorer health
 	kube: client cmdline health terminal
 	libcopy: client resp rdb

@@ -98,37 +98,51 @@ func TestDashboardSeesOneServer(t *testing.T) {
 	u := &dashboardUser{t: t, port: testport.Free(t)}
 	a.Must("CONFIG", "SET", "metrics-port", u.port)
 	u.logIn("default", "")
-	u.await(`"cluster":true`, "data/run", object{"line": "PING"})
+	u.await(`"cluster":true`, "data/run", object{"line": "PING", "cluster": true})
 	u.await(`"node":"`+b.Addr(), "data/run", object{"line": "GET foo"})
 	u.await("cluster_state", "data/run", object{"line": "CLUSTER INFO"})
 	run := func(db int, dialogue ...string) {
 		t.Helper()
 		for pair := range slices.Chunk(dialogue, 2) {
-			u.want(pair[1], "data/run", object{"db": db, "line": pair[0], "confirmed": true})
+			u.want(pair[1], "data/run", object{"db": db, "line": pair[0], "cluster": true, "confirmed": true})
 		}
 	}
 	run(0, "MSET bar 1 foo 2", "OK", "DBSIZE", "(integer) 2")
+	u.await("This covers only "+a.Addr(), "data/run", object{"line": "CONFIG REWRITE", "cluster": true})
+	// A request as 0.4.0 knew it reaches only the first primary, whichever database is selected.
+	u.await("This covers only "+a.Addr(), "data/run", object{"db": 1, "line": "FLUSHALL"})
+	u.await("(integer) 1", "data/run", object{"line": "DBSIZE"})
 	u.want("(integer) 1", "data/run", object{"line": "DBSIZE", "node": b.Addr()})
 	run(1, "FT.CREATE docs SCHEMA v VECTOR FLAT 6 TYPE FLOAT16 DIM 5 DISTANCE_METRIC L2", "OK", `HSET doc v "\x00\x3c\x00\xc0\x00\x38\x00\x00\x00\x00"`, "1",
 		"XGROUP CREATE jobs workers 0 MKSTREAM", "OK", "XADD jobs 1 a b", "1-0", "DBSIZE", "(integer) 2")
 	const vector = "[1, -2, 0.5, 0, … (5 dimensions)]"
 	u.want(`"docs"`, "data/indexes", object{"db": 1})
-	u.want(vector, "data/search", object{"db": 1, "index": []byte("docs")})
-	u.want(vector, "data/value", object{"db": 1, "id": []byte("doc")})
+	u.want(vector, "data/search", object{"db": 1, "index": []byte("docs"), "brief": true})
+	u.want(vector, "data/value", object{"db": 1, "id": []byte("doc"), "brief": true})
+	u.want(`\\xc0`, "data/search", object{"db": 1, "index": []byte("docs")})
+	u.want(`\\xc0`, "data/value", object{"db": 1, "id": []byte("doc")})
+	u.await("(integer) 2", "data/run", object{"db": 1, "line": "DBSIZE"})
 	u.want(`"groups":[["workers","0","0","1","0-0"]]`, "data/value", object{"db": 1, "id": []byte("jobs")})
 	u.await(`"name":"jobs"`, "data/slots", object{"first": 0, "last": 16383})
 	run(1, "FLUSHDB", "OK", "EXISTS doc jobs", "(integer) 0")
 
 	b.Must("EVAL", "for i = 1, 5000 do redis.call('set', 'small:{foo}' .. i, 1) end return redis.call('setrange', 'large:{foo}', 2000000, 'x')", 1, "foo")
 	b.Must("CONFIG", "SET", "slowlog-log-slower-than", 0)
+	b.Must("SLOWLOG", "RESET") // on a busy machine, it has commands of the script
 	u.want(`"done":true,"prefixes":[{"name":"large:","keys":1,`, "data/analyze", object{"sample": 250, "depth": 1})
-	u.want("may be missing", "data/analyze", object{"sample": 10, "depth": 1})
+	u.await("may be missing", "data/analyze", object{"sample": 10, "depth": 1})
 	u.want(`{"measured":5002,"denied":0,"largest":[{"id":"bGFyZ2U6e2Zvb30=","name":"large:{foo}"`, "data/slots", object{"first": 12182, "last": 12182})
 	u.want("small:", "data/keys", nil)
 	run(0, "STRLEN foo", "1")
 	if seen := fmt.Sprint(b.Must("LATENCY", "HOTKEYS"), b.Must("SLOWLOG", "GET", 128)); regexp.MustCompile(`small:\{foo\}\d|skein-dashboard`).MatchString(seen) || !strings.Contains(seen, "STRLEN") {
 		t.Errorf("want the typed command in the slow log, and none of the dashboard's own there or in the hot keys: %.2000s", seen)
 	}
+
+	// A shard that lacks the user does not hide the other.
+	a.Must("ACL", "SETUSER", "bob", "on", ">pw", "~*", "+@all")
+	u.logIn("bob", "pw")
+	u.await(`"name":"bar"`, "data/keys", nil)
+	u.await("Keys of "+b.Addr()+" are missing", "data/keys", nil)
 
 	// With this login, the node can neither watch the others nor forward to them.
 	for _, n := range c.Nodes {
@@ -143,13 +157,17 @@ func TestDashboardSeesOneServer(t *testing.T) {
 	}
 	u.logIn("ann", "pw")
 	u.await(`"keys":5003,`, "data/analyze", object{"sample": 250, "depth": 1})
-	run(0, "DBSIZE", "This covers only "+a.Addr())
+	u.await("This covers only "+a.Addr(), "data/run", object{"line": "DBSIZE", "cluster": true})
+	u.await("OK", "data/run", object{"db": 1, "line": "SET job 1", "confirmed": true})
+	u.await("(integer) 1", "data/run", object{"db": 1, "line": "DBSIZE", "cluster": true})
+	b.Kill()
+	u.await("cannot connect to "+b.Addr(), "data/run", object{"db": 1, "line": "FLUSHDB", "cluster": true, "confirmed": true})
 }
 
 func TestDashboardEndsPagesOfAReplacedToken(t *testing.T) {
 	t.Parallel()
 	n, u := standaloneDashboard(t)
-	n.Must("CONFIG", "SET", "metrics-token", "old")
+	u.want(`"text":"OK"`, "data/run", object{"line": "CONFIG SET metrics-token old", "confirmed": true})
 	r, _ := http.NewRequest("GET", fmt.Sprintf("http://127.0.0.1:%d/live", u.port), nil)
 	r.Header.Set("Authorization", "Bearer old")
 	live, err := (&http.Client{Timeout: proc.Patience}).Do(r)
@@ -254,6 +272,14 @@ func TestDashboardPages(t *testing.T) {
 	}
 	n.Must("DEL", "list", "hash", "set", "zset", "stream", "array", "series", "vectors", "text")
 	u.want(`"sampled":300,"denied":0,"done":true,"prefixes":[{"name":"key:","keys":600,`, "data/analyze", object{"sample": size / 2, "depth": 1})
+}
+
+func TestDashboardMeasuresAQueueWhoseJobsHaveGrown(t *testing.T) {
+	t.Parallel()
+	n, u := standaloneDashboard(t)
+	n.Must("SETRANGE", "other", 1_000_000, "x")
+	n.Must("EVAL", "for i = 1, 120 do redis.call('RPUSH', 'queue', string.rep('x', i > 100 and 100000 or 1000)) end return 1", 0)
+	u.await(`"types":[{"name":"list"`, "data/analyze", object{"sample": 100, "depth": 1})
 }
 
 func TestDashboardFindsNamesThatLookLikePatterns(t *testing.T) {

@@ -113,8 +113,11 @@ func asUser[Query, Result any](p *Page, method func(*explorer.User, context.Cont
 		if user == nil || !decode(w, r, &q) {
 			return
 		}
-		if result, err := method(user, r.Context(), q); !p.stillAdmits(r) {
-			p.login().Refuse(w)
+		result, err := method(user, r.Context(), q)
+		out, _ := any(result).(explorer.Output)
+		if !p.stillAdmits(r) && out.Text != "OK" { // OK reveals nothing, and may answer the command that replaced the login
+			// After status 401, a browser would send the command again.
+			http.Error(w, "The dashboard's login was replaced while this request ran, so its result is not shown.", http.StatusForbidden)
 		} else if err != nil {
 			fail(w, err)
 		} else {

@@ -62,7 +62,7 @@ func (u *User) Analyze(ctx context.Context, q AnalysisQuery, report func(Analysi
 	if q.Sample < 1 || q.Sample > maxSample || q.Depth < 1 {
 		return fmt.Errorf("the sample must have 1 to %d keys, and a prefix at least one part", maxSample)
 	}
-	l := u.open(ctx, q.DB)
+	l := u.openAll(ctx, q.DB)
 	defer l.close()
 	a := analyzer{depth: q.Depth, prefixes: groups{}, types: groups{}, ttls: groups{}, report: report}
 	if l.proxied {

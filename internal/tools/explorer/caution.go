@@ -22,12 +22,20 @@ var (
 		"client|reply", "client|tracking", "client|caching", "client|setname", "client|setinfo", "client|no-evict", "client|no-touch", "script|debug",
 		"client|capa", "client|import-source", "himport|prepare", "himport|discard", "himport|discardall"}
 	// nodeCommands are about one member of the cluster, which the proxy hides.
-	nodeCommands = []string{"cluster", "clusterscan", "replicaof", "slaveof", "failover", "shutdown", "debug", "info", "role", "migrate"}
+	nodeCommands = []string{"cluster", "clusterscan", "replicaof", "slaveof", "failover", "shutdown", "debug", "info", "role", "migrate",
+		"save", "bgsave", "bgrewriteaof", "lastsave", "slowlog", "latency", "memory", "hotkeys", "config|rewrite", "config|resetstat", "acl|save"}
+	// databaseCommands have no keys, and are about the selected database.
+	databaseCommands = []string{"dbsize", "flushdb", "keys", "scan", "randomkey"}
 	// reports are administrative or scripting commands that change nothing.
 	reports = []string{"config|get", "client|list", "slowlog|get", "slowlog|len", "acl|list", "acl|users", "acl|getuser", "acl|dryrun",
 		"latency|latest", "latency|history", "latency|histogram", "latency|doctor", "latency|graph", "latency|hotkeys", "cluster|events",
 		"cluster|replicas", "cluster|getslotmigrations", "module|list", "function|list", "function|stats", "script|exists", "role", "lastsave", "ft._list"}
 )
+
+func aboutOneNode(args []string) bool {
+	withSubcommand := strings.Join(args[:min(2, len(args))], "|")
+	return slices.Contains(nodeCommands, strings.ToLower(args[0])) || slices.Contains(nodeCommands, strings.ToLower(withSubcommand))
+}
 
 func (l *link) commandInfo(args []string) commandInfo {
 	info := commandInfo{name: strings.ToLower(args[0])}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/prompt"
 	"github.com/skeindb/skein/internal/tools/terminal"
@@ -18,7 +19,8 @@ import (
 // Input is a line of the console.
 type Input struct {
 	DB        int
-	Node      string // where to send it first; "": to the cluster as a whole
+	Node      string // where to send it first; "": to the first primary
+	Cluster   bool   // without Node, it goes to the cluster as a whole
 	Line      string
 	Confirmed bool // the user has agreed to Output.Confirm
 }
@@ -63,9 +65,10 @@ func (u *User) Run(ctx context.Context, in Input) (out Output, err error) {
 	if selects {
 		in.DB = 0 // the present one may be invalid
 	}
-	l := u.link(ctx, in.DB)
+	l := u.link(ctx, 0) // the first primary is the same for all databases
 	defer l.close()
-	whole := in.Node == "" && !slices.Contains(nodeCommands, strings.ToLower(args[0]))
+	l.db = in.DB
+	whole := in.Cluster && in.Node == "" && !aboutOneNode(args)
 	out.Cluster = whole && l.enter()
 	if err := l.connect(cmp.Or(in.Node, l.addr)); err != nil {
 		return out, err
@@ -79,8 +82,10 @@ func (u *User) Run(ctx context.Context, in Input) (out Output, err error) {
 		return out, fmt.Errorf("%s needs a connection that stays open, and the console opens one for each command; use skein cli", info.title())
 	}
 	keys := l.keysOf(info, args)
-	if whole && !l.proxied && len(keys) == 0 && len(l.primaries()) > 1 && !selects && !info.has("@search") {
-		out.Note = "This covers only " + l.addr + ", because the dashboard's node cannot forward commands to all shards. Select the other nodes in turn."
+	if in.Node == "" && !l.proxied && len(keys) == 0 && !selects && !info.has("@search") {
+		if out.Note, err = l.chooseShard(info, whole); err != nil {
+			return out, err
+		}
 	}
 	if !in.Confirmed {
 		if out.Confirm = l.warning(info, keys); out.Confirm != "" {
@@ -111,6 +116,32 @@ func (u *User) Run(ctx context.Context, in Input) (out Output, err error) {
 	}
 	out.Text = strings.TrimSuffix(terminal.EscapeLines(out.Text), "\n")
 	return out, nil
+}
+
+// chooseShard prepares a command without keys that does not go through the proxy. If it is about an unsharded
+// database, the link turns to its owner. Otherwise the result is Output.Note.
+func (l *link) chooseShard(info commandInfo, wantedProxy bool) (note string, err error) {
+	if l.picture.Cluster && l.db != 0 && slices.Contains(databaseCommands, info.name) {
+		pins := l.picture.Pins()
+		if v, err := l.do("INFO", "cluster"); err == nil { // the watcher may lack this right
+			pins = hashslot.PinsOf(client.Fields(v.Text()))
+		}
+		if slot, unsharded := pins[l.db]; unsharded {
+			if n := l.owner(int(slot)); n != nil {
+				return "", l.connect(n.Addr)
+			}
+			return "", fmt.Errorf("no node serves database %d", l.db)
+		}
+	}
+	for _, s := range l.picture.Shards {
+		if s.Count == 0 || l.picture.Nodes[s.Primary].Addr == l.addr {
+			continue
+		} else if wantedProxy {
+			return "This covers only " + l.addr + ", because the dashboard's node cannot forward commands to all shards. Select the other nodes in turn.", nil
+		}
+		return "This covers only " + l.addr + ".", nil
+	}
+	return "", nil
 }
 
 // nodeOf returns Output.Node.

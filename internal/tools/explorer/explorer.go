@@ -3,7 +3,7 @@
 // the descriptions of commands may come through the watcher's login.
 //
 // In a cluster, a request is a client of one node's proxy, which routes its commands. It connects to the nodes themselves
-// only if the user has chosen one, or the proxy cannot reach all shards, as with Redis nodes or during an outage.
+// only for a line of the console that is meant for one node, or if the proxy cannot reach all shards, as with Redis nodes or during an outage.
 //
 // Read explorer.go (connections), keys.go, value.go, analysis.go, largest.go, search.go with vectors.go, and console.go with
 // caution.go. A User may be used on any goroutine.
@@ -61,9 +61,6 @@ func LogIn(ctx context.Context, w *health.Watcher, dial client.DialFunc, proxy P
 	l := u.link(ctx, 0)
 	defer l.close()
 	if l.enter() {
-		if l.refusal != nil {
-			return nil, l.refusal
-		}
 		return u, nil
 	}
 	err := errNoNode
@@ -93,15 +90,26 @@ type link struct {
 	conn    *client.Conn // to addr, or nil
 	release func() bool
 	name    string // of its connections
-
-	proxied bool  // conn leads to the proxy of addr
-	refusal error // why that proxy has not accepted the user or the database
+	proxied bool   // conn leads to the proxy of addr
 }
 
 // open returns a link that goes through the proxy if it can.
 func (u *User) open(ctx context.Context, db int) *link {
 	l := u.link(ctx, db)
 	l.enter()
+	return l
+}
+
+// openAll is open for a walk over all keys. If a shard hangs or refuses the proxy, as when it lacks the user,
+// the link connects to the nodes themselves, so that the other shards can be shown.
+func (u *User) openAll(ctx context.Context, db int) *link {
+	l := u.open(ctx, db)
+	if l.proxied {
+		if _, err := l.conn.Ask(connectTime, "DBSIZE"); err != nil && !client.HasCode(err, "NOPERM") {
+			l.close()
+			return u.link(ctx, db)
+		}
+	}
 	return l
 }
 
@@ -121,7 +129,7 @@ func (u *User) link(ctx context.Context, db int) *link {
 	return l
 }
 
-// enter connects to the proxy, and reports whether that has answered.
+// enter connects to the proxy, and reports whether that has accepted the user and the database.
 func (l *link) enter() bool {
 	l.close()
 	conn, addr, err := l.user.proxy(l.ctx)
@@ -131,9 +139,8 @@ func (l *link) enter() bool {
 	if i := slices.IndexFunc(l.picture.Nodes, func(n *health.Node) bool { return n.Seed }); i >= 0 && !l.isMember(addr) {
 		addr = l.picture.Nodes[i].Addr
 	}
-	err = l.logIn(conn, addr)
-	if l.proxied = err == nil || errors.Is(err, ErrLogin) || client.Refused(err); l.proxied {
-		l.addr, l.refusal = addr, err
+	if l.proxied = l.logIn(conn, addr) == nil; l.proxied {
+		l.addr = addr
 	}
 	return l.proxied
 }
@@ -202,7 +209,7 @@ func (l *link) connect(addr string) error {
 	if l.conn != nil && addr == l.addr {
 		return nil
 	} else if l.proxied {
-		return cmp.Or(l.refusal, net.ErrClosed)
+		return net.ErrClosed
 	}
 	l.close()
 	if addr == "" {

@@ -42,7 +42,7 @@ const scanTime = 500 * time.Millisecond
 
 // Keys scans the database.
 func (u *User) Keys(ctx context.Context, q KeyQuery) (page KeyPage, err error) {
-	l := u.open(ctx, q.DB)
+	l := u.openAll(ctx, q.DB)
 	defer l.close()
 	// A name such as App\User or item[1] does not match itself as a pattern, so it is tried both ways.
 	if q.Pattern != "" && q.Cursor == "" && !strings.ContainsAny(q.Pattern, "*?") {
@@ -110,7 +110,7 @@ func (l *link) describe(names []resp.Reply) (keys []Key, err error) {
 	var commands [][]string
 	for _, v := range names {
 		name := v.Text()
-		commands = append(commands, []string{"TYPE", name}, []string{"PTTL", name}, []string{"MEMORY", "USAGE", name})
+		commands = append(commands, []string{"TYPE", name}, []string{"PTTL", name}, memoryUsage(name))
 	}
 	replies, err := l.conn.Pipeline(replyTime, commands)
 	if err != nil {
@@ -132,9 +132,13 @@ func (l *link) lookUp(name string) (Key, error) {
 		return Key{}, err
 	}
 	ttl, _ := l.do("PTTL", name) // the user may lack these two commands
-	size, _ := l.do("MEMORY", "USAGE", name)
+	size, _ := l.do(memoryUsage(name)...)
 	return keyOf(name, kind, ttl, size), nil
 }
+
+// memoryUsage returns the command that measures a key. By default it would judge a list or a stream by its first five
+// blocks, and so miss a queue whose jobs have grown. With SAMPLES 0, a huge key could stall the server.
+func memoryUsage(name string) []string { return []string{"MEMORY", "USAGE", name, "SAMPLES", "10000"} }
 
 func keyOf(name string, kind, ttl, size resp.Reply) Key {
 	key := Key{ID: []byte(name), Name: show(name), TTL: integer(ttl), Bytes: integer(size)}

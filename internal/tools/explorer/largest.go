@@ -52,7 +52,7 @@ func (u *User) LargestInSlots(ctx context.Context, q SlotQuery) (found SlotKeys,
 		if slot, unsharded := picture.Pins()[db]; unsharded && !q.has(int(slot)) {
 			continue
 		}
-		l := u.open(ctx, db)
+		l := u.openAll(ctx, db)
 		for _, n := range l.sources() {
 			if err := found.add(l, n, q, end); err != nil {
 				found.Warnings = append(found.Warnings, leftOut(n, fmt.Errorf("database %d: %w", db, err)))
@@ -110,7 +110,7 @@ func (l *link) weigh(n *health.Node, cursor string, wanted func(name []byte) boo
 	names := slices.DeleteFunc(elem(v, 1).Elems, func(name resp.Reply) bool { return !wanted(name.Str) })
 	commands := make([][]string, len(names))
 	for i, name := range names {
-		commands[i] = []string{"MEMORY", "USAGE", name.Text()}
+		commands[i] = memoryUsage(name.Text())
 	}
 	sizes, err := l.conn.Pipeline(replyTime, commands)
 	if err != nil {

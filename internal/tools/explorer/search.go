@@ -58,6 +58,7 @@ type SearchQuery struct {
 	Index  []byte
 	Query  string
 	Offset int
+	Brief  bool // abridge vectors and binary values
 }
 
 // SearchPage is a part of the documents that match.
@@ -82,13 +83,15 @@ func (u *User) Search(ctx context.Context, q SearchQuery) (SearchPage, error) {
 	v, err := l.do("FT.SEARCH", string(q.Index), cmp.Or(q.Query, "*"), "LIMIT", strconv.Itoa(q.Offset), strconv.Itoa(searchPage), "DIALECT", "2")
 	page := SearchPage{Total: elem(v, 0).Int}
 	vectors := vectorFields{}
-	if len(v.Elems) > 1 {
+	if q.Brief && len(v.Elems) > 1 {
 		info, _ := l.do("FT.INFO", string(q.Index)) // without the right to it, vectors are shown as binary data
 		vectors.add(prompt.Fields(info))
 	}
 	for i := 1; i+1 < len(v.Elems); i += 2 {
-		vectors.abridge(v.Elems[i+1].Elems)
-		abridgeOthers(v.Elems[i+1].Elems)
+		if q.Brief {
+			vectors.abridge(v.Elems[i+1].Elems)
+			abridgeOthers(v.Elems[i+1].Elems)
+		}
 		page.Documents = append(page.Documents, Document{Key{ID: v.Elems[i].Str, Name: flatten(v.Elems[i])}, pairLines(v.Elems[i+1].Elems)})
 	}
 	if next := q.Offset + searchPage; int64(next) < page.Total {

@@ -19,6 +19,7 @@ import (
 type ValueQuery struct {
 	DB         int
 	ID, Cursor []byte
+	Brief      bool // abridge the indexed vectors of a hash
 }
 
 // Value is a key with one page of its value.
@@ -41,6 +42,8 @@ type Value struct {
 
 	Groups      [][]string `json:"groups,omitempty"`      // of a stream: name, consumers, pending entries, lag, last delivered ID
 	GroupsError string     `json:"groupsError,omitempty"` // why they are not shown
+
+	brief bool
 }
 
 const (
@@ -86,7 +89,7 @@ func (u *User) Value(ctx context.Context, q ValueQuery) (*Value, error) {
 		return nil, errors.New("the key does not exist")
 	}
 	viewer, ok := viewers[key.Type]
-	v := &Value{Key: key, Columns: viewer.columns}
+	v := &Value{Key: key, Columns: viewer.columns, brief: q.Brief}
 	v.Slot, v.Node = l.place(q.ID)
 	if viewer.length != "" {
 		length, _ := l.do(viewer.length, name) // the user may lack the command
@@ -160,7 +163,7 @@ func readSortedSet(l *link, v *Value, key, cursor string) error {
 
 func readHash(l *link, v *Value, key, cursor string) error {
 	pairs, err := v.scan(l, "HSCAN", key, cursor)
-	if slices.ContainsFunc(pairs, func(e resp.Reply) bool { return isBinary(e.Str) }) {
+	if v.brief && slices.ContainsFunc(pairs, func(e resp.Reply) bool { return isBinary(e.Str) }) {
 		l.vectorsOfKey(key).abridge(pairs)
 	}
 	v.Rows = rowsOf(pairs, 2)

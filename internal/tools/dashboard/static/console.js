@@ -29,7 +29,7 @@ function confirmed(command, out) {
 }
 
 onSubmit('console-form', async () => {
-  const command = { line: input.value.trim(), node: $('console-node').value, db: +$('db').value };
+  const command = { line: input.value.trim(), node: $('console-node').value, cluster: true, db: +$('db').value };
   if (!command.line || waiting) return;
   recalled = typed.push(command.line);
   setLine('');

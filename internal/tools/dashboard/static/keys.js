@@ -79,7 +79,7 @@ function openKey(k, db) {
   $('value-note').textContent = 'Loading…';
   if (!$('value').open) $('value').showModal();
   paged($('value-body'), valueTask, async (cursor, signal) => {
-    const v = await ask('value', { db, id: k.id, cursor }, signal);
+    const v = await ask('value', { db, id: k.id, cursor, brief: true }, signal);
     const facts = { Type: typeName(v.type), TTL: ttlOf(v), Memory: sizeOf(v), Length: v.length?.toLocaleString('en'), Slot: v.slot, Node: v.node || undefined };
     $('value-note').textContent = '';
     return [v.next, [make('dl', { className: 'metrics' }, ...Object.entries(facts).filter(([, value]) => value !== undefined)

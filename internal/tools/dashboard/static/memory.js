@@ -25,7 +25,7 @@ function drawAnalysis(a, db) {
   const total = (a.types ?? []).reduce((sum, g) => sum + g.bytes, 0);
   $('memory-note').textContent = [
     !a.done ? `Measured ${count(a.measured, 'key')} so far. The results are incomplete.`
-      : a.measured > a.sampled ? `Measured ${count(a.measured, 'key')} in database ${db}. Large keys are counted exactly, and the others are estimated from a sample.`
+      : a.measured > a.sampled ? `Measured ${count(a.measured, 'key')} in database ${db}. Large keys are counted one by one, and the others are estimated from a sample.`
       : a.planned < a.keys ? `Estimated from ${count(a.sampled, 'sample')} of the ${count(a.keys, 'key')} in database ${db}.`
         : `Scanned ${count(a.sampled, 'key')} in database ${db}.`,
     ...a.done && a.used ? [`They take about ${bytes(total)}. The primaries use ${bytes(a.used)}, which includes other databases, search indexes and buffers.`] : [],

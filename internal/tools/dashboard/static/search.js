@@ -20,7 +20,7 @@ views.search = () => searchTask(async signal => {
 onSubmit('search-form', () => {
   const query = { db: searchedDB, index: $('search-index').value, query: $('search-query').value };
   paged($('search-result'), searchTask, async (offset, signal) => {
-    const page = await ask('search', { ...query, offset }, signal);
+    const page = await ask('search', { ...query, offset, brief: true }, signal);
     $('search-note').textContent = `Found ${count(page.total, 'document')}.`;
     return [page.next, page.documents ? [grid(['Key', 'Fields'], page.documents.map(d => [keyLink(d, query.db), make('div', { className: 'fields' }, d.fields)]), 'text')] : []];
   });
