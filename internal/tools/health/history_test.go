@@ -104,7 +104,8 @@ func TestOneFailoverHasOneMarkAndAGap(t *testing.T) {
 	const b = "10.0.0.2:7000"
 	replaced := table("master - 0 1 2 connected 5461-10922", "master,fail - 0 1 2 disconnected", "slave "+id("b")+" 0 1 2 connected", "master - 0 1 4 connected 5461-10922")
 	returned := sources(replaced)
-	returned[b] = sources(table())[b]
+	stale := table(" :7000@17000 myself,", " 10.0.0.1:7000@17000 ", "shard-id=x master", "shard-id=x myself,master")
+	returned[b].table = sources(stale)["10.0.0.1:7000"].table
 	w := New(Options{})
 	for i, at := range []map[string]*source{sources(table()), sources(table(), b), sources(replaced, b), returned, sources(replaced)} {
 		for _, s := range at {
