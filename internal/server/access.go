@@ -52,13 +52,13 @@ func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.Rea
 	if s.logins == nil {
 		return netio.Direct(conn), nil
 	}
-	secret := s.Config.ClusterSecret.Get()
-	switch loggedIn, err := s.logins.AsReplicationUser(ctx, conn, s.newestView().Myself().Primary, nodelogin.Needed); {
+	secret, primary := s.Config.ClusterSecret.Get(), s.newestView().Myself().Primary
+	switch loggedIn, err := s.logins.AsReplicationUser(ctx, conn, primary, nodelogin.Needed); {
 	case err != nil:
 		conn.Close()
 		return nil, fmt.Errorf("cannot log in to the primary: %v", err)
 	case loggedIn != nil:
-		return repl.LoggedIn{ReadWriteCloser: s.logins.UntilRotation(netio.Direct(conn), secret)}, nil
+		return repl.LoggedIn{ReadWriteCloser: s.logins.UntilRotation(netio.Direct(conn), conn, primary, secret)}, nil
 	}
 	return netio.Direct(conn), nil
 }

@@ -19,8 +19,18 @@ func rotatePassword(d *deployment) {
 	d.everywhere("ACL", "SETUSER", "node", "<old")
 }
 
+// rotateSecret also checks that the replicas stay connected. Safe writes would be refused otherwise.
 func rotateSecret(d *deployment) {
-	d.everywhere("CONFIG", "SET", "cluster-secret-also", "new")
-	d.everywhere("CONFIG", "SET", "cluster-secret", "new", "cluster-secret-also", "old")
+	before := d.home().InfoInt("stats", "sync_partial_ok")
+	replaceSecret(d, "old", "new")
+	d.traffic.waitProgress(2)
+	if d.settle(); d.home().InfoInt("stats", "sync_partial_ok") != before {
+		d.t.Error("a replica has connected again")
+	}
+}
+
+func replaceSecret(d *deployment, from, to string) {
+	d.everywhere("CONFIG", "SET", "cluster-secret-also", to)
+	d.everywhere("CONFIG", "SET", "cluster-secret", to, "cluster-secret-also", from)
 	d.everywhere("CONFIG", "SET", "cluster-secret-also", "")
 }

@@ -202,18 +202,20 @@ func refusal(reply *resp.Reply) error {
 }
 
 // UntilRotation returns a stream that ends with ErrEnded once this node no longer accepts secret, the
-// cluster-secret with which it has logged in. It is for a connection on which this node mostly reads: the
-// other node may have kept the old secret, and then does not close the connection.
-func (l *Logins) UntilRotation(stream io.ReadWriteCloser, secret string) io.ReadWriteCloser {
+// cluster-secret with which it has logged in over conn, nor one with which it has renewed that login. It is for
+// a connection on which this node mostly reads: the other node may have kept the old secret, and then does not close the connection.
+func (l *Logins) UntilRotation(stream io.ReadWriteCloser, conn net.Conn, id model.NodeID, secret string) io.ReadWriteCloser {
 	if secret == "" {
 		return stream
 	}
-	return &guardedStream{stream, l, secret}
+	return &guardedStream{stream, l, id, hostOf(conn), secret}
 }
 
 type guardedStream struct {
 	io.ReadWriteCloser
 	logins *Logins
+	id     model.NodeID
+	host   string
 	secret string
 }
 
@@ -228,7 +230,16 @@ func (g *guardedStream) Read(b []byte) (int, error) {
 
 func (g *guardedStream) accepted() bool {
 	c := g.logins.o.Config
-	return g.secret == c.ClusterSecret.Get() || g.secret == c.ClusterSecretAlso.Get()
+	if g.secret == c.ClusterSecret.Get() || g.secret == c.ClusterSecretAlso.Get() {
+		return true
+	}
+	for _, secret := range c.ClusterSecrets() {
+		if secret != "" && g.logins.dialed.has(g.id, g.host, []key{secretKey(secret)}) {
+			g.secret = secret
+			return true
+		}
+	}
+	return false
 }
 
 // guarded is a connection on which this node has logged in.
