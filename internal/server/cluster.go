@@ -39,7 +39,7 @@ func (s *Server) newBus() error {
 		Repl:        replication,
 		Peers:       s.peers,
 		Moving:      func() string { return s.mover.Busy() },
-		Drain:       s.drainProxy,
+		Drain:       s.drainForReset,
 		Tasks:       moverTasks{s},
 		Shown: func(v *model.View) {
 			if s.sentinel.Shown(v); s.catalog != nil {

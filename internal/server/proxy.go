@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/courier"
@@ -64,5 +65,32 @@ func (s *Server) drainProxy() (resume func()) {
 		if err := s.listeners.ReopenProxyPorts(); err != nil {
 			s.Log.Warn("The proxy port cannot be opened again", "err", err)
 		}
+	}
+}
+
+// balancerDelay is how long a load balancer may need to notice that a node has left its cluster.
+const balancerDelay = 30 * time.Second
+
+// drainForReset is drainProxy for CLUSTER RESET. The clients reconnect at once, and a node that is alone could not
+// serve them. So the port opens again only when the node is in a cluster, or the balancers have noticed.
+func (s *Server) drainForReset() (done func()) {
+	resume := s.drainProxy()
+	alone := func() bool {
+		v := s.bus.View()
+		return len(v.Nodes) == 1 && v.Myself().Slots.Empty()
+	}
+	return func() {
+		if !alone() || s.Config.ProxyPort.Get()+s.Config.TLSProxyPort.Get() == 0 {
+			resume()
+			return
+		}
+		go func() {
+			for end := time.Now().Add(balancerDelay); s.ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+				if !alone() || time.Now().After(end) {
+					resume()
+					return
+				}
+			}
+		}()
 	}
 }

@@ -28,6 +28,7 @@ func removeReplica(d *deployment) {
 	d.traffic.waitProgress(int64(len(d.nodes)))
 	id := n.Myself().ID
 	d.drop(n).Must("CLUSTER", "RESET", "HARD")
+	d.traffic.waitProgress(int64(len(d.nodes)))
 	n.Stop()
 	d.forget(id)
 }

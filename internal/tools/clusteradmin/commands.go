@@ -242,8 +242,6 @@ func (t *tool) remove(seed, name string) error {
 			}
 		}
 	}
-	// A primary without slots may follow another by now, and load its data.
-	reset := func() error { return t.retry(n.Addr+" to reset", n.Addr, "CLUSTER", "RESET", "HARD") }
 	if n.Up && n.Replica {
 		now, err := t.look(p.Nodes[left].Addr) // the primary may have failed while the plan was shown
 		if err != nil {
@@ -254,17 +252,16 @@ func (t *tool) remove(seed, name string) error {
 				return err
 			}
 		}
-		if err := reset(); err != nil {
+	}
+	// The reset comes first, because the node's proxy port needs the others until its clients have left. It is
+	// repeated, because a primary without slots may follow another by now, and load its data.
+	if n.Up {
+		if err := t.retry(n.Addr+" to reset", n.Addr, "CLUSTER", "RESET", "HARD"); err != nil {
 			return err
 		}
 	}
 	if err := t.forget(p, n); err != nil {
 		return err
-	}
-	if n.Up && !n.Replica {
-		if err := reset(); err != nil {
-			return err
-		}
 	}
 	return t.finish(p.Nodes[left].Addr)
 }
