@@ -225,7 +225,7 @@ kernel: build ## a node under a memory limit that a real kernel enforces, in a v
 	KERNEL=$(abspath $(KERNEL)) GUEST='$(T)' SKEIN_BIN=$(CURDIR)/$(BIN)/skein CGO_ENABLED=0 $(GO) test -C test -count=1 -timeout 60m -run UnderQEMU -v ./kernel
 
 .PHONY: soak
-soak: build ## the lifecycle test: every workload through every event, then a check for leaks that lasts TIME (1h; 0 skips it); T selects tests
+soak: build test/apps/node/node_modules ## the lifecycle test: every workload through every event, then all features at once and a check for leaks, each for TIME (1h; 0 skips them); T selects tests
 	PEERS=$(if $(PEERS),$(abspath $(PEERS))) SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 0 -run '$(T)' -v ./lifecycle -soak $(or $(TIME),1h)
 
 .PHONY: handover

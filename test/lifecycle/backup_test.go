@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"os/exec"
 	"regexp"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,7 +23,7 @@ func startBackup(d *deployment) *backup {
 		return nil
 	}
 	b := &backup{d: d, dir: d.t.TempDir()}
-	cmd := exec.Command(proc.Binary(d.t), "backup", "--follow", "--commit-interval=200ms", "redis://backup:secret@"+d.home().Addr(), b.dir)
+	cmd := exec.Command(proc.Binary(d.t), b.overTLS("backup", "--follow", "--commit-interval=200ms", "redis://backup:secret@"+d.home().Addr(), b.dir)...)
 	cmd.Stdout = d.t.Output()
 	cmd.Stderr = cmd.Stdout
 	if err := proc.Start(cmd); err != nil {
@@ -35,6 +36,17 @@ func startBackup(d *deployment) *backup {
 	d.t.Cleanup(b.stop)
 	b.await(time.Time{})
 	return b
+}
+
+// overTLS adapts the arguments of a tool, if the servers have TLS.
+func (b *backup) overTLS(args ...string) []string {
+	if b.d.program.TLS == nil {
+		return args
+	}
+	for i := range args {
+		args[i] = strings.Replace(args[i], "redis://", "rediss://", 1)
+	}
+	return append(args, "--cacert", b.d.program.TLS.CertFile)
 }
 
 var restorable = regexp.MustCompile(`restorable from \S+ to (\S+)`)
@@ -60,7 +72,7 @@ func (b *backup) check() {
 	b.await(time.Now()) // a poll that has ended after the last write may have begun before it
 	b.stop()
 	n := proc.StartNode(d.t, d.program, commonArgs...)
-	if out, err := proc.Run(d.t, patience, "", proc.Binary(d.t), "restore", "--yes", b.dir, n.Addr()); err != nil {
+	if out, err := proc.Run(d.t, patience, "", proc.Binary(d.t), b.overTLS("restore", "--yes", b.dir, "redis://"+n.Addr())...); err != nil {
 		d.t.Fatalf("restore: %v\n%s", err, out)
 	}
 	checkCopy(d, "the backup", []*proc.Node{n}, func(string) int { return 0 })

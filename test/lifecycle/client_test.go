@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"cmp"
+	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -38,6 +39,7 @@ type client struct {
 	conns   map[string]*wire.Conn
 	owners  map[int]string // addresses by slot
 	served  atomic.Int64
+	waiting time.Time // since the first request after the last success
 }
 
 // multi sends commands as a transaction. It counts as refused if its first command fails.
@@ -51,6 +53,9 @@ func (c *client) do(key string, commands ...command) result {
 	if c.owners[slot] == "" || c.traffic.balanced {
 		c.owners[slot] = c.traffic.entry()
 	}
+	if c.waiting.IsZero() {
+		c.waiting = time.Now()
+	}
 	r := c.exchange(c.owners[slot], commands)
 	for range 3 {
 		if f := strings.Fields(r.failure); len(f) == 3 && f[0] == "MOVED" {
@@ -62,12 +67,14 @@ func (c *client) do(key string, commands ...command) result {
 	}
 	if r.failure != "" {
 		delete(c.owners, slot)
-		if !c.traffic.countError(r.failure) {
+		if !c.traffic.countError(r.node, r.failure) {
 			c.app.fail(fmt.Errorf("%s gave an error that the event does not explain: %s", r.node, r.failure))
 		}
 		return r
 	}
 	c.served.Add(1)
+	c.traffic.noteWait(time.Since(c.waiting))
+	c.waiting = time.Time{}
 	if c.traffic.outageSince(phase) && !c.traffic.lossless {
 		r.outcome = uncertain
 	}
@@ -122,6 +129,9 @@ func (c *client) connect(addr string) (*wire.Conn, error) {
 	socket, err := net.DialTimeout("tcp", addr, patience)
 	if err != nil {
 		return nil, err
+	}
+	if c.traffic.tls != nil {
+		socket = tls.Client(socket, c.traffic.tls.Client)
 	}
 	conn := wire.New(socket)
 	for _, args := range *c.traffic.greeting.Load() {

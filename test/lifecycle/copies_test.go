@@ -20,19 +20,7 @@ type reader func(verb, key string, args ...string) resp.Reply
 func checkCopies(d *deployment) {
 	time.Sleep(shortTTL + 2*clockSlack) // the first check then deletes the last keys that expire
 	primaries := d.primaries()
-	shardOf := func(string) int { return 0 }
-	if clustered(d.layout) {
-		var owners []proc.Peer
-		for _, p := range primaries {
-			owners = append(owners, p.Myself())
-		}
-		shardOf = func(key string) int {
-			if d.unsharded {
-				key = tagOf(homeSlot)
-			}
-			return slices.IndexFunc(owners, func(p proc.Peer) bool { return p.Serves(slotOf(key)) })
-		}
-	}
+	shardOf := d.shardFinder(primaries)
 	checkCopy(d, "the primaries", primaries, shardOf)
 
 	var replicas []*proc.Node
@@ -71,6 +59,23 @@ func checkCopies(d *deployment) {
 		restarted = append(restarted, n)
 	}
 	checkCopy(d, "the files", restarted, shardOf)
+}
+
+// shardFinder returns a function that tells which of the primaries has a key.
+func (d *deployment) shardFinder(primaries []*proc.Node) func(key string) int {
+	if standalone(d.layout) {
+		return func(string) int { return 0 }
+	}
+	var owners []proc.Peer
+	for _, p := range primaries {
+		owners = append(owners, p.Myself())
+	}
+	return func(key string) int {
+		if d.unsharded {
+			key = tagOf(homeSlot)
+		}
+		return slices.IndexFunc(owners, func(p proc.Peer) bool { return p.Serves(slotOf(key)) })
+	}
 }
 
 // startFromFiles starts a server from a stopped node's append-only file. The server is alone, so that

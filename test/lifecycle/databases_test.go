@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/skeindb/skein/test/proc"
@@ -23,7 +24,7 @@ func useUnshardedDatabase(d *deployment) {
 
 func (d *deployment) manage(args ...string) {
 	d.t.Helper()
-	if out, err := proc.Run(d.t, proc.ToolPatience, "", proc.Binary(d.t), append([]string{"cluster", "--yes"}, args...)...); err != nil {
+	if out, err := proc.Run(d.t, proc.ToolPatience, "", proc.Binary(d.t), slices.Concat([]string{"cluster", "--yes"}, d.toolFlags, args)...); err != nil {
 		d.t.Fatalf("skein cluster %v: %v\n%s", args, err, out)
 	}
 }

@@ -35,7 +35,8 @@ type deployment struct {
 	elects  bool         // a failed primary is replaced without an operator
 	traffic *traffic
 
-	unsharded bool // all keys of the workloads are in homeSlot
+	toolFlags []string // how skein cluster logs in
+	unsharded bool     // all keys of the workloads are in homeSlot
 
 	published atomic.Pointer[proc.Node]    // the home primary, as a DNS name would lead to it
 	backends  atomic.Pointer[[]*proc.Node] // the nodes that a balancer knows
@@ -44,8 +45,7 @@ type deployment struct {
 func deploy(t *testing.T, p proc.Program, l layout, args ...string) *deployment {
 	d := &deployment{t: t, program: p, layout: l, elects: l.shards >= 3}
 	d.args = slices.Concat(commonArgs, l.args, args)
-	d.traffic = &traffic{t: t, lossless: l.safeWrites, seen: map[string]int{}, entry: func() string { return d.published.Load().Addr() }}
-	d.traffic.greeting.Store(&[]command{{"AUTH", "app", "secret"}})
+	d.newTraffic()
 	if clustered(l) {
 		shard := proc.Shard{Primary: p, Replicas: slices.Repeat([]proc.Program{p}, l.replicas)}
 		d.nodes = proc.FormShardsOf(t, slices.Repeat([]proc.Shard{shard}, l.shards), d.args...).Nodes
@@ -66,6 +66,15 @@ func deploy(t *testing.T, p proc.Program, l layout, args ...string) *deployment 
 	d.settle()
 	return d
 }
+
+// newTraffic prepares for a new set of workloads.
+func (d *deployment) newTraffic() *traffic {
+	d.traffic = &traffic{t: d.t, tls: d.program.TLS, lossless: d.layout.safeWrites, seen: map[string]int{}, entry: func() string { return d.published.Load().Addr() }}
+	d.traffic.greeting.Store(&[]command{{"AUTH", "app", "secret"}})
+	return d.traffic
+}
+
+func (d *deployment) newNode() *proc.Node { return proc.NewNode(d.t, d.program, d.args...) }
 
 func (d *deployment) wait(what string, done func() bool) {
 	d.t.Helper()
@@ -122,13 +131,14 @@ func (d *deployment) home() *proc.Node { return d.owner(homeSlot) }
 
 // drop makes the operator leave a node alone, because it is about to go down.
 func (d *deployment) drop(n *proc.Node) *proc.Node {
+	d.traffic.down.Store(n.ProxyAddr(), true)
 	d.nodes = slices.DeleteFunc(slices.Clone(d.nodes), func(other *proc.Node) bool { return other == n })
 	return n
 }
 
 // start starts a new or dropped node. Outside a cluster, it follows the primary if there is one.
 func (d *deployment) start(n *proc.Node) *proc.Node {
-	n.Args = slices.Clone(d.args)
+	n.Program, n.Args = d.program, slices.Clone(d.args)
 	if primaries := d.primaries(); standalone(d.layout) && len(primaries) > 0 {
 		n.Args = append(n.Args, "--replicaof", "127.0.0.1", strconv.Itoa(primaries[0].Port))
 	}
@@ -139,7 +149,7 @@ func (d *deployment) start(n *proc.Node) *proc.Node {
 
 // join adds an empty node. In a cluster it is a primary without slots.
 func (d *deployment) join() *proc.Node {
-	n := d.start(proc.NewNode(d.t, d.program))
+	n := d.start(d.newNode())
 	if clustered(d.layout) {
 		for _, other := range d.nodes[:len(d.nodes)-1] {
 			n.Must("CLUSTER", "MEET", "127.0.0.1", other.Port)
@@ -214,7 +224,9 @@ func rewriting(n *proc.Node) bool {
 func (d *deployment) outage(failure func()) {
 	d.traffic.phase.Add(1)
 	d.settle()
-	d.setNodeTimeout(proc.NodeTimeout)
+	if !d.layout.keepsTimeout {
+		d.setNodeTimeout(proc.NodeTimeout)
+	}
 	endRush := d.traffic.rush()
 	failure()
 	endRush()

@@ -18,7 +18,7 @@ import (
 	"github.com/skeindb/skein/test/workload"
 )
 
-var soakTime = flag.Duration("soak", 0, "how long TestDrift runs")
+var soakTime = flag.Duration("soak", 0, "how long TestDrift and TestEverything each run")
 
 // drift is a measurement that must not grow: its median in the last quarter of the run may exceed that
 // of the second quarter by a factor and a constant.

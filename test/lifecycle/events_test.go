@@ -28,7 +28,7 @@ var events = []event{
 	{name: "stall", run: stallUntilReplaced, errors: outageErrors},
 	{name: "stall-all", run: stallAll, errors: outageErrors},
 	{name: "rolling-restart", run: rollingRestart, graceful: true, errors: outageErrors},
-	{name: "remove-replica", run: removeReplica, needs: balanced, graceful: true, errors: []string{disconnected, "CLUSTERDOWN"}},
+	{name: "remove-replica", run: removeReplica, needs: balanced, graceful: true},
 	{name: "lost-replica", run: loseReplica, proxyErrors: []string{disconnected}, errors: []string{"NOREPLICAS"}},
 
 	// Slots: slots_test.go.

@@ -11,6 +11,8 @@ type layout struct {
 	safeWrites bool     // no event may lose an acknowledged write, and replicas serve no reads
 	errors     []string // like event.errors, for every event
 
+	keepsTimeout bool // outages do not shorten the node timeout
+
 	// prepare, if set, runs when the nodes have found each other. It may change where the clients
 	// connect (traffic.entry) and what they send first (traffic.greeting).
 	prepare func(*deployment)

@@ -87,18 +87,19 @@ func stallAll(d *deployment) {
 	})
 }
 
+func restart(d *deployment, n *proc.Node) {
+	d.drop(n).Stop()
+	d.start(n)
+	d.settle()
+}
+
 func rollingRestart(d *deployment) {
-	restart := func(n *proc.Node) {
-		d.drop(n).Stop()
-		d.start(n)
-		d.settle()
-	}
 	for _, primary := range d.primaries() {
 		for _, replica := range d.replicas(primary) {
-			restart(replica)
+			restart(d, replica)
 		}
 		handOver(d, primary)
-		restart(primary)
+		restart(d, primary)
 	}
 }
 

@@ -43,7 +43,7 @@ func (w *searching) step(c *client) error {
 	if w.answers++; len(r.Elems) == 2 {
 		got = r.Elems[1].Elems[1].Text() + " " + r.Elems[1].Elems[3].Text()
 	}
-	if want := fmt.Sprint(searchedDocuments, w.turn-searchedDocuments+1); got != want && !c.traffic.evicts {
+	if want := fmt.Sprint(searchedDocuments, w.turn-searchedDocuments+1); got != want {
 		return fmt.Errorf("the count and the oldest value are %q, want %q", got, want)
 	}
 	return nil

@@ -36,14 +36,18 @@ type traffic struct {
 	lossless bool                      // see layout.safeWrites
 	phase    atomic.Int64              // grows when an outage begins or ends, so it is odd during one
 
+	tls  *proc.TLS // nil: none
+	down sync.Map  // the proxy addresses of nodes that have been stopped, whose clients may be disconnected
+
 	apps    []*app
 	clients []*client
 	rushing atomic.Bool
 	stopped atomic.Bool
 	running sync.WaitGroup
 
-	mu   sync.Mutex
-	seen map[string]int // errors by code
+	mu      sync.Mutex
+	seen    map[string]int // errors by code
+	longest time.Duration  // see longestWait
 }
 
 // An app is a running workload.
@@ -98,7 +102,7 @@ func (tr *traffic) stop() {
 func (tr *traffic) outageSince(phase int64) bool { return phase%2 == 1 || tr.phase.Load() != phase }
 
 // countError counts an error, and reports whether it is expected.
-func (tr *traffic) countError(text string) (expected bool) {
+func (tr *traffic) countError(node, text string) (expected bool) {
 	code, _, _ := strings.Cut(text, " ")
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
@@ -106,7 +110,22 @@ func (tr *traffic) countError(text string) (expected bool) {
 	in := func(list []string) bool {
 		return slices.ContainsFunc(list, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 	}
-	return in(routineErrors) || in(tr.expected)
+	_, down := tr.down.Load(node)
+	return down && code == disconnected || in(routineErrors) || in(tr.expected)
+}
+
+func (tr *traffic) noteWait(wait time.Duration) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.longest = max(tr.longest, wait)
+}
+
+// longestWait returns the longest time from a client's request to its next success, since the last call.
+func (tr *traffic) longestWait() (wait time.Duration) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	wait, tr.longest = tr.longest, 0
+	return wait
 }
 
 // provoke repeats an action until a client gets an error with the code. An event thus cannot pass

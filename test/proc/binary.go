@@ -18,6 +18,7 @@ type Program struct {
 	Skein bool
 	Bare  bool // Args are all that it is called with
 	Procs int  // GOMAXPROCS; 0: a value from the mix (procs.go)
+	TLS   *TLS // nil: plain ports
 }
 
 // The variable that names a binary to test; without it one is built.

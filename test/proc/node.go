@@ -125,6 +125,9 @@ func (n *Node) Launch() {
 	args := append([]string{}, n.Program.Args...)
 	if !n.Program.Bare {
 		args = append(args, "--port", strconv.Itoa(n.Port), "--dir", n.Dir, "--bind", "127.0.0.1", "--save", "", "--enable-debug-command", "yes")
+		if n.Program.TLS != nil {
+			args = append(args, n.Program.TLS.directives(n.Port)...)
+		}
 		args = append(args, n.Args...)
 		if i := slices.Index(args, OwnProxyPort); i >= 0 {
 			if n.proxyPort == 0 {
@@ -274,6 +277,9 @@ func (n *Node) NewClient(db int) *redis.Client {
 	}
 	if i := slices.Index(n.Args, "--requirepass"); i >= 0 && i+1 < len(n.Args) {
 		o.Password = n.Args[i+1]
+	}
+	if n.Program.TLS != nil {
+		o.TLSConfig, o.DialTimeout = n.Program.TLS.Client, Patience
 	}
 	c := redis.NewClient(o)
 	n.t.Cleanup(func() { c.Close() })

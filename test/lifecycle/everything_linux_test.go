@@ -1,0 +1,242 @@
+package lifecycle
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+var onlyEpisodes = flag.String("episodes", "", "TestEverything runs only the events whose names match this regular expression")
+
+const operatorPassword = "operator"
+
+var everything = layout{shards: 3, replicas: 2, balanced: true, safeWrites: true, keepsTimeout: true, prepare: balance, args: strings.Fields(`
+	--tls-proxy-port ` + proc.OwnProxyPort + ` --notify-keyspace-events Kz --cluster-safe-writes yes --cluster-databases 3
+	--cluster-secret old --requirepass ` + operatorPassword + ` --masterauth ` + operatorPassword + `
+	--user jobs on >secret ~* &* +@all -@dangerous +info
+	--maxmemory 32mb --maxmemory-policy volatile-lru --shutdown-on-sigterm failover`)}
+
+// A marathon is one cluster that goes through all episodes, again and again.
+type marathon struct {
+	*deployment
+	queues []*jobQueue
+	worst  map[string]*experience // by episode
+}
+
+// An experience is the worst that applications have seen in the runs of an episode.
+type experience struct {
+	runs       int
+	errors     map[string]int
+	wait, jobs time.Duration // for a request to succeed; for any job to run
+}
+
+// Goal: the features work together, for a long time.
+// Method: a cluster with all of them is upgraded from the last release, and then goes through the episodes. No
+// process restarts in the second half, so that leaks add up. The log ends with a table of what applications have seen.
+func TestEverything(t *testing.T) {
+	if *soakTime == 0 {
+		t.Skip("make soak runs it")
+	}
+	old, current := proc.Released(t, proc.LastRelease).WithProcs(4), proc.Skein(t).WithProcs(4)
+	old.TLS = proc.NewTLS(t)
+	current.TLS = old.TLS
+	m := &marathon{deployment: deploy(t, old, everything), worst: map[string]*experience{}}
+	m.toolFlags = []string{"--tls", "--cacert", old.TLS.CertFile, "-a", operatorPassword}
+	m.unshardQueues()
+	m.retry(m.home(), "FT.CREATE", "pages", "PREFIX", 1, pagePrefix, "SCHEMA", "kind", "TAG", "size", "NUMERIC")
+	balancer := startHAProxy(m.deployment)
+	m.queues = startQueues(t, balancer)
+
+	m.program = current
+	rollingRestart(m.deployment)
+	m.unshardQueues("--maxmemory-policy", "noeviction")
+	stopCache := m.keepCacheFull(balancer)
+	defer stopCache()
+	backup := startBackup(m.deployment)
+	for _, q := range m.queues {
+		q.counting.Store(true)
+	}
+
+	defer m.report()
+	began := time.Now()
+	for m.pass(true); time.Since(began) < *soakTime/2; {
+		m.pass(true)
+	}
+	m.pass(false)
+	before := m.levels()
+	for m.pass(false); time.Since(began) < *soakTime; {
+		m.pass(false)
+	}
+	m.awaitLevels(before)
+	stopCache()
+	for _, q := range m.queues {
+		q.drain()
+	}
+	m.checkReplicas()
+	backup.check()
+}
+
+func (m *marathon) unshardQueues(flags ...string) {
+	home := m.home().Addr()
+	for _, db := range []string{"1", "2"} {
+		m.manage(append([]string{"unshard", "--to", home, home, db}, flags...)...)
+	}
+}
+
+// pagePrefix begins the keys of the cache. No key of a workload begins with its first letter.
+const pagePrefix = "page:"
+
+// keepCacheFull writes indexed hashes with a TTL, and returns when every shard evicts. The workloads check for errors.
+func (m *marathon) keepCacheFull(addr string) (stop func()) {
+	c := redis.NewClient(&redis.Options{Addr: addr, Username: "app", Password: "secret", ReadTimeout: patience})
+	ctx, cancel := context.WithCancel(m.t.Context())
+	write := func(pages int) error {
+		pipe := c.Pipeline()
+		for range pages {
+			size := rand.IntN(8000)
+			pipe.Eval(ctx, "redis.call('HSET', KEYS[1], unpack(ARGV)) return redis.call('EXPIRE', KEYS[1], 3600)",
+				[]string{fmt.Sprint(pagePrefix, rand.IntN(1e6))}, "kind", size%10, "size", size, "body", strings.Repeat("x", size))
+		}
+		_, err := pipe.Exec(ctx)
+		return err
+	}
+	for _, p := range m.primaries() {
+		for p.InfoInt("stats", "evicted_keys") == 0 {
+			if err := write(100); err != nil {
+				m.t.Fatal("filling the cache: ", err)
+			}
+		}
+	}
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		defer c.Close()
+		for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+			write(10)
+		}
+	})
+	return func() {
+		cancel()
+		writing.Wait()
+	}
+}
+
+// pass runs each episode once.
+func (m *marathon) pass(withRestarts bool) {
+	for _, e := range episodes {
+		if (withRestarts || !e.restarts) && regexp.MustCompile(*onlyEpisodes).MatchString(e.name) {
+			if m.run(e); m.t.Failed() {
+				m.t.FailNow()
+			}
+		}
+	}
+}
+
+// run takes new instances of all workloads through an episode, and checks their data.
+func (m *marathon) run(e episode) {
+	m.t.Logf("%s: %s", time.Now().Format(time.StampMilli), e.name)
+	m.deleteWorkloadKeys()
+	tr := m.newTraffic()
+	balance(m.deployment)
+	if tr.evicts, tr.graceful = true, !e.crash; e.crash {
+		tr.expected = []string{disconnected}
+	}
+	defer tr.stop()
+	for i, w := range workloads {
+		tr.start(w, tagOf(i))
+	}
+	for _, q := range m.queues {
+		q.crashing.Store(e.crash)
+	}
+	tr.waitProgress(2 * int64(len(m.nodes))) // each client has connected to each node
+	for _, q := range m.queues {
+		q.longestPause()
+	}
+	tr.longestWait()
+
+	e.run(m.deployment)
+	m.settle()
+	tr.waitProgress(10)
+	tr.stop()
+
+	if m.worst[e.name] == nil {
+		m.worst[e.name] = &experience{errors: map[string]int{}}
+	}
+	w := m.worst[e.name]
+	w.runs, w.wait = w.runs+1, max(w.wait, tr.longestWait())
+	maps.Copy(w.errors, tr.seen)
+	delete(w.errors, "NOSCRIPT") // a workload calls its script before it loads it
+	for _, q := range m.queues {
+		w.jobs = max(w.jobs, q.longestPause())
+	}
+	primaries := m.primaries()
+	checkCopy(m.deployment, "the primaries", primaries, m.shardFinder(primaries))
+}
+
+func (m *marathon) deleteWorkloadKeys() {
+	m.home().Do("FT.DROPINDEX", "found") // the first time there is none
+	for _, p := range m.primaries() {
+		for _, key := range p.Must("KEYS", "[^"+pagePrefix[:1]+"]*").([]any) {
+			p.Must("DEL", key)
+		}
+	}
+}
+
+// checkReplicas compares the replicas with their primaries. The idle workers still write now and then.
+func (m *marathon) checkReplicas() {
+	for _, p := range m.primaries() {
+		for _, r := range m.replicas(p) {
+			m.wait(fmt.Sprintf("%s to have the digest of %s", r, p), func() bool { return r.Digest() == p.Digest() })
+		}
+	}
+}
+
+func (m *marathon) report() {
+	table := "| Event | Runs | Errors | Longest wait, s | Longest pause of jobs, s |\n|---|---|---|---|---|\n"
+	for _, e := range episodes {
+		if w := m.worst[e.name]; w != nil {
+			table += fmt.Sprintf("| %s | %d | %s | %.1f | %.1f |\n", e.name, w.runs, strings.Join(slices.Sorted(maps.Keys(w.errors)), ", "), w.wait.Seconds(), w.jobs.Seconds())
+		}
+	}
+	m.t.Log("\n" + table)
+}
+
+// levels returns sums over all nodes, while only the queues and the cache are in use.
+func (m *marathon) levels() map[string]int64 {
+	time.Sleep(10 * time.Second) // idle nodes release buffers and collect garbage
+	sums := map[string]int64{}
+	for _, n := range m.nodes {
+		files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID()))
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		sums["private kB"] += n.Anonymous() >> 10
+		sums["goroutines"] += n.InfoInt("memory", "mem_go_goroutines")
+		sums["connections and files"] += int64(len(files))
+	}
+	m.t.Log("levels: ", sums)
+	return sums
+}
+
+func (m *marathon) awaitLevels(before map[string]int64) {
+	proc.Wait(m.t, 2*patience, "the levels to return", func() string {
+		for name, now := range m.levels() {
+			if now > before[name]*11/10 {
+				return fmt.Sprintf("%s: %d, up from %d", name, now, before[name])
+			}
+		}
+		return ""
+	})
+}
