@@ -318,6 +318,7 @@ func TestShutdownIsAbortedAtTheProxyPort(t *testing.T) {
 	c := redis.NewClient(&redis.Options{Addr: n.ProxyAddr(), MaxRetries: -1, ReadTimeout: proc.Patience})
 	defer c.Close()
 	id := c.ClientID(t.Context()).Val()
+	sayTo(t, n, "SHUTDOWN SAFE", "Errors trying to SHUTDOWN") // a refusal keeps the client too
 	replica.Freeze()
 	defer replica.Kill()
 	n.Must("INCR", "k")

@@ -11,6 +11,7 @@ import (
 
 const (
 	drainTime  = 5 * time.Second        // after which the remaining clients are cut off
+	pausedTime = time.Second            // the same if a shutdown has paused writes, because those will never end
 	lingerTime = 100 * time.Millisecond // for a client to read its last replies
 	endedTime  = time.Second            // for which a link stays open after its login has ended
 )
@@ -19,8 +20,11 @@ const (
 // its commands that have begun. A blocked command is withdrawn, and has a reply only if it has taken something.
 func (p *Proxy) Drain() (resume func()) {
 	p.draining.Add(1)
-	found := false
-	for end, left := time.Now().Add(drainTime), true; left && time.Now().Before(end); {
+	found, limit := false, drainTime
+	if p.o.Engine.PausedFor("shutdown") {
+		limit = pausedTime
+	}
+	for end, left := time.Now().Add(limit), true; left && time.Now().Before(end); {
 		left = false
 		for _, s := range p.o.Engine.Clients() {
 			if c, ok := s.Dispatcher().(*Client); ok && !c.relayed && !s.Parked() { // a parked one has sent SHUTDOWN

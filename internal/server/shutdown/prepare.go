@@ -23,9 +23,10 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	timeout := time.Duration(c.o.Config.ShutdownTimeout.Get()) * time.Second
 	// The proxy port is best drained while this node still takes writes, which its clients' last commands may need.
 	// But during a long wait for replicas it stays open, so that SHUTDOWN ABORT works there.
+	willRefuse := how.Safe && !how.Force && !how.Failover && c.o.Bus != nil && c.o.Bus.Leads() // see leaveCluster
 	if !how.Now && timeout > 0 && c.o.HasProxyPort && c.pauseIfReplicasLag(ctx) {
 		timeout -= lagTime
-	} else if ctx.Err() == nil {
+	} else if ctx.Err() == nil && !willRefuse {
 		drain()
 	}
 	if c.o.Engine.Store.Incomplete() {
