@@ -92,7 +92,8 @@ func TestToolsCarryANewKind(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
-	all := []string{"quota shop 5", "setting slowlog-max-len 7", "quota token hush", "setting masterauth hush", "setting maxmemory 999999999"}
+	all := []string{"quota shop 5", "setting slowlog-max-len 7", "quota token hush", "setting masterauth hush", "setting maxmemory 999999999",
+		"setting protected-mode no"}
 	for _, d := range all {
 		atOrigin("CLUSTER DEFINITIONS SET " + d)
 	}
@@ -118,6 +119,10 @@ func TestToolsCarryANewKind(t *testing.T) {
 	plain, withUsers := t.TempDir(), t.TempDir()
 	run(backup.Command(nil), origin, plain)
 	run(backup.Command(nil), "--users", origin, withUsers)
+	atRestored("SET own 1")
+	run(restorer.Command(nil), "--yes", "--merge", plain, restored)
+	hasFirst(atRestored, 1) // a target with keys keeps its settings
+	atRestored("DEL own")
 	for _, dir := range []string{plain, withUsers} {
 		if out := run(restorer.Command(nil), "--yes", dir, restored); strings.Contains(out, `"token" is left out`) != (dir == withUsers) {
 			t.Errorf("only the backup with --users should have the secret:\n%s", out)

@@ -64,7 +64,7 @@ func (c *Config) directives() []*Directive {
 				"Seconds that a new connection to any port has to log in or, on the bus and metrics-port, to send a whole request; 0 means no limit, and -1 means 10 s on those two ports and no limit on the others."),
 			d("maxclients", integer(&c.MaxClients, 10000, 1, maxUint), Deployment,
 				"The most clients that may be connected at once."),
-			d("protected-mode", boolean(&c.ProtectedMode, true), 0,
+			d("protected-mode", boolean(&c.ProtectedMode, true), Deployment,
 				"Whether clients on other machines are refused while the default user has no password."),
 			d("proto-max-bulk-len", memory(&c.ProtoMaxBulkLen, 512<<20, 1<<20, maxLong), Uniform,
 				"The longest argument that a client may send, and the longest string value."),

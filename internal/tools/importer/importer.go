@@ -47,6 +47,7 @@ type tool struct {
 	runIDs        map[string]string // of the origin's primaries, by address
 	libraries     map[string]bool   // the function libraries that were copied
 	indexes       indexdefs.Set     // likewise
+	matched       indexdefs.Set     // the origin's indexes when the target last had them all, whoever created them there
 }
 
 // final is an error that another round would meet again.

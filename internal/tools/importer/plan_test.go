@@ -141,3 +141,22 @@ func TestIndexThatTheTargetHadIsKept(t *testing.T) {
 		t.Errorf("the target has the indexes %v", v)
 	}
 }
+
+// The target has the indexes from an interrupted import.
+func TestIndexThatTheTargetHadFollowsTheOrigin(t *testing.T) {
+	t.Parallel()
+	origin, target := servers(t)
+	const had = "FT.CREATE grows SCHEMA a TAG; FT.CREATE v1 SCHEMA a TAG; FT.ALIASADD live v1"
+	do(t, origin, had+"; FT.CREATE v2 SCHEMA b TAG")
+	do(t, target, had)
+	cmd, o := Command(), &operator{after: `Created the search index "v2"`, act: func() {
+		do(t, origin, "FT.ALTER grows SCHEMA ADD b TAG; FT.ALIASUPDATE live v2; FT.DROPINDEX v1")
+	}}
+	cmd.SetIn(strings.NewReader(""))
+	cmd.SetOut(o)
+	cmd.SetArgs([]string{"--now", "--hold=0s", origin.Addr(), target.Addr()})
+	if err := cmd.Execute(); err != nil {
+		t.Fatal(o.output, err)
+	}
+	do(t, target, "FT.TAGVALS grows b; FT.TAGVALS live b")
+}

@@ -286,7 +286,7 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source, loans string
 			return nil, err
 		}
 	}
-	o := transfer.Options{Flush: r.Replace && r.Match == "", FlushAll: r.Replace && whole,
+	o := transfer.Options{Flush: r.Replace && r.Match == "", FlushAll: r.Replace && whole, InUse: (r.Add || r.Merge) && r.target.keys > 0,
 		NoEviction: r.Add, LendRoom: true, Loans: loans, Replaces: func(string) bool { return whole && !r.Add }}
 	if r.Users {
 		o.Users = transfer.OverwriteUsers

@@ -11,13 +11,13 @@ import (
 )
 
 // Definition is an entry of a cluster's catalog that is not in its data, such as a user or a setting.
-// The tools treat all kinds alike.
+// A new kind needs no code in the tools.
 type Definition struct {
 	Kind, Name, Text string
 	Secret           bool // it gives access, as a user does, so it is copied only with --users
 }
 
-const userKind = "user"
+const userKind, settingKind = "user", "setting"
 
 // WithoutSecrets removes the secret definitions.
 func WithoutSecrets(all []Definition) []Definition {
@@ -83,6 +83,8 @@ func (p *Plan) planDefinitions() error {
 			note(&p.Warnings, "the %s %q is left out: %v", d.Kind, d.Name, err)
 		case err != nil:
 			return err
+		case v.Text() == "absent" && d.Kind == settingKind && p.o.InUse:
+			note(&p.Warnings, "the target has keys, so its settings are kept; the source had %s %q", d.Name, d.Text)
 		case v.Text() == "absent":
 			note(&p.Steps, "The %s %q is added after the data", d.Kind, d.Name)
 			p.definitions = append(p.definitions, d)
