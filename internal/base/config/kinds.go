@@ -23,9 +23,12 @@ const (
 	Deployment                  // it depends on the machines, the layout or the security of one cluster
 )
 
+// Shared reports whether CONFIG SET at the proxy port changes the directive on all nodes.
+func (d *Directive) Shared() bool { return d.Flags&(PerNode|Immutable|Protected) == 0 }
+
 // Portable reports whether backup, restore and import take the directive's shared value to another cluster.
 func (d *Directive) Portable() bool {
-	return d.Has(Uniform) || d.Flags&(Deployment|Sensitive|Hidden|PerNode|Immutable|Protected) == 0
+	return d.Has(Uniform) || d.Shared() && d.Flags&(Deployment|Sensitive|Hidden) == 0
 }
 
 // Directive is one entry of the table.

@@ -38,6 +38,9 @@ func (c *Catalog) apply() {
 	for _, k := range c.kinds {
 		if names := c.due(k); len(names) > 0 {
 			texts, ready := k.Present()
+			if !ready { // a primary that has put an entry off during a failover now gets it by replication
+				maps.DeleteFunc(c.tried, func(at key, a attempt) bool { return at.kind == k.Name && a.err == ErrLater })
+			}
 			for progress := ready; progress; { // one entry may need another
 				progress = false
 				for _, name := range names {

@@ -213,6 +213,12 @@ func TestReplyWaitsForANodeThatPutsAChangeOff(t *testing.T) {
 			t.Error(err)
 		}
 		b.has("[] [x:second]")
+
+		w.do(func() { b.paused = true })
+		time.AfterFunc(patience/4, func() { w.do(func() { b.replica = true }) })
+		if err := a.set(ProxyPort, "x", "third"); err != nil {
+			t.Errorf("during a planned failover: %v", err)
+		}
 	})
 }
 

@@ -140,6 +140,9 @@ func (cs Commands) Run(c *command.Ctx, run func(*command.Ctx)) {
 	}
 	alone, replyEnd := !s.InTransaction(), len(c.Buf)
 	s.AfterLocks(func() {
+		if !cs.Peers.Credentials(ctx).GiveTrust() && !cs.hasSecret(cs.newsSince(before)) {
+			return // no node would take the change, so the proxy port sends the command to each
+		}
 		if err := cs.spread(ctx, before); err != nil && alone && len(c.Buf) == replyEnd {
 			c.Buf = c.Buf[:replyAt]
 			c.Error(err.Error())
@@ -147,10 +150,25 @@ func (cs Commands) Run(c *command.Ctx, run func(*command.Ctx)) {
 	})
 }
 
+func (cs Commands) newsSince(before Table) Table {
+	cs.Catalog.Merge(nil)
+	return before.Lacks(cs.Catalog.Table())
+}
+
+func (cs Commands) hasSecret(t Table) bool {
+	for _, k := range cs.Catalog.kinds {
+		for name := range t[k.Name] {
+			if k.Scope != nil && k.Scope(name)&Secret != 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // spread gives all nodes what the catalog has gained since before.
 func (cs Commands) spread(ctx context.Context, before Table) error {
-	cs.Catalog.Merge(nil)
-	if news := before.Lacks(cs.Catalog.Table()); len(news) == 0 {
+	if news := cs.newsSince(before); len(news) == 0 {
 		return nil
 	} else if err := cs.Catalog.Confirm(ctx, news); err != nil {
 		return errors.New("ERR The change was made, but " + command.Clean([]byte(err.Error()), 500))

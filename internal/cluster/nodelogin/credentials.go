@@ -52,6 +52,11 @@ func (l *Logins) Credentials(ctx context.Context) Credentials {
 // AuthArgs returns the AUTH command for a node without this login, or nil.
 func (c Credentials) AuthArgs() []string { return resp.AuthArgs(c.masterUser, c.masterAuth) }
 
+// GiveTrust reports whether a node with the same users would trust this one: see Logins.Trusted.
+func (c Credentials) GiveTrust() bool {
+	return slices.ContainsFunc(c.list(), func(one credential) bool { return one.full })
+}
+
 // list returns what the node tries, in this order.
 func (c Credentials) list() (list []credential) {
 	if c.secret != "" {

@@ -18,7 +18,8 @@ import (
 //
 //	HELLO user db flags name [signature]
 //	                      begins the link, after the login. Replies with the client ID, the run ID and,
-//	                      except in release 0.4.0, a version. That release lacks the next four forms.
+//	                      except in release 0.4.0, a version. That release lacks the next five forms.
+//	PAUSED                1 during CLIENT PAUSE, otherwise 0
 //	CALLERS list          the clients of the next commands (callers.go). No reply.
 //	TRACK id <ON | NOLOOP | OFF> [prefix...]
 //	                      registers or removes a stand-in for a caching client (standins.go)
@@ -339,6 +340,10 @@ func (o *owner) serve(c *command.Ctx) {
 		c.Error(o.lacksRight(c.Argv[3:]))
 	case is("slots", 0):
 		o.slots(c)
+	case is("paused", 0) && e.PausedFor("client"):
+		c.Int(1)
+	case is("paused", 0):
+		c.Int(0)
 	case is("count", 0) && !may("dbsize"):
 		c.Error("NOPERM User " + o.user + " has no permissions to run the 'dbsize' command")
 	case is("count", 0):

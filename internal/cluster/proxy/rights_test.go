@@ -53,3 +53,22 @@ func TestNodeReportsThatItCannotLogIn(t *testing.T) {
 	dial(t, nodes[0].ProxyAddr()).want("AUTH 1; CONFIG SET timeout 900", "OK; ERR The change was made, but node "+second.do("CLUSTER MYID")+"...")
 	first.await("AUTH 1; CLUSTER INFO", "...cluster_logins_refused_by:"+second.do("CLUSTER MYID")+"...")
 }
+
+const loadOne = `FUNCTION LOAD "#!lua name=one\nredis.register_function('one', function() return 1 end)"`
+
+func TestChangesReachShardsThatCannotShareACatalog(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 2, 0, skeintest.Settings{"user": "default on nopass ~* &* +@all -acl"}).Nodes()
+	c := dial(t, nodes[0].ProxyAddr())
+	c.want(loadOne+"; FCALL one 1 a; FCALL one 1 b; CONFIG SET timeout 900", "one; 1; 1; OK")
+	dial(t, nodes[1].Addr()).want("CONFIG GET timeout", "[timeout 900]")
+	c.want("FUNCTION DELETE one; FCALL one 1 a; FUNCTION FLUSH", "OK; ERR Function not found; OK")
+	c.want("CONFIG SET requirepass 1", "ERR The change was made, but ...")
+}
+
+func TestLibraryWaitsForAPausedShard(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 2, 0).Nodes()
+	dial(t, nodes[1].Addr()).want("CLIENT PAUSE 2500 WRITE", "OK") // longer than the catalog waits
+	dial(t, nodes[0].ProxyAddr()).want(loadOne+"; FCALL one 1 a", "one; 1")
+}

@@ -18,7 +18,8 @@ func settings(n Node) *definitions.Kind {
 				return 0
 			}
 			for flag, set := range map[definitions.Scope]bool{
-				definitions.Shared:      d.Flags&(config.PerNode|config.Immutable|config.Protected) == 0,
+				definitions.Shared:      d.Shared(),
+				definitions.Secret:      d.Has(config.Sensitive),
 				definitions.Synced:      c.SyncedName(d) != "",
 				definitions.NotExported: !d.Portable(),
 				definitions.Compared:    d.Has(config.Uniform),
