@@ -196,7 +196,7 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 			}
 			size = announced{}
 		case EventSizes:
-			size = announced{st.DB(r.DB()), r.keys, n}
+			size = announced{db: st.DB(r.DB()), keys: r.keys, before: n}
 		case EventPin:
 			if err := loadPin(r, st); err != nil {
 				return s, err
@@ -212,6 +212,9 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 				return s, err
 			}
 		case EventKey, eventPassed:
+			if size.db != nil && o.drops(r.Key().ExpireAtMs) {
+				size.expired++
+			}
 			if event == EventKey {
 				k := r.Key()
 				if err := own.load(&r.s, r.Value(), k, st.DB(k.DB).SlotOf(k.Name), store.Hash(k.Name)); err != nil {

@@ -16,18 +16,26 @@ const leastRun = 8
 func (w *worker) reserveRun(b *block, records []extent, slot uint16) {
 	s, db := &w.src, w.st.DB(int(records[0].db))
 	s.w = len(b.buf)
-	db.Reserve(slot, sort.Search(len(records), func(i int) bool {
+	run := records[:sort.Search(len(records), func(i int) bool {
 		s.r = int(records[i].at) + 1
 		return records[i].db != records[0].db || db.SlotOf(s.str()) != slot
-	}))
+	})]
 	s.err = nil // a damaged name is reported in its turn
+	kept := 0
+	for i := range run {
+		if !w.o.drops(run[i].expireAtMs) {
+			kept++
+		}
+	}
+	db.Reserve(slot, kept)
 }
 
 // announced is the number of keys that a file has announced for a database.
 type announced struct {
-	db     *store.DB // nil: there is nothing to do
-	keys   uint64
-	before int // records of the file before the announcement
+	db      *store.DB // nil: there is nothing to do
+	keys    uint64
+	before  int // records of the file before the announcement
+	expired int // records since then that the load leaves out
 }
 
 // sampleShare says that one in so many of the announced keys must have come before the number is believed.
@@ -36,8 +44,8 @@ const sampleShare = 16
 // reserve sizes the indexes once the keys so far show that they come at random.
 func (a *announced) reserve(records int) {
 	if a.db != nil && uint64(records-a.before) >= a.keys/sampleShare && a.db.AllSlotsOccupied() {
-		if uint64(records-a.before) < a.keys/2 {
-			a.db.ReserveAll(int(a.keys))
+		if sample := records - a.before; uint64(sample) < a.keys/2 {
+			a.db.ReserveAll(int(float64(a.keys) * float64(sample-a.expired) / float64(max(sample, 1))))
 		}
 		a.db = nil
 	}
