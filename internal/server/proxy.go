@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
@@ -74,23 +75,25 @@ const balancerDelay = 30 * time.Second
 // drainForReset is drainProxy for CLUSTER RESET. The clients reconnect at once, and a node that is alone could not
 // serve them. So the port opens again only when the node is in a cluster, or the balancers have noticed.
 func (s *Server) drainForReset() (done func()) {
-	resume := s.drainProxy()
-	alone := func() bool {
-		v := s.bus.View()
-		return len(v.Nodes) == 1 && v.Myself().Slots.Empty()
+	resume := sync.OnceFunc(s.drainProxy())
+	if !s.hasProxyPort() {
+		return resume
 	}
 	return func() {
-		if !alone() || s.Config.ProxyPort.Get()+s.Config.TLSProxyPort.Get() == 0 {
-			resume()
-			return
+		if earlier := s.resumeProxy.Swap(&resume); earlier != nil {
+			(*earlier)()
 		}
-		go func() {
-			for end := time.Now().Add(balancerDelay); s.ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-				if !alone() || time.Now().After(end) {
-					resume()
-					return
-				}
-			}
-		}()
+		time.AfterFunc(balancerDelay, resume)
+		s.resumeProxyInCluster(s.bus.View()) // the reset may have failed
+	}
+}
+
+// resumeProxyInCluster ends drainForReset if the node has slots or knows another node. It sees each
+// view before the command that caused it is answered.
+func (s *Server) resumeProxyInCluster(v *model.View) {
+	if len(v.Nodes) > 1 || !v.Myself().Slots.Empty() {
+		if resume := s.resumeProxy.Swap(nil); resume != nil {
+			(*resume)()
+		}
 	}
 }

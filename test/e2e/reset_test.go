@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"net"
 	"testing"
 
 	"github.com/skeindb/skein/test/proc"
@@ -36,5 +37,27 @@ func TestRestartAndResetOfReplica(t *testing.T) {
 				t.Errorf("%v keys after the reset and a restart", keys)
 			}
 		})
+	}
+}
+
+// The proxy port of a node that has left its cluster is closed, and open as soon as the node has slots.
+func TestProxyPortAfterReset(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, "--proxy-port", proc.OwnProxyPort)
+	n := c.Nodes[1]
+	proc.WaitForSync(t, c.Nodes[0], n)
+	open := func() bool {
+		conn, err := net.Dial("tcp", n.ProxyAddr())
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil
+	}
+	c.Nodes[0].Kill() // so that it cannot meet the node again
+	if n.Must("CLUSTER", "RESET", "HARD"); open() {
+		t.Error("the port is open after the reset")
+	}
+	if n.Must("CLUSTER", "ADDSLOTS", 0); !open() {
+		t.Error("the port is closed although the node has a slot")
 	}
 }
