@@ -290,3 +290,22 @@ func TestRenewalCoversOneProcess(t *testing.T) {
 		t.Errorf("the renewed connection: %s; the other: %s", renewed, other)
 	}
 }
+
+// A replica stops reading from a primary that has kept the old secret, unless the primary has proved the new one.
+func TestStreamOutlastsItsSecretOnlyIfRenewed(t *testing.T) {
+	l := newLab(t, skeintest.Settings{"cluster-secret": "old", "cluster-secret-also": "new"})
+	for secret, want := range map[string]error{"new": nil, "unknown": nodelogin.ErrEnded} {
+		logins, cfg := l.dialer(l.from, l.to, "cluster-secret old")
+		conn := l.dial()
+		_, err := logins.LogIn(t.Context(), conn, l.to, nodelogin.Internal)
+		if err := errors.Join(err, cfg.Set([]string{"cluster-secret", secret}, true)); err != nil {
+			t.Fatal(err)
+		}
+		_, renewal := logins.LogIn(t.Context(), l.dial(), l.to, nodelogin.Internal)
+		stream := logins.UntilRotation(conn, conn, l.to, "old")
+		fmt.Fprint(stream, "PING\r\n")
+		if _, err := stream.Read(make([]byte, 1)); err != want {
+			t.Errorf("secret %s: got %v, want %v; the renewal: %v", secret, err, want, renewal)
+		}
+	}
+}
