@@ -13,7 +13,7 @@ import (
 
 // Whatever the order of the keys, the announced number and the share that has expired, all are loaded into
 // about the same memory, and without an allocation for each.
-func TestLoadSizesIndexesAhead(t *testing.T) {
+func TestLoadWastesNoMemory(t *testing.T) {
 	const perSlot, keys = 10, 10 * store.Slots
 	var tags [store.Slots]int
 	for tag, found := 1, 0; found < store.Slots; tag++ {
