@@ -45,7 +45,6 @@ func (s *Server) newBus() error {
 			if s.sentinel.Shown(v); s.catalog != nil {
 				s.catalog.Observe(v)
 			}
-			s.resumeProxyInCluster(v)
 			if s.proxy != nil && (v.SoleOwner() == nil || !v.Open.Empty()) {
 				s.proxy.CloseReplicas()
 			}

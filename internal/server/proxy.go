@@ -3,8 +3,6 @@ package server
 import (
 	"context"
 	"net"
-	"sync"
-	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/courier"
@@ -69,31 +67,10 @@ func (s *Server) drainProxy() (resume func()) {
 	}
 }
 
-// balancerDelay is how long a load balancer may need to notice that a node has left its cluster.
-const balancerDelay = 30 * time.Second
-
-// drainForReset is drainProxy for CLUSTER RESET. The clients reconnect at once, and a node that is alone could not
-// serve them. So the port opens again only when the node is in a cluster, or the balancers have noticed.
-func (s *Server) drainForReset() (done func()) {
-	resume := sync.OnceFunc(s.drainProxy())
-	if !s.hasProxyPort() {
-		return resume
+// drainForReset is drainProxy for CLUSTER RESET.
+func (s *Server) drainForReset() (resume func()) {
+	if s.proxy != nil {
+		defer s.proxy.NoteReset()
 	}
-	return func() {
-		if earlier := s.resumeProxy.Swap(&resume); earlier != nil {
-			(*earlier)()
-		}
-		time.AfterFunc(balancerDelay, resume)
-		s.resumeProxyInCluster(s.bus.View()) // the reset may have failed
-	}
-}
-
-// resumeProxyInCluster ends drainForReset if the node has slots or knows another node. It sees each
-// view before the command that caused it is answered.
-func (s *Server) resumeProxyInCluster(v *model.View) {
-	if len(v.Nodes) > 1 || !v.Myself().Slots.Empty() {
-		if resume := s.resumeProxy.Swap(nil); resume != nil {
-			(*resume)()
-		}
-	}
+	return s.drainProxy()
 }

@@ -128,12 +128,10 @@ type Server struct {
 	memory     *memlimit.Limiter
 	oom        process.OOMScore
 
-	timers      chan chan struct{} // see RunTimers
-	ctx         context.Context    // ends when the node is to stop
-	stop        context.CancelCauseFunc
-	shutdown    *shutdown.Coordinator
-	resumeProxy atomic.Pointer[func()] // see drainForReset
-
+	timers   chan chan struct{} // see RunTimers
+	ctx      context.Context    // ends when the node is to stop
+	stop     context.CancelCauseFunc
+	shutdown *shutdown.Coordinator
 	unsynced sync.Once // logs only once that a directory cannot be synced
 	wg       sync.WaitGroup
 }

@@ -1,8 +1,10 @@
 package e2e
 
 import (
-	"net"
+	"io"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/skeindb/skein/test/proc"
 )
@@ -40,24 +42,24 @@ func TestRestartAndResetOfReplica(t *testing.T) {
 	}
 }
 
-// The proxy port of a node that has left its cluster is closed, and open as soon as the node has slots.
+// The proxy port of a node that has left its cluster answers, but sends clients that need data away until the node has slots.
 func TestProxyPortAfterReset(t *testing.T) {
 	t.Parallel()
 	c := proc.FormShards(t, []int{1}, "--proxy-port", proc.OwnProxyPort)
 	n := c.Nodes[1]
 	proc.WaitForSync(t, c.Nodes[0], n)
-	open := func() bool {
-		conn, err := net.Dial("tcp", n.ProxyAddr())
-		if err == nil {
-			conn.Close()
-		}
-		return err == nil
-	}
+	proxy := redis.NewClient(&redis.Options{Addr: n.ProxyAddr(), MaxRetries: -1, ReadTimeout: proc.Patience})
+	defer proxy.Close()
 	c.Nodes[0].Kill() // so that it cannot meet the node again
-	if n.Must("CLUSTER", "RESET", "HARD"); open() {
-		t.Error("the port is open after the reset")
+	n.Must("CLUSTER", "RESET", "HARD")
+	if err := proxy.Ping(t.Context()).Err(); err != nil {
+		t.Errorf("PING after the reset: %v", err)
 	}
-	if n.Must("CLUSTER", "ADDSLOTS", 0); !open() {
-		t.Error("the port is closed although the node has a slot")
+	if err := proxy.Get(t.Context(), "key").Err(); err != io.EOF {
+		t.Errorf("GET after the reset: %v, want a closed connection", err)
+	}
+	n.Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	if err := proxy.Get(t.Context(), "key").Err(); err != redis.Nil {
+		t.Errorf("GET at a node with slots: %v", err)
 	}
 }

@@ -112,7 +112,7 @@ func (c *Client) Dispatch(b engine.Batch) (i int) {
 		c.caching.hold(true)
 	}
 	for i < b.Len() && !b.Stopped() {
-		if c.dismissed.Load() {
+		if c.dismissed.Load() || c.p.turnsAway(b) {
 			c.CloseAfterReply()
 			break
 		}

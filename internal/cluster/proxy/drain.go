@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // A forwarded command has its effect on another node, which outlives this one. So before a node stops or leaves
@@ -37,6 +38,30 @@ func (p *Proxy) Drain() (resume func()) {
 		}
 	}
 	return func() { p.draining.Add(-1) }
+}
+
+// balancerDelay is how long a load balancer may need to notice that a node has left its cluster.
+const balancerDelay = 30 * time.Second
+
+// NoteReset says that the node is about to leave its cluster. Its clients will reconnect, some to this node.
+func (p *Proxy) NoteReset() { p.resetAt.Store(new(time.Now())) }
+
+// turnsAway reports whether a batch needs the cluster that this node has just left. Its client is then closed, so that
+// it tries another node, instead of waiting for CLUSTERDOWN or publishing to nobody.
+func (p *Proxy) turnsAway(b engine.Batch) bool {
+	at := p.resetAt.Load()
+	if at == nil {
+		return false
+	}
+	if v := p.o.View(); len(v.Nodes) > 1 || !v.Myself().Slots.Empty() || time.Since(*at) > balancerDelay {
+		return false
+	}
+	for i := range b.Len() {
+		if spec, _ := b.Command(i); spec != nil && (spec.HasKeys() || spec.Flags&(command.ReadOnly|command.PubSubFlag) != 0) {
+			return true
+		}
+	}
+	return false
 }
 
 // leaving reports whether the client is to be closed once its running commands have their replies.

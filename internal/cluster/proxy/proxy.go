@@ -80,7 +80,8 @@ type Proxy struct {
 	viewers map[viewer]struct{}
 
 	idBase    int64
-	draining  atomic.Int32 // calls of Drain in force
+	draining  atomic.Int32              // calls of Drain in force
+	resetAt   atomic.Pointer[time.Time] // see NoteReset
 	standIns  standIns
 	caches    sync.Map    // client ID → *caching
 	cachesDue atomic.Bool // a registration may have been lost
