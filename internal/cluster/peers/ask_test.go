@@ -1,0 +1,113 @@
+package peers_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/testkit/labtest"
+)
+
+var (
+	other  = model.NodeID{1}
+	secret = strings.Repeat("s", model.IDLen)
+)
+
+// besideOlderNode returns the Peers of a node with a password. The other member lacks the login between nodes.
+// It replies with the line that answer returns, or hangs up if that is empty.
+func besideOlderNode(t *testing.T, answer func(command string) string) *peers.Peers {
+	n := labtest.New(t, labtest.NewDisk(), 16<<20)
+	t.Cleanup(n.Close)
+	n.Serve()
+	users := acl.New(n.Conf)
+	if err := n.Conf.Set([]string{"requirepass", "password", "masterauth", "password"}, true); err != nil {
+		t.Fatal(err)
+	}
+	v := &model.View{Secret: model.Secret([]byte(secret)), Nodes: []*model.NodeView{{}, {ID: other, Login: model.LoginAbsent, Answers: true}}}
+	view := func() *model.View { return v }
+	dial := func(context.Context, string, string, bool, bool) (net.Conn, error) {
+		near, far := net.Pipe()
+		t.Cleanup(func() { far.Close() })
+		go func() {
+			defer far.Close()
+			for in := resp.NewReader(far); ; {
+				command, err := in.Next()
+				if err != nil {
+					return
+				}
+				line := answer(command.String())
+				if line == "" {
+					return
+				}
+				fmt.Fprint(far, line, "\r\n")
+			}
+		}()
+		return near, nil
+	}
+	logins := nodelogin.New(nodelogin.Options{Config: n.Conf, ACL: users, Engine: n.E, View: view})
+	return peers.New(t.Context(), peers.Options{Config: n.Conf, Engine: n.E, Logins: logins, View: view, Dial: dial})
+}
+
+func TestNothingIsSentToANodeThatIsNotTrusted(t *testing.T) {
+	p := besideOlderNode(t, func(command string) string {
+		t.Errorf("the node got %s", command)
+		return "+OK"
+	})
+	for _, tt := range []struct {
+		id     model.NodeID
+		rights peers.Rights
+		want   error
+	}{{other, peers.Trusted, nodelogin.ErrUnsupported}, {other, peers.Replication, nodelogin.ErrOpenBus}, {model.NodeID{2}, peers.Partner, nodelogin.ErrNotMember}} {
+		if _, err := p.Ask(t.Context(), tt.id, tt.rights, "PING"); !errors.Is(err, tt.want) {
+			t.Errorf("rights %d: got %v, want %v", tt.rights, err, tt.want)
+		}
+	}
+}
+
+func TestErrorDoesNotShowTheInternalSecret(t *testing.T) {
+	p := besideOlderNode(t, func(command string) string { return "-ERR unknown command " + command })
+	if _, err := p.Ask(t.Context(), other, peers.Internal, "PING"); err == nil || strings.Contains(err.Error(), secret) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestEachRequestGetsItsOwnReply(t *testing.T) {
+	impatient, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	var hangUp sync.Once
+	p := besideOlderNode(t, func(command string) (line string) {
+		switch line = "+" + command; {
+		case strings.Contains(command, "slow"):
+			giveUp()
+			<-t.Context().Done()
+		case strings.Contains(command, "refused"):
+			line = "-ERR no"
+		case strings.Contains(command, "again"):
+			hangUp.Do(func() { line = "" })
+		}
+		return line
+	})
+	works := func(command string) {
+		if reply, err := p.Ask(t.Context(), other, peers.Internal, command); err != nil || !strings.Contains(reply.Text(), command) {
+			t.Errorf("%s: got %v, %v", command, reply, err)
+		}
+	}
+	if _, err := p.Ask(impatient, other, peers.Internal, "slow"); !errors.Is(err, context.Canceled) {
+		t.Errorf("a request that was given up: %v", err)
+	}
+	works("first")
+	if reply, err := p.AskFor(t.Context(), other, peers.Caller{"refused"}, "PING"); err == nil {
+		t.Errorf("a client that the node has refused gets %v", reply)
+	}
+	works("second")
+	works("again") // the idle connection breaks
+}

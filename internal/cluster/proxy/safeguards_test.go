@@ -1,0 +1,72 @@
+package proxy_test
+
+import (
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/testkit/labtest"
+	"github.com/skeindb/skein/skeintest"
+)
+
+func TestFlushWithAnUnknownOutcomeGetsNoReply(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0)
+	c, other := dial(t, cluster.Owner("b").ProxyAddr()), cluster.Owner("a")
+	other.Delay("flushall", time.Hour, 1)
+	c.send("FLUSHALL")
+	labtest.Eventually(t, func() string {
+		if len(other.Calls("flushall")) == 0 {
+			return "the command has not arrived"
+		}
+		return ""
+	})
+	cluster.Partition(other)
+	c.hears("closed")
+}
+
+// Sent later, the write could overwrite what the client writes on its next connection.
+func TestWriteOfAClientThatHasLeftIsGivenUp(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"proxy-timeout": "600000"})
+	c := dial(t, cluster.Owner("b").ProxyAddr())
+	cluster.Owner("a").Kill()
+	c.send("SET a old")
+	c.Conn.(*net.TCPConn).CloseWrite()
+	if got := c.next(); got != "closed" && !matches(got, "CLUSTERDOWN ...") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestQueuedCommandsCountAgainstTheQueryLimit(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"client-query-buffer-limit": "1mb"})
+	c := dial(t, cluster.Owner("b").ProxyAddr())
+	c.want("MULTI", "OK")
+	for range 30 {
+		c.do("SET a " + strings.Repeat("x", 50_000))
+	}
+	c.want("DISCARD", "closed")
+}
+
+func TestRenamedCommandIsForwarded(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"rename-command": "flushall wipe"})
+	dial(t, cluster.Owner("b").ProxyAddr()).want("MSET a 1 b 1; FLUSHALL; DBSIZE; WIPE; DBSIZE", "OK; ERR unknown ...; 2; OK; 0")
+}
+
+// If XREAD had to be sent again with $, it would miss the entries that were added in between.
+func TestBlockedStreamReadNamesTheLastID(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0)
+	c, owner := dial(t, cluster.Owner("b").ProxyAddr()), dial(t, cluster.Owner("a").Addr())
+	c.want("XADD a 5-1 f old", "5-1")
+	c.send("XREAD BLOCK 0 STREAMS a $")
+	owner.await("INFO clients", "...blocked_clients:1...")
+	if sent := cluster.Owner("a").Calls("xread")[0]; sent[len(sent)-1] != "5-1" {
+		t.Errorf("the owner got %q", sent)
+	}
+	owner.want("XADD a 6-1 f new", "6-1")
+	c.hears("[[a [[6-1 [f new]]]]]")
+}
