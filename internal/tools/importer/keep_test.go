@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/testkit/labtest"
 	"github.com/skeindb/skein/skeintest"
 )
 
@@ -116,4 +118,16 @@ func TestImportStartsOverWhenASlotOfTheOriginMoves(t *testing.T) {
 	out, err := importWith(func() { origin.MoveSlots(15495, 15495, origin.Owner("b")) }, origin.Addrs()[0], target.Addr())
 	wantText(t, out, errTopology.Error())
 	wantText(t, fmt.Sprint(err, target.Keys()), "<nil> [a]")
+}
+
+// A worker's error closes all connections of the round. The import must report that error, and not a closed connection.
+func TestImportReportsWhatHasEndedItsRound(t *testing.T) {
+	t.Parallel()
+	origin, target := servers(t)
+	_, err := importWith(func() {
+		origin.Fail("dump", "ERR no", 1)
+		do(t, origin, "SET a 1")
+		labtest.Eventually(t, func() string { return client.Fields(do(t, origin, "INFO replication"))["slave0"] })
+	}, origin.Addr(), target.Addr())
+	wantText(t, err, "DUMP: ERR no")
 }

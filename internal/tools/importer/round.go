@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,9 +76,19 @@ func (r *round) run(ctx context.Context, again bool) error {
 	if r.incarnations, err = r.to.incarnations(r.ctx); err != nil {
 		return err
 	}
-	r.start(func() error { return r.every(askEvery, r.watchTarget) })
 	for _, s := range r.from.shards {
 		defer s.end()
+	}
+	if err := r.copyAndHandOver(again); err != nil {
+		// The error of another goroutine closes all connections, so err may be only a consequence of it.
+		return cmp.Or(context.Cause(r.ctx), err)
+	}
+	return nil
+}
+
+func (r *round) copyAndHandOver(again bool) error {
+	r.start(func() error { return r.every(askEvery, r.watchTarget) })
+	for _, s := range r.from.shards {
 		if r.from.tracks {
 			if err := r.openFeed(s); err != nil {
 				return err
