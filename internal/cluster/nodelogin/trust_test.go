@@ -156,7 +156,7 @@ func TestDialerStopsUsingANodeThatItNoLongerTrusts(t *testing.T) {
 		t.Errorf("a write to a forgotten node: %v", err)
 	}
 	cfg.Set([]string{"cluster-secret", "new"}, true)
-	if n, err := logins.UntilRotation(conn, "old").Read(make([]byte, 1)); n > 0 || err != nodelogin.ErrEnded {
+	if n, err := logins.UntilRotation(conn, conn, l.to, "old").Read(make([]byte, 1)); n > 0 || err != nodelogin.ErrEnded {
 		t.Errorf("a read after the rotation: %d bytes, %v", n, err)
 	}
 }

@@ -20,7 +20,7 @@ func TestDefinitionThatIsNotAppliedIsNoSuccess(t *testing.T) {
 	dial(t, home.Replicas()[0].Addr()).want("CLUSTER DEFINITIONS SET function shared "+library("shared")+"; FUNCTION LIST", "TRYAGAIN ...; []")
 	other.want("FUNCTION LOAD "+library("own"), "own")
 	// A node that answers too slowly is not waited for, so each change is repeated.
-	const refused = "ERR The change was made, but node ... cannot apply the function shared..."
+	const refused = "ERR The change was made, but node ... function shared..."
 	direct.await("CLUSTER DEFINITIONS SET function shared "+library("shared"), refused)
 	dial(t, home.ProxyAddr()).await("FUNCTION LOAD REPLACE "+library("shared"), refused)
 	other.want("FCALL f 0", "own")

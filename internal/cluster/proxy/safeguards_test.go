@@ -70,3 +70,16 @@ func TestBlockedStreamReadNamesTheLastID(t *testing.T) {
 	owner.want("XADD a 6-1 f new", "6-1")
 	c.hears("[[a [[6-1 [f new]]]]]")
 }
+
+func TestIndexForgetsTheKeysOfASlotThatHasLeft(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0)
+	first, second := cluster.Owner("b"), cluster.Owner("a")
+	c := dial(t, first.ProxyAddr())
+	c.want("FT.CREATE i SCHEMA t TAG; HSET a t x; HSET {a}kept t x", "OK; 1; 1")
+	cluster.MoveSlots(15495, 15495, first)
+	c.want("DEL a", "1")
+	cluster.MoveSlots(15495, 15495, second)
+	c.await("FT.SEARCH i @t:{x} NOCONTENT", "[1 {a}kept]")
+	c.await("FT.INFO i", "... num_docs 1 ...")
+}

@@ -137,7 +137,7 @@ func TestRestoreNeedsAnOKForEveryKey(t *testing.T) {
 func TestContinuousBackupIsCheckedWithoutItsKey(t *testing.T) {
 	t.Parallel()
 	source, dir := skeintest.Server(t), t.TempDir()
-	key, _ := age.GenerateX25519Identity()
+	key, _ := age.GenerateHybridIdentity()
 	await, stop := follow(t, source.Addr(), dir, "--snapshot-every=1s", "--encrypt-to", key.Recipient().String())
 	eventually(t, "two snapshots", func() bool { return do(t, source, "INCR a") != "" && len(latest(t, dir).Snapshots) > 1 })
 	await()
