@@ -83,3 +83,36 @@ func TestIndexForgetsTheKeysOfASlotThatHasLeft(t *testing.T) {
 	c.await("FT.SEARCH i @t:{x} NOCONTENT", "[1 {a}kept]")
 	c.await("FT.INFO i", "... num_docs 1 ...")
 }
+
+// A client that got the invalidation first would cache the old value for ever.
+func TestInvalidationDoesNotOvertakeItsReply(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0)
+	c, owner := dial(t, cluster.Owner("b").ProxyAddr()), dial(t, cluster.Owner("a").Addr())
+	c.want("MSET a old b old; HELLO 3; CLIENT TRACKING ON", "OK; ...")
+	cluster.Owner("b").Delay("mget", 300*time.Millisecond, 1)
+	c.send("MGET a b")
+	owner.await("INFO stats", "...tracking_total_keys:1...")
+	owner.want("SET a new", "OK")
+	for _, want := range []string{"[old old]", "[invalidate [a]]"} {
+		got := c.next()
+		for got == "OK" || got == "[invalidate nil]" { // a slow node makes the client drop its whole cache
+			got = c.next()
+		}
+		if got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestClientCommandThatMissesAShardIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"user": "app on >app ~* +@all"})
+	c := dial(t, cluster.Owner("b").ProxyAddr())
+	dial(t, cluster.Owner("a").Addr()).want("ACL SETUSER app -client", "OK")
+	c.await("AUTH app app; CLIENT LIST; CLIENT KILL ADDR 127.0.0.1:1; CLIENT PAUSE 0", "OK; NOPERM ...; NOPERM ...; NOPERM ...")
+	dial(t, cluster.Owner("b").Addr()).want("CONFIG SET proxy-timeout 100", "OK")
+	dial(t, cluster.Owner("a").Addr()).want("ACL SETUSER app +client", "OK")
+	cluster.Owner("a").Delay("client", time.Hour, -1)
+	c.want("CLIENT PAUSE 0", "ERR The command has run on some nodes only...")
+}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 
@@ -158,5 +159,17 @@ func TestContinuousBackupIsCheckedWithoutItsKey(t *testing.T) {
 		}
 		content[len(content)/2]--
 		os.WriteFile(path, content, 0o600)
+	}
+}
+
+func TestShiftedTTLsOfKeysAndFieldsMoveTogether(t *testing.T) {
+	t.Parallel()
+	const at = "4000000000000"
+	dir, target := backupOf(t, "SET a 1 PXAT "+at, "HSETEX h PXAT "+at+" FIELDS 1 f v", "PEXPIREAT h "+at), skeintest.Server(t)
+	time.Sleep(2 * time.Millisecond) // the least shift
+	must(t, restorer.Command(nil), "--yes", "--shift-ttl", dir, target.Addr())
+	shifted := do(t, target, "PEXPIRETIME a")
+	if hash := replies(t, target, "PEXPIRETIME h", "HPEXPIRETIME h FIELDS 1 f"); shifted <= at || strings.Count(hash, shifted) != 2 {
+		t.Errorf("the string expires at %s, the hash and its field at %s", shifted, hash)
 	}
 }
