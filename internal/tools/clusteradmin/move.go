@@ -6,7 +6,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -74,43 +73,19 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 	}
 	b := &progress{t: t, total: total, start: time.Now()}
 	defer b.end()
-	for plan = slices.Clone(plan); len(plan) > 0; {
-		group := nextGroup(p, plan)
-		if err := t.carryGroup(p, group, b); err != nil {
-			return err
-		}
-		plan = plan[len(group):]
-	}
-	return nil
-}
-
-// firstJob returns the part of a transfer that its next atomic move takes.
-func (m transfer) firstJob() transfer {
-	return transfer{m.from, m.to, m.slots[:min(len(m.slots), jobSlots)]}
-}
-
-// carryGroup carries out the transfers that nextGroup has returned.
-func (t *tool) carryGroup(p *health.Picture, group []transfer, b *progress) error {
-	for _, m := range group {
+	for _, m := range plan {
 		if err := t.awaitRules(p, m); err != nil {
 			return err
 		}
 		if err := t.copyFunctions(p, m); err != nil {
 			t.out.Linef("Warning: %s may lack the function libraries of %s. Load them there with FUNCTION LOAD. The cause: %v", m.to.Addr, m.from.Addr, err)
 		}
-	}
-	if len(group) > 1 {
-		if err := t.allAtOnce(group, b); err != nil {
-			return err
-		}
-	}
-	for _, m := range group {
 		tasks := t.knowTasks(p, m) // asked once: a task goes on without a source that has failed over
 		for len(m.slots) > 0 {
 			if t.ctx.Err() != nil {
 				return errInterrupted
 			}
-			part := m.firstJob()
+			part := transfer{m.from, m.to, m.slots[:min(len(m.slots), jobSlots)]}
 			m.slots = m.slots[len(part.slots):]
 			err := t.atOnce(part, b)
 			if errors.Is(err, errNotAtOnce) && tasks {
@@ -310,20 +285,19 @@ func (t *tool) migrateDatabase(from, to *health.Node, slot, db string) error {
 
 // progress shows how far a move has come.
 type progress struct {
-	t     *tool
-	done  atomic.Int64
-	total int
-	start time.Time
+	t           *tool
+	done, total int
+	start       time.Time
 }
 
 func (b *progress) add(slots int) {
-	b.done.Add(int64(slots))
+	b.done += slots
 	b.draw()
 }
 
-func (b *progress) draw() { b.t.out.Count(int(b.done.Load()), b.total, "slots", b.start) }
+func (b *progress) draw() { b.t.out.Count(b.done, b.total, "slots", b.start) }
 
 func (b *progress) end() {
 	b.t.out.Done()
-	fmt.Fprintf(b.t.out, "%d of %d slots were moved in %.1f s\n", b.done.Load(), b.total, time.Since(b.start).Seconds())
+	fmt.Fprintf(b.t.out, "%d of %d slots were moved in %.1f s\n", b.done, b.total, time.Since(b.start).Seconds())
 }
