@@ -29,8 +29,8 @@ mount --make-rprivate /
 mount -t proc proc /proc
 mount -t tmpfs tmpfs /run
 for dir in etc usr var; do
-	mkdir -p /run/changes/$dir /run/work/$dir
-	mount -t overlay overlay -o lowerdir=/$dir,upperdir=/run/changes/$dir,workdir=/run/work/$dir /$dir
+	mkdir -p /run/changes/$dir /run/overlay/$dir
+	mount -t overlay overlay -o lowerdir=/$dir,upperdir=/run/changes/$dir,workdir=/run/overlay/$dir /$dir
 done
 install testdata/systemctl /usr/local/bin
 ip link set lo up
