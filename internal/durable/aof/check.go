@@ -119,7 +119,7 @@ func (c *checker) startsAsRDB(path string) (bool, error) {
 		return false, fmt.Errorf("Cannot open file: %w", err)
 	}
 	defer f.Close()
-	return isRDB(f), nil
+	return isRDB(f)
 }
 
 // file checks one file. It cuts the file if that was asked for and would make it sound.
@@ -148,7 +148,10 @@ func (c *checker) file(path, name string, last, asRDB bool) error {
 		src = io.MultiReader(bytes.NewReader(bytes.Clone(r.Buffered())), f)
 	}
 	s := &walk{src: src, off: from, valid: from, until: c.until}
-	fault := s.run()
+	var fault *FormatError
+	if err := s.run(); err != nil && !errors.As(err, &fault) {
+		return fmt.Errorf("Cannot read AOF %s beyond offset %d: %w. The file was not changed. Check the disk", name, s.valid, err)
+	}
 	if s.stamped {
 		return c.truncateTo(f, path, name, size, s.valid, last)
 	}
@@ -229,7 +232,8 @@ type walk struct {
 	stamped bool // ended at an annotation that is later than until
 }
 
-func (w *walk) run() *FormatError {
+// run returns a *FormatError for damage. Any other error says nothing about the content of the file.
+func (w *walk) run() error {
 	buf := make([]byte, 0, readSize)
 	lines := int64(1)
 	w.line = 1
@@ -292,7 +296,7 @@ func (w *walk) run() *FormatError {
 		n, err := w.src.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
 		if eof = errors.Is(err, io.EOF); err != nil && !eof {
-			return fault(w.off, err.Error())
+			return err
 		}
 	}
 }

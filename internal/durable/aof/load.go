@@ -318,7 +318,11 @@ func (l *loader) file(info FileInfo) error {
 	if size == 0 && info.Type == Base && strings.HasSuffix(info.Name, ".rdb") {
 		return a.damaged(&FormatError{info.Name, 0, "the base is empty, and an RDB file never is: its data is gone"}, false)
 	}
-	if info.Type == Base && isRDB(f) {
+	asRDB, err := isRDB(f)
+	if err != nil {
+		return fmt.Errorf("aof: %w", err)
+	}
+	if info.Type == Base && asRDB {
 		r := rdb.NewReader(f)
 		if err := l.base(r, f, info.Name); err != nil {
 			return err
@@ -334,10 +338,13 @@ func (l *loader) file(info FileInfo) error {
 }
 
 // isRDB reports whether a file begins like an RDB.
-func isRDB(f io.ReaderAt) bool {
+func isRDB(f io.ReaderAt) (bool, error) {
 	var magic [rdb.HeaderLen]byte
-	n, _ := f.ReadAt(magic[:], 0)
-	return rdb.IsFile(magic[:n])
+	n, err := f.ReadAt(magic[:], 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return false, err
+	}
+	return rdb.IsFile(magic[:n]), nil
 }
 
 // base loads an RDB. Expired keys stay, since the commands that follow rely on them.
