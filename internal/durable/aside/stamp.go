@@ -2,6 +2,7 @@ package aside
 
 import (
 	"encoding/json"
+	"errors"
 	"hash/crc32"
 	"os"
 	"path/filepath"
@@ -62,7 +63,7 @@ func (o *ownFiles) rdbKeys() int {
 // stampOf returns nil if there is no such file. One that cannot be read matches no other.
 func (k *Keeper) stampOf(path string) *stamp {
 	size, err := k.o.FS.Stat(path)
-	if err != nil {
+	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	s := &stamp{Size: size}
