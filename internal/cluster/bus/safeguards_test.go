@@ -1,0 +1,147 @@
+package bus
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/base/disk/disktest"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/testkit/fakepeer"
+	"github.com/skeindb/skein/internal/testkit/labtest"
+)
+
+// besideScriptedNode returns the bus of primary a, which does not run. Its replica r answers a command with
+// the reply for its longest beginning, by default +OK. heard gets the commands.
+func besideScriptedNode(replies map[string]string) (b *Bus, v *model.View, heard *[]string) {
+	heard = new([]string)
+	dial := func(context.Context, model.Addr) (net.Conn, error) {
+		near, far := net.Pipe()
+		go func() {
+			in := resp.NewReader(far)
+			for request, err := in.Next(); err == nil; request, err = in.Next() {
+				line, reply := "", "+OK\r\n"
+				for _, word := range request.Elems {
+					line = strings.TrimSpace(line + " " + word.Text())
+					reply = cmp.Or(replies[line], reply)
+				}
+				*heard = append(*heard, line)
+				io.WriteString(far, reply)
+			}
+		}()
+		return near, nil
+	}
+	b = &Bus{clock: new(clock.Clock), opt: Options{Transport: clientPorts{dial: dial}, Repl: new(fakeRepl), Log: slog.New(slog.DiscardHandler)}}
+	v = &model.View{Nodes: []*model.NodeView{{ID: fakepeer.ID("a")}, {ID: fakepeer.ID("r"), Primary: fakepeer.ID("a"), Addr: model.Addr{IP: "127.0.0.1"}}}}
+	b.view.Store(v)
+	return b, v, heard
+}
+
+func TestHandOverNeedsAReplicaWithEveryWrite(t *testing.T) {
+	const level = "role:slave master_replid:x slave_repl_offset:100 "
+	for _, tt := range []struct {
+		info           string
+		outsider, want bool
+	}{
+		{info: level, want: true},
+		{info: level, outsider: true},
+		{info: level + "slave_repl_offset:99"},
+		{info: level + "master_replid:y"},
+		{info: level + "role:master"},
+		{info: level + "skein_change_offset:?"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, v, _ := besideScriptedNode(map[string]string{"INFO": string(resp.AppendBulkString(nil, strings.ReplaceAll(tt.info, " ", "\r\n")))})
+			v.Safe.On = tt.outsider
+			if chosen := b.replicaWith(t.Context(), "x", 100) != nil; chosen != tt.want {
+				t.Errorf("%+v: chosen: %v", tt, chosen)
+			}
+		})
+	}
+}
+
+// A late order would replace a primary that has accepted writes since.
+func TestRestartedPrimarySendsNoOutdatedFailover(t *testing.T) {
+	for _, tt := range []struct {
+		follows          string
+		recovering, want bool
+	}{{"a", true, true}, {"a", false, false}, {"b", true, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			line := fmt.Sprintf("%s 127.0.0.1:1@2 myself,slave %s 0 0 1 connected\n", fakepeer.ID("r"), fakepeer.ID(tt.follows))
+			b, v, heard := besideScriptedNode(map[string]string{"CLUSTER NODES": string(resp.AppendBulkString(nil, line))})
+			v.Recovery.Active = tt.recovering
+			if b.promote(v.Nodes[1]); slices.Contains(*heard, "CLUSTER FAILOVER FORCE") != tt.want {
+				t.Errorf("%+v: the replica gets %q", tt, *heard)
+			}
+		})
+	}
+}
+
+// The target has the keys a and {a}moved in every database. The source has only a, in database 1.
+func TestOnlyStaleCopiesAreDeletedAtTheTarget(t *testing.T) {
+	const slot = 15495
+	synctest.Test(t, func(t *testing.T) {
+		source := labtest.New(t, labtest.NewDisk(), 16<<20)
+		defer source.Close()
+		source.Serve()
+		source.Client().Send("SELECT 1", "SET a 1")
+		replies := map[string]string{"CLUSTER GETKEYSINSLOT": "*2\r\n+a\r\n+{a}moved\r\n"}
+		b, v, heard := besideScriptedNode(replies)
+		b.opt.Engine, v.Targets = source.E, map[uint16]uint16{slot: 1}
+		for _, v.Safe = range []model.SafeLead{{}, {Leads: true, Moves: []model.SlotMove{{Stage: model.MoveGiven, Slots: one(slot)}}}} {
+			if b.ClearCopies(slot); len(*heard) > 0 {
+				t.Fatalf("a source that may have lost the slot sends %q", *heard)
+			}
+		}
+		v.Safe.Moves = nil
+		b.ClearCopies(slot)
+		sent := strings.Join(slices.DeleteFunc(*heard, func(line string) bool { return strings.HasPrefix(line, "CLUSTER") }), "; ")
+		if want := "SELECT 1; ASKING; DEL a; SELECT 2; SELECT 3"; sent != want {
+			t.Errorf("the target gets %q, want %q", sent, want)
+		}
+		for _, refused := range []string{"CLUSTER REFUSECOPIES", "SELECT", "CLUSTER COUNTKEYSINSLOT", "ASKING", "DEL", "CLUSTER GETKEYSINSLOT"} {
+			replies[refused] = "-ERR no\r\n"
+			if b.clearCopies(t.Context(), v.Nodes[1], slot) == nil {
+				t.Errorf("the copies count as deleted although %s has failed", refused)
+			}
+			delete(replies, refused)
+		}
+	})
+}
+
+func TestKeysThatMayExistNowhereElseAreSetAsideFirst(t *testing.T) {
+	n := labtest.New(t, labtest.NewDisk(), 16<<20)
+	defer n.Close()
+	n.Serve()
+	var kept int
+	keep := func() { kept = n.E.Store.SlotKeys(15495) }
+	a := &applier{b: &Bus{known: known{log: n.Log},
+		opt: Options{Engine: n.E, Log: n.Log, BeforeDelete: func(int) { keep() }, BeforeLateDelete: func(*model.SlotSet) { keep() }}}}
+	for _, task := range []model.DropSlotKeys{{Unmoved: true}, {Late: true}} {
+		n.Client().Do("SET a 1")
+		task.Slots, kept = one(15495), 0
+		if a.carryOut(task); kept != 1 {
+			t.Errorf("late: %v: %d keys were there to be set aside", task.Late, kept)
+		}
+	}
+}
+
+// As a new node it would overwrite the file, and forget its slots and its votes.
+func TestUnreadableNodesConfStopsTheStart(t *testing.T) {
+	o := newNode(t).options()
+	o.FS, o.NoLock = disktest.FailRead(labtest.NewDisk(), 1), true
+	if _, err := New(o); !errors.Is(err, syscall.EIO) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,156 @@
+package repl
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/insync"
+)
+
+// A full sync replaces a replica's data, so a node whose own is in doubt gives none.
+func TestNodeWithDoubtfulDataServesNoReplica(t *testing.T) {
+	t.Parallel()
+	barring := func(id string) func(*node) {
+		return func(n *node) {
+			n.repl.SetSafe(insync.State{On: true, Loose: true, Barred: [][40]byte{[40]byte([]byte(id))}})
+		}
+	}
+	for name, tt := range map[string]struct {
+		doubt func(*node)
+		want  string
+	}{
+		"another replica may be ahead": {barring(idB), "+FULLRESYNC"},
+		"this replica may be ahead":    {barring(idA), errNoPrimaryLink},
+		"the node is behind":           {func(n *node) { n.repl.SetSafe(insync.State{On: true, Loose: true, Behind: true}) }, errNoPrimaryLink},
+		"it has restarted":             {func(n *node) { n.repl.log.BeginRecovery() }, errRecovering},
+		"it has loaded a part":         {func(n *node) { n.st.SetIncomplete(true) }, strings.TrimSpace(noSnapshot)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, filter := range []string{"", "rdb-filter-only functions"} {
+				n := newNode(t, nil)
+				c := n.client()
+				c.want("REPLCONF capa eof set-cluster-node-id "+idA+" "+filter, "+OK")
+				tt.doubt(n)
+				if got := c.do("PSYNC ? -1"); !strings.Contains(got, tt.want) {
+					t.Errorf("with the filter %q: got %s, want %s", filter, got, tt.want)
+				} else if got[0] == '-' && !n.st.Incomplete() {
+					c.want("PING", "+PONG") // no snapshot follows
+				}
+			}
+		})
+	}
+}
+
+func TestReplicaTakesOverOnlyFromItsOwnHistory(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, nil)
+	n.repl.Follow("127.0.0.1", newFakePrimary(t).port, FollowOptions{})
+	n.client().want("PSYNC "+idA+" 1 FAILOVER", "-ERR PSYNC FAILOVER replid must match my replid.")
+	if _, err := n.repl.OpenTail(func() error { return nil }); err != ErrNotPrimary {
+		t.Errorf("OpenTail: got %v, want %v", err, ErrNotPrimary)
+	}
+}
+
+// silentReplica connects a replica with the node ID idA, which acknowledges only what the test tells it to.
+func silentReplica(n *node, port int) (ack func(words string)) {
+	n.change(func(s *Settings) { s.Timeout, s.PingPeriod = time.Hour, time.Hour })
+	n.repl.log.StartBacklog(1 << 20)
+	n.repl.log.UpdateEngine()
+	c := n.client()
+	c.want(fmt.Sprint("REPLCONF version 9.1.2 set-cluster-node-id ", idA, " listening-port ", port), "+OK")
+	c.want(fmt.Sprint("PSYNC ", n.info("master_replid"), " ", n.repl.Offset()+1), "+CONTINUE")
+	n.awaitInfo("state=online")
+	return func(words string) { io.WriteString(c.c, "REPLCONF ACK "+words+"\r\n") }
+}
+
+func TestRejectedFailoverLeavesThePrimaryInPlace(t *testing.T) {
+	t.Parallel()
+	n, target := newNode(t, nil), newFakePrimary(t)
+	ack, c := silentReplica(n, target.port), n.client()
+	c.want("SET a 1", "+OK")
+	c.want("FAILOVER", "+OK")
+	n.client().want("PSYNC ? -1", "-"+errFailingOver)
+	ack(fmt.Sprint(n.repl.Offset()))
+	w := target.accept()
+	w.shake(n.port)
+	w.command()
+	w.send("-ERR no\r\n")
+	c.want("INCR a", ":2")
+}
+
+func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, func(s *Settings) { s.AwaitDisks, s.SafeTimeout = true, time.Hour })
+	ack := silentReplica(n, 0)
+	n.client().want("SET a 1", "+OK")
+	n.e.Pause("failover", n.e.Now()+failoverPauseMs, false) // so that the offset stays
+	end := n.repl.Offset()
+	n.repl.SetSafe(insync.State{On: true, Leads: true, Must: []insync.Member{{ID: [40]byte([]byte(idA)), Life: 1}}})
+	confirms := func(words string, want int64) {
+		ack(fmt.Sprint(end, " skein-life 1 ", words))
+		confirmed := n.repl.safe.confirmed.Load
+		eventually(t, words, func() bool { return confirmed() >= want }, n.infoText)
+		if confirmed() != want {
+			t.Fatalf("%s confirms %d, want %d", words, confirmed(), want)
+		}
+	}
+	awaits := func(when string, change func(*Settings), want bool) {
+		if n.change(change); n.repl.AwaitMembers(t.Context(), 0) != want {
+			t.Errorf("%s: AwaitMembers does not return %v", when, want)
+		}
+	}
+	confirms("fack 5", 5) // from an older release
+	confirms("fack 5 skein-safe 7", 7)
+	awaits("the member lags", func(s *Settings) { s.AwaitDisks = false }, false)
+	confirms(fmt.Sprint("skein-safe ", end), end)
+	awaits("it has everything", func(*Settings) {}, true)
+	awaits("the primary's disk lags", func(s *Settings) { s.AwaitDisks = true }, false)
+	awaits("too few members", func(s *Settings) { s.AwaitDisks, s.SafeReplicas = false, 2 }, false)
+	if write, read := n.repl.AwaitConfirmed(true), n.repl.AwaitConfirmed(false); write || !read {
+		t.Errorf("with too few members, a write is answered: %v, and a read: %v", write, read)
+	}
+
+	member := n.repl.Successor()
+	n.repl.SetSafe(insync.State{On: true, Leads: true})
+	if outsider := n.repl.Successor(); member != idA || outsider != "" {
+		t.Errorf("the successor is %q while the replica is a member, and then %q", member, outsider)
+	}
+}
+
+func TestCutOffReplicaDoesNotVouchForUnconfirmedWrites(t *testing.T) {
+	t.Parallel()
+	p, r := newNode(t, nil), newNode(t, nil)
+	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	waitForSync(t, p, r)
+	p.client().want("SET a 1", "+OK")
+	waitForSync(t, p, r)
+	r.repl.SetSafe(insync.State{On: true})
+	r.links.cut(true)
+	if r.repl.AwaitConfirmed(false) || !r.e.Gate(engine.GateUnconfirmed) {
+		t.Error("the replica answers reads")
+	}
+}
+
+// With two connections, the stream must continue exactly the snapshot that the other one brings.
+func TestStreamOfAnotherHistoryDoesNotFollowASnapshot(t *testing.T) {
+	t.Parallel()
+	answer := func(w *wire, command, reply string) {
+		for got := w.command(); !strings.HasPrefix(got, command); got = w.command() {
+			w.send("+PONG\r\n")
+		}
+		w.send(reply + "\r\n")
+	}
+	for _, reply := range []string{"+CONTINUE " + idB, "+FULLRESYNC " + idA + " 500"} {
+		n, f := newNode(t, func(s *Settings) { s.DualChannel, s.Timeout = true, time.Hour }), newFakePrimary(t)
+		n.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+		main := f.accept()
+		answer(main, "PSYNC", "+DUALCHANNELSYNC")
+		answer(f.accept(), "SYNC", endOff+"100 "+idA+" 0 7")
+		answer(main, "PSYNC", reply)
+		f.accept() // the replica begins again
+	}
+}
