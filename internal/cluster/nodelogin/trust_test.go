@@ -79,7 +79,11 @@ func TestDialerTrustsOnlyAFullPassword(t *testing.T) {
 	l := newLab(t, nil)
 	l.must("ACL SETUSER repl on >repl-password +psync")
 	view := &model.View{Nodes: []*model.NodeView{{ID: l.from}, {ID: l.to}}}
-	for settings, want := range map[string]error{"requirepass mine masteruser repl masterauth repl-password": peers.ErrUntrusted, "requirepass password": nil} {
+	for settings, want := range map[string]error{
+		"requirepass mine masteruser repl masterauth repl-password":     peers.ErrUntrusted,
+		"requirepass password masteruser repl masterauth repl-password": nil,
+		"requirepass password": nil,
+	} {
 		logins, cfg := l.dialer(l.from, l.to, settings)
 		e := new(engine.Engine)
 		e.Table = command.NewTable()
@@ -158,5 +162,29 @@ func TestDialerStopsUsingANodeThatItNoLongerTrusts(t *testing.T) {
 	cfg.Set([]string{"cluster-secret", "new"}, true)
 	if n, err := logins.UntilRotation(conn, conn, l.to, "old").Read(make([]byte, 1)); n > 0 || err != nodelogin.ErrEnded {
 		t.Errorf("a read after the rotation: %d bytes, %v", n, err)
+	}
+}
+
+func TestOlderNodeGetsMasterauthOnlyIfNeededOrProvedOnTheBus(t *testing.T) {
+	v := &model.View{Nodes: []*model.NodeView{{}, {ID: model.NodeID{1}, Login: model.LoginAbsent, Answers: true}}}
+	for _, tt := range []struct {
+		settings string
+		trust    nodelogin.Trust
+		want     error
+	}{
+		{"requirepass p", nodelogin.Needed, nil},
+		{"requirepass p", nodelogin.Optional, nodelogin.ErrOpenBus},
+		{"", nodelogin.Optional, nodelogin.ErrOpenBus},
+		{"cluster-secret s", nodelogin.Optional, nil},
+		{"cluster-secret s cluster-secret-also none", nodelogin.Optional, nodelogin.ErrOpenBus},
+	} {
+		cfg := config.New()
+		logins := nodelogin.New(nodelogin.Options{Config: cfg, ACL: acl.New(cfg), View: func() *model.View { return v }})
+		if err := cfg.Set(strings.Fields("masterauth p "+tt.settings), true); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := logins.AsReplicationUser(t.Context(), nil, v.Nodes[1].ID, tt.trust); err != tt.want {
+			t.Errorf("%+v: got %v", tt, err)
+		}
 	}
 }

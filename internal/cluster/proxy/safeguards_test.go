@@ -116,3 +116,62 @@ func TestClientCommandThatMissesAShardIsNoSuccess(t *testing.T) {
 	cluster.Owner("a").Delay("client", time.Hour, -1)
 	c.want("CLIENT PAUSE 0", "ERR The command has run on some nodes only...")
 }
+
+// The transaction's other keys may still be at the source, so a key that has moved ahead cannot be watched.
+func TestWatchWaitsForTheEndOfAMove(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0)
+	c := dial(t, cluster.Owner("b").ProxyAddr())
+	c.want("SET a 1", "OK")
+	halfMove(t, cluster, "a")
+	c.want("GET a", "1")
+	dial(t, cluster.Owner("b").Addr()).want("CONFIG SET proxy-timeout 100", "OK")
+	c.want("WATCH a", "CLUSTERDOWN The command was not run...")
+}
+
+func TestUserThatOneShardLacksGetsNoPartialResult(t *testing.T) {
+	t.Parallel()
+	home := skeintest.Cluster(t, 2, 0, skeintest.Settings{"proxy-timeout": "200"}).Owner("b")
+	c, direct := dial(t, home.ProxyAddr()), dial(t, home.Addr())
+	direct.want("ACL SETUSER app on >app ~* +@all; SET b kept", "OK; OK")
+	c.want("AUTH app app", "OK")
+	for _, command := range []string{"FLUSHALL", "DBSIZE", "MGET b a", "MONITOR"} {
+		c.await(command, "ERR ...cannot log in as user app...")
+	}
+	direct.want("GET b", "kept")
+}
+
+// The shard passes the check that comes first, and then declines the command itself.
+func TestFlushThatMissesAShardIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"proxy-timeout": "200"})
+	cluster.Owner("a").Fail("flushall", "TRYAGAIN later", -1)
+	labtest.Eventually(t, func() string { // on a slow machine, the check may time out too
+		if got := dial(t, cluster.Owner("b").ProxyAddr()).do("FLUSHALL"); !matches(got, "CLUSTERDOWN ...on some shards only...") {
+			return got
+		}
+		return ""
+	})
+}
+
+func TestScanDoesNotSkipKeysThatHaveMovedAhead(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0)
+	c := dial(t, cluster.Owner("b").ProxyAddr())
+	c.want("SET a 1", "OK")
+	halfMove(t, cluster, "a")
+	for _, refusal := range []string{"TRYAGAIN later", "ERR no"} {
+		cluster.Owner("b").Fail("scan", refusal, 1)
+		c.want("SCAN 15495", "[15496 [a]]")
+	}
+}
+
+// A WAIT at a node that has become a replica says nothing about the client's writes.
+func TestFormerPrimaryConfirmsNoWrite(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 1)
+	c := dial(t, cluster.Owner("b").ProxyAddr())
+	c.want("SET a 1; WAIT 1 0", "OK; 1")
+	cluster.Owner("a").Replicas()[0].Failover()
+	c.want("WAIT 1 0", "0")
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/definitions"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/testkit/labtest"
 	"github.com/skeindb/skein/internal/types"
@@ -79,6 +80,9 @@ func TestNoHoldWhileKeysMayArrive(t *testing.T) {
 	k.o.Moving = func() bool { return true }
 	wantReply(t, k.hold(1), "being migrated")
 	k, _ = newKeeper(t)
+	k.o.View().DividedNodes = map[uint16]uint16{7: 1}
+	wantReply(t, k.hold(1), "being migrated")
+	k, _ = newKeeper(t)
 	k.o.View().Open.Add(7)
 	wantReply(t, k.hold(1), "being migrated")
 }
@@ -106,4 +110,28 @@ func TestKeysAreGatheredOnlyOnOneShard(t *testing.T) {
 	wantReply(t, c.Do("GET a"), "value")
 	wantReply(t, k.o.Engine.Store.Pins().String(), "db1=7")
 	wantReply(t, k.MayMove(nil), "")
+}
+
+type slowScript struct{ engine.Watchdog }
+
+func (slowScript) SlowScript(bool) bool { return true }
+
+// The script may still write to the database.
+func TestNoHoldBesideABusyScript(t *testing.T) {
+	k, c := newKeeper(t)
+	e := k.o.Engine
+	e.Watchdog = slowScript{}
+	e.Store.Lock(7)
+	wantReply(t, k.hold(1), "BUSY")
+	e.Store.Unlock(7)
+	e.Watchdog = nil
+	wantReply(t, k.set(1, rule{2, 7}), "is not held")
+	wantReply(t, c.Do("SET a 1"), "OK")
+}
+
+func TestRuleForADatabaseThatTheNodeLacksIsNotConfirmed(t *testing.T) {
+	k, _ := newKeeper(t)
+	k.take(k.o.Engine.Store.MaxDBs(), rule{2, 7})
+	k.apply()
+	wantReply(t, k.MayMove(nil), "cannot move")
 }
