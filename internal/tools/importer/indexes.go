@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/indexcopy"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // in returns a function that runs commands in a database.
@@ -66,4 +68,54 @@ func (r *round) readIndexes(ctx context.Context) (all indexdefs.Set, exact bool,
 		err = fmt.Errorf("cannot read the origin's search indexes (%w); to leave them out, add --no-indexes", err)
 	}
 	return all, false, err
+}
+
+// updateIndexes follows the origin's changes to indexes that the target had before the import, and that matched the
+// origin's. Such an index is never dropped. It gets new fields, and gives up an alias that the origin has moved.
+// The plan reports any other change as a conflict.
+func (r *round) updateIndexes(to *transfer.Target, wanted indexdefs.Set) error {
+	for _, old := range r.t.matched {
+		name := old.Def.Name
+		now := wanted.Find(old.DB, name)
+		if indexcopy.Same(old, now) {
+			continue
+		}
+		ask := func(args ...string) (resp.Reply, error) { return to.AskIn(old.DB, to.Primaries[0].Addr, args...) }
+		present, err := indexcopy.Dump(ask)
+		if err != nil && !client.Refused(err) {
+			return err
+		}
+		own := present.Find(old.DB, name)
+		if own == nil {
+			continue
+		}
+		var commands [][]string
+		if fields := addedFields(own, now); fields != nil {
+			commands = append(commands, append([]string{"FT.ALTER", name, "SCHEMA", "ADD"}, fields...))
+		}
+		for _, alias := range old.Aliases {
+			if holder := wanted.Find(old.DB, alias); holder != nil && holder != now && slices.Contains(own.Aliases, alias) {
+				commands = append(commands, []string{"FT.ALIASDEL", alias})
+			}
+		}
+		for _, args := range commands {
+			if _, err := ask(args...); err != nil {
+				return fmt.Errorf("search index %q: %w", name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// addedFields returns the arguments with which FT.ALTER turns one definition into another, or nil if it cannot.
+func addedFields(from, to *indexdefs.Record) []string {
+	if to == nil || len(to.Def.Fields) <= len(from.Def.Fields) {
+		return nil
+	}
+	begin := *to.Def
+	begin.Fields = begin.Fields[:len(from.Def.Fields)]
+	if !slices.Equal(begin.Args(), from.Def.Args()) {
+		return nil
+	}
+	return to.Def.Args()[len(begin.Args()):]
 }

@@ -148,7 +148,7 @@ func TestIndexThatTheTargetHadFollowsTheOrigin(t *testing.T) {
 	origin, target := servers(t)
 	const had = "FT.CREATE grows SCHEMA a TAG; FT.CREATE v1 SCHEMA a TAG; FT.ALIASADD live v1"
 	do(t, origin, had+"; FT.CREATE v2 SCHEMA b TAG")
-	do(t, target, had)
+	do(t, target, had+"; FT.ALIASADD own grows")
 	cmd, o := Command(), &operator{after: `Created the search index "v2"`, act: func() {
 		do(t, origin, "FT.ALTER grows SCHEMA ADD b TAG; FT.ALIASUPDATE live v2; FT.DROPINDEX v1")
 	}}
@@ -158,5 +158,24 @@ func TestIndexThatTheTargetHadFollowsTheOrigin(t *testing.T) {
 	if err := cmd.Execute(); err != nil {
 		t.Fatal(o.output, err)
 	}
-	do(t, target, "FT.TAGVALS grows b; FT.TAGVALS live b")
+	do(t, target, "FT.TAGVALS own b; FT.TAGVALS live b; FT.INFO v1")
+}
+
+func TestIndexThatTheTargetHadIsNotReplaced(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ atOrigin, atTarget string }{
+		{"FT.DROPINDEX had; FT.CREATE had SCHEMA b TAG", "PING"},
+		{"FT.DROPINDEX had; FT.CREATE had SCHEMA b TAG c TAG", "PING"},
+		{"FT.CREATE new SCHEMA b TAG; FT.ALIASUPDATE live new", "FT.CREATE own SCHEMA a TAG; FT.ALIASUPDATE live own"},
+	} {
+		origin, target := servers(t)
+		const had = "FT.CREATE had SCHEMA a TAG; FT.ALIASADD live had"
+		do(t, origin, had)
+		do(t, target, had)
+		_, err := importWith(func() { do(t, origin, tt.atOrigin); do(t, target, tt.atTarget) }, origin.Addr(), target.Addr())
+		wantText(t, err, "Rename or delete them on one side")
+		if do(t, target, "FT.TAGVALS live a"); len(target.Calls("ft.alter")) > 0 {
+			t.Errorf("%+v: the index was altered", tt)
+		}
+	}
 }
