@@ -17,16 +17,9 @@ type Definition struct {
 	Secret           bool // it gives access, as a user does, so it is copied only with --users
 }
 
-const userKind, settingKind = "user", "setting"
-
 // WithoutSecrets removes the secret definitions.
 func WithoutSecrets(all []Definition) []Definition {
 	return slices.DeleteFunc(all, func(d Definition) bool { return d.Secret })
-}
-
-// newDefinition takes a user for secret even without the mark, which the first builds with a catalog did not write.
-func newDefinition(kind, name, text string, marked bool) Definition {
-	return Definition{kind, name, text, marked || kind == userKind}
 }
 
 // Export returns the definitions of a cluster. A server without a catalog has none.
@@ -37,7 +30,7 @@ func Export(ask indexcopy.Ask) (all []Definition, err error) {
 	}
 	for _, e := range v.Elems {
 		if len(e.Elems) >= 3 {
-			all = append(all, newDefinition(e.Elems[0].Text(), e.Elems[1].Text(), e.Elems[2].Text(), len(e.Elems) > 3))
+			all = append(all, Definition{e.Elems[0].Text(), e.Elems[1].Text(), e.Elems[2].Text(), len(e.Elems) > 3})
 		}
 	}
 	return all, err
@@ -64,7 +57,10 @@ func ParseDefinitions(text string) (all []Definition) {
 	for line := range strings.Lines(text) {
 		var d Definition
 		if n, _ := fmt.Sscanf(line, definitionLine, &d.Kind, &d.Name, &d.Text, &d.Secret); n >= 3 {
-			all = append(all, newDefinition(d.Kind, d.Name, d.Text, d.Secret))
+			if n == 3 { // the first form of the line, in which only users were secret
+				d.Secret = d.Kind == "user"
+			}
+			all = append(all, d)
 		}
 	}
 	return all
@@ -83,13 +79,13 @@ func (p *Plan) planDefinitions() error {
 			note(&p.Warnings, "the %s %q is left out: %v", d.Kind, d.Name, err)
 		case err != nil:
 			return err
-		case v.Text() == "absent" && d.Kind == settingKind && p.o.InUse:
-			note(&p.Warnings, "the target has keys, so its settings are kept; the source had %s %q", d.Name, d.Text)
+		case v.Text() == "absent" && p.o.InUse && !d.Secret:
+			note(&p.Warnings, "the target has keys, so the %s %q is left out; the source had %q", d.Kind, d.Name, d.Text)
 		case v.Text() == "absent":
 			note(&p.Steps, "The %s %q is added after the data", d.Kind, d.Name)
 			p.definitions = append(p.definitions, d)
 		case d.Secret && p.o.Users == OverwriteUsers:
-			if d.Kind != userKind || d.Name != p.t.Login.User { // that would end our access
+			if d.Name != p.t.Login.User { // that would end our access
 				p.definitions = append(p.definitions, d)
 			}
 		case v.Text() != "same":

@@ -32,7 +32,8 @@ type Options struct {
 	Replaces func(library string) bool
 	// NoEviction says that the target must not make room by evicting its own keys.
 	NoEviction bool
-	// InUse says that the target keeps keys of its own. It then gets no settings, which could evict or expire those.
+	// InUse says that the target keeps keys of its own. It then gets only the definitions that Users asks for,
+	// because another one, such as a setting, could evict or expire those keys.
 	InUse bool
 	// LendRoom says that the caller uses Plan.LendRoom, so that the data of a full server fits into its like.
 	LendRoom bool
