@@ -53,8 +53,18 @@ func TestRestoreFailsIfTheTargetMayHaveLostKeys(t *testing.T) {
 		harm func(*testing.T, *skeintest.Node)
 		want string
 	}{
-		"failover": {func(_ *testing.T, n *skeintest.Node) { n.Replicas()[0].Failover() }, "restarted or failed over"},
-		"restart":  {func(_ *testing.T, n *skeintest.Node) { n.Kill(); n.Restart() }, "restarted or failed over"},
+		"failover": {func(t *testing.T, n *skeintest.Node) {
+			n.Failover()
+			eventually(t, "the old primary to notice", func() bool { return strings.Contains(do(t, n, "INFO"), "role:slave") })
+		}, "restarted or failed over"},
+		"failover and back": {func(t *testing.T, n *skeintest.Node) {
+			other := skeintest.Server(t, skeintest.Settings{"repl-diskless-sync-delay": "0"})
+			do(t, n, "REPLICAOF "+strings.Replace(other.Addr(), ":", " ", 1))
+			eventually(t, "the sync", func() bool { return strings.Contains(do(t, n, "INFO"), "link_status:up") })
+			do(t, n, "REPLICAOF NO ONE")
+			eventually(t, "the promotion", func() bool { return !strings.Contains(do(t, n, "INFO"), "second_repl_offset:-1") })
+		}, "restarted or failed over"},
+		"restart": {func(_ *testing.T, n *skeintest.Node) { n.Kill(); n.Restart() }, "restarted or failed over"},
 		"eviction": {func(t *testing.T, n *skeintest.Node) {
 			do(t, n, "CONFIG SET maxmemory-policy allkeys-random maxmemory 1")
 			eventually(t, "an eviction", func() bool { return !strings.Contains(do(t, n, "INFO stats"), "evicted_keys:0") })

@@ -15,7 +15,7 @@ import (
 // Only changes at the origin are followed. This file checks that the target has kept what it was
 // given, and that the origin has no keys outside the primaries that own slots.
 
-// incarnation is the INFO of a primary of the target. It shows restarts and evictions.
+// incarnation is the INFO of a primary of the target. It shows restarts, failovers and evictions.
 type incarnation = map[string]string
 
 // incarnations returns the incarnation of each primary of the target, by address.
@@ -55,13 +55,12 @@ func (r *round) watchTarget() error {
 
 func (r *round) compareIncarnations(now map[string]incarnation) error {
 	imported := func(db int) bool { return !r.to.oneDB || db == r.to.db }
-	sameRun := func(is, was incarnation) bool { return is["run_id"] == was["run_id"] }
 	for addr, was := range r.incarnations {
-		if is := now[addr]; sameRun(is, was) && transfer.Evicted(was, is, imported, r.expiring.Load()) > 0 {
+		if is := now[addr]; transfer.StayedPrimary(was, is) && transfer.Evicted(was, is, imported, r.expiring.Load()) > 0 {
 			return final{fmt.Errorf("the target %s has evicted keys. Give it more memory, then run this again with --again", addr)}
 		}
 	}
-	if !maps.EqualFunc(now, r.incarnations, sameRun) {
+	if !maps.EqualFunc(r.incarnations, now, transfer.StayedPrimary) {
 		return errors.New("a primary of the target has restarted or changed, and may lack keys")
 	}
 	return nil

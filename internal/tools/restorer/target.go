@@ -147,7 +147,7 @@ func (r *restore) finish(ctx context.Context, users []byte) error {
 		switch evicted := transfer.Evicted(p.Info, info, restored, r.needs.expiring); {
 		case err != nil:
 			return err
-		case info["run_id"] != p.Info["run_id"] || info["role"] != "master":
+		case !transfer.StayedPrimary(p.Info, info):
 			return fmt.Errorf("%s restarted or failed over, and may have lost keys", p.Addr)
 		case evicted > 0 && r.plan.Fills(p.Addr) && evicted <= client.KeyspaceTotal(info, "keys")/4: // more shows that the plan was wrong
 			r.out.Linef("Warning: %s is full, and has evicted %s.", p.Addr, terminal.Plural(evicted, "key"))

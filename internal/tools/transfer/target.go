@@ -30,6 +30,13 @@ type Primary struct {
 	Info map[string]string
 }
 
+// StayedPrimary reports whether a server has been a primary all the time between two replies to INFO.
+// If not, it may have lost keys.
+func StayedPrimary(before, after map[string]string) bool {
+	promoted := after["master_replid2"] != before["master_replid2"] && client.Number(after, "second_repl_offset") > 0
+	return after["run_id"] == before["run_id"] && after["role"] == "master" && !promoted
+}
+
 // ThroughProxy says what it means that only the proxy port of a target can be reached.
 const ThroughProxy = "Through the proxy port, no database becomes unsharded, and only one shard is checked for memory and restarts"
 
