@@ -46,6 +46,7 @@ func TestRetentionOfSingleBackups(t *testing.T) {
 		{"one empty shard is enough", "1:50+50+50 2:50+50+50 50:50+0+50", 1, false, ""},
 		{"partial backups delete nothing", "1:9 2:9 30:9p 40:9p 60:9p", 2, false, ""},
 		{"a fall after a partial backup counts", "1:9p 50:0 61:0", 1, false, ""},
+		{"also if that had more keys than the last full one", "1:9 2:9 45:99p 50:9 61:9", 1, false, "1"},
 		{"a small partial backup is no fall", "1:9 2:9 45:1p 50:9", 1, false, "1"},
 		{"a size that swings is still pruned", "1:9 10:0 20:9 30:0 40:9 50:0 60:9", 1, false, "20 10 1"},
 	} {

@@ -106,7 +106,7 @@ func TestRulesOfTimeSeries(t *testing.T) {
 		base, err = io.ReadAll(r)
 		return err
 	})
-	for log, next := range map[string]string{"TS.ADD raw 11 7": "PING", "RENAME raw renamed": "TS.ADD renamed 11 7"} {
+	for log, next := range map[string]string{"TS.ADD raw 11 7": "PING", "RENAME raw renamed": "TS.ADD renamed 11 7", "RENAMENX raw new": "TS.ADD new 11 7"} {
 		must(t, restorer.Command(nil), "--yes", "--replace", writeAOF(t, t.TempDir(), string(base), log), target.Addr())
 		if got := do(t, target, next, "EVAL return(#redis.call('TS.RANGE',KEYS[1],'-','+')..'') 1 sums"); got != "1" {
 			t.Errorf("after %s, the rule has written %s samples, want 1", log, got)

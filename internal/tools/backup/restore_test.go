@@ -221,3 +221,33 @@ func TestWarningAboutRulesBetweenSlots(t *testing.T) {
 		}
 	}
 }
+
+func TestReplayOfFunctionRestoreAndSortGet(t *testing.T) {
+	t.Parallel()
+	source := skeintest.Server(t)
+	log := []byte(oldRDB)
+	for _, library := range []string{"first", "second"} {
+		do(t, source, "FUNCTION FLUSH")
+		loadLibrary(t, source, library)
+		log = resp.AppendCommandStrings(log, "FUNCTION", "RESTORE", do(t, source, "FUNCTION DUMP"), "FLUSH")
+	}
+	target, _ := restored(t, writeAOF(t, t.TempDir(), string(log), "RPUSH names a;SORT names ALPHA GET * STORE values"))
+	wantText(t, replies(t, target, "FUNCTION LIST"), replies(t, source, "FUNCTION LIST"))
+	wantText(t, do(t, target, "LINDEX values 0"), "1")
+}
+
+func TestRestoreWarnsOfWhatItDoesNotUse(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c, _ := newCommitter(t, archive.Folder(dir))
+	c.b.Topology, c.b.Snapshots[0].Dialect = []archive.Note{{File: archive.File{Name: "nodes-lost.0.txt.zst"}}}, archive.Valkey
+	c.b.Snapshots[0].Settings = map[string]string{"hll-sparse-max-bytes": "many"}
+	commitCommands(t, c, "SET a 1 PXAT 1000", "FT.CREATE broken")
+	check(t, c.r.archive.Mark(t.Context(), "20990101T000000.000000Z"))
+	check(t, archive.Folder(dir).PutNew(t.Context(), "20010101T000000.000000Z/manifest.json", nil))
+	_, out := restored(t, dir)
+	for _, want := range []string{"settings are not restored", "may be rounded", "does not accept the setting", "all keys of the source have expired",
+		"search index is not restored", "has no manifest, and is not used", "another backup cannot be read"} {
+		wantText(t, out, want)
+	}
+}

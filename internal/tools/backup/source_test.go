@@ -177,6 +177,8 @@ func TestRestoreRefusesDoubtfulFiles(t *testing.T) {
 		"may overlap":              {folder(map[string]string{"dump.rdb": oldRDB, "old.rdb": ofShard("b")})},
 		"has no manifest":          {folder(map[string]string{"dump.rdb": oldRDB, "a.1.incr.aof": ""})},
 		"the same server or shard": {folder(map[string]string{"1.rdb": ofShard("a"), "2.rdb": ofShard("b")})},
+		"--to needs a backup":      {"--to=1700000009", filepath.Join(good, "dump.rdb")},
+		"lost.aof":                 {folder(map[string]string{"a.manifest": "file lost.aof seq 1 type i\n"})},
 		"has no RDB":               {good, t.TempDir()},
 		"missing.rdb":              {good, filepath.Join(good, "missing.rdb")},
 		"not encrypted":            {"--identity=testdata/format1-key.txt", good},

@@ -44,3 +44,21 @@ func TestUnknownTypeIsComparedByPayload(t *testing.T) {
 		t.Error("a refused DUMP counts as a comparison")
 	}
 }
+
+func TestRefusalOnBothSidesIsNoMatch(t *testing.T) {
+	refuse := func(_ [][]string, each func(int, resp.Reply)) error {
+		each(0, resp.Reply{Kind: '-', Str: []byte("NOPERM no")})
+		return nil
+	}
+	_, err := digests(refuse, []part{{name: "k", state: state{kind: seriesType}}})
+	wantText(t, err, "cannot compare")
+}
+
+// Before Redis 7, only the time that is left can be compared.
+func TestRemainingTTLsMayDifferALittle(t *testing.T) {
+	for ttls, want := range map[[2]int64]bool{{900, 800}: true, {900, -1}: false, {-1, 900}: false, {900, 9000}: false, {9000, 900}: false} {
+		if near(ttls[0], ttls[1], false) != want {
+			t.Errorf("%v: want %v", ttls, want)
+		}
+	}
+}

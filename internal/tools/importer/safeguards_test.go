@@ -158,6 +158,8 @@ func TestComparisonFindsEveryKindOfDifference(t *testing.T) {
 		{fmt.Sprint("SETRANGE k ", partBytes, " a"), fmt.Sprint("SETRANGE k ", partBytes, " b")},
 		{"RPUSH k" + long, "LSET k -1 y"},
 		{"RPUSH k" + long[2:], "RPUSH k x"},
+		{"RPUSH k" + long, "LSET k 0 y"},
+		{fmt.Sprintf("EVAL repeat(redis.call)('XADD','k','1-*','f','a')until(redis.call('XLEN','k')>%d) 0", partSize), fmt.Sprint("XADD k 2 f b; XDEL k 1-", partSize)},
 		{"SADD k a b", "SREM k a; SADD k c"},
 		{"HSET k a 1 b 2", "HSET k a 2 b 1"},
 		{"ZADD k 1 a", "ZADD k 2 a"},

@@ -19,6 +19,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -198,5 +199,43 @@ func TestWithheldManifest(t *testing.T) {
 		if (err == nil) != listed || (c.Unreadable[id] != nil) != listed {
 			t.Errorf("%s: got %v and the unreadable backups %v", code, err, c.Unreadable)
 		}
+	}
+}
+
+// Each request of an upload in two parts is refused in turn.
+func TestUploadWithAMissingStepIsNoSuccess(t *testing.T) {
+	var requests, refused, aborts atomic.Int64
+	b := serve(t, func(w http.ResponseWriter, r *http.Request, _ []byte) {
+		if requests.Add(1) == refused.Load() || r.Method == http.MethodGet {
+			http.Error(w, "<Error><Code>NoSuchUpload</Code></Error>", http.StatusNotFound)
+		} else if io.WriteString(w, "<Result><UploadId>1</UploadId></Result>"); r.Method == http.MethodDelete {
+			aborts.Add(1)
+		}
+	})
+	for refused.Add(1) <= 4 {
+		requests.Store(0)
+		up, _ := b.Create(t.Context(), "file")
+		up.(*upload).partSize = 16
+		if _, err := up.Write(make([]byte, 20)); err == nil && up.Commit() == nil {
+			t.Errorf("the upload succeeds without request %d", refused.Load())
+		}
+	}
+	if aborts.Load() != 3 {
+		t.Errorf("%d of the 3 uploads that had begun were aborted", aborts.Load())
+	}
+}
+
+func TestIncompleteListAndRefusedDeletionAreErrors(t *testing.T) {
+	b := serve(t, func(w http.ResponseWriter, r *http.Request, _ []byte) {
+		if r.Method == http.MethodDelete {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		io.WriteString(w, "<R><IsTruncated>true</IsTruncated></R>")
+	})
+	if _, err := b.List(t.Context(), "", archive.Filter{}); err == nil {
+		t.Error("a list that cannot be continued counts as complete")
+	}
+	if b.Remove(t.Context(), "file") == nil {
+		t.Error("the file counts as deleted")
 	}
 }
