@@ -2,8 +2,10 @@ package archive
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"testing"
@@ -206,5 +208,50 @@ func TestSlotsThatAreHeldBackStayInAView(t *testing.T) {
 	}
 	if _, err := b.HoldBack(given, Slots{2}, 9); err == nil {
 		t.Error("a slot is held back to a time before its snapshot")
+	}
+}
+
+// undeletable is storage that keeps its checkpoints.
+type undeletable struct{ *memory }
+
+func (u undeletable) Remove(ctx context.Context, name string) error {
+	if strings.Contains(name, kindCheckpoint) {
+		return fs.ErrPermission
+	}
+	return u.memory.Remove(ctx, name)
+}
+
+// A backup with a checkpoint is still listed, so it must be whole.
+func TestCheckpointsAreDeletedBeforeTheData(t *testing.T) {
+	w := newWriter(t)
+	if (&Archive{storage: undeletable{w.m}}).Delete(t.Context(), w.b.ID) == nil {
+		t.Error("the backup counts as deleted")
+	}
+	w.check(w.a.checkLastSnapshots(t.Context(), w.stored()))
+}
+
+// The writer pauses for so long that the number of its last manifest is used, and then free again.
+func TestLastManifestOfAReplacedWriterIsNoSuccess(t *testing.T) {
+	w := newWriter(t)
+	w.b.Next, w.m.beforePut = 0, func() { w.takeOver().commit(strings.Repeat("a", keptManifests+1)) }
+	if err := w.save(); !errors.As(err, new(Conflict)) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestLastTimeOfAFinishedBackupCanBeRebuilt(t *testing.T) {
+	w := newWriter(t)
+	w.b.To, w.b.Next = hour(9), 0
+	w.check(w.save())
+	b, err := w.a.Rebuild(t.Context(), w.b.ID)
+	if w.check(err); b.To != hour(9) {
+		t.Errorf("restorable up to %v", b.To)
+	}
+}
+
+func TestTrimGivesUpNoTimeForNothing(t *testing.T) {
+	w := newWriter(t)
+	if w.commit("ab"); w.b.Trim(w.b.To) || w.b.From != hour(0) {
+		t.Errorf("restorable from %v on", w.b.From)
 	}
 }

@@ -303,3 +303,12 @@ func TestImportFromAnOriginThatAllowsLittle(t *testing.T) {
 	wantText(t, out, "has everything, without functions, without search indexes")
 	wantText(t, fmt.Sprint(err, target.Keys()), "<nil> [a]")
 }
+
+func TestKeyThatNeverChangesIsCompared(t *testing.T) {
+	t.Parallel()
+	origin, target := servers(t)
+	do(t, origin, "SET a 1")
+	target.Fail("getrange", "ERR no", -1)
+	_, err := importWith(nil, origin.Addr(), target.Addr())
+	wantText(t, err, "differs from the origin in 1 key")
+}
