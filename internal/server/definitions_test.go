@@ -121,7 +121,7 @@ func TestToolsCarryANewKind(t *testing.T) {
 	run(backup.Command(nil), "--users", origin, withUsers)
 	atRestored("SET own 1")
 	run(restorer.Command(nil), "--yes", "--merge", plain, restored)
-	hasFirst(atRestored, 1) // a target with keys keeps its settings
+	hasFirst(atRestored, 0) // a quota, like a setting, could restrict the keys that the target has
 	atRestored("DEL own")
 	for _, dir := range []string{plain, withUsers} {
 		if out := run(restorer.Command(nil), "--yes", dir, restored); strings.Contains(out, `"token" is left out`) != (dir == withUsers) {
