@@ -187,7 +187,7 @@ func TestRenewedCredentialsFileIsRead(t *testing.T) {
 // A manifest that the server withholds makes one backup unreadable. Bad credentials fail the whole list.
 func TestWithheldManifest(t *testing.T) {
 	id := new(archive.Archive).NewBackup(archive.TimeOf(time.Now())).ID
-	for code, listed := range map[string]bool{"InvalidObjectState": true, "AccessDenied": true, "KMS.DisabledException": true, "ExpiredToken": false} {
+	for code, listed := range map[string]bool{"InvalidObjectState": true, "AccessDenied": true, "KMS.DisabledException": true, "InvalidAccessKeyId": false} {
 		b := serve(t, func(w http.ResponseWriter, r *http.Request, _ []byte) {
 			if r.URL.Query().Has("list-type") {
 				io.WriteString(w, "<ListBucketResult><CommonPrefixes><Prefix>prefix/"+id+"/</Prefix></CommonPrefixes></ListBucketResult>")
