@@ -37,4 +37,6 @@ type Client interface {
 	LockMore(set store.StripeSet) bool
 	// UnlockEarly releases the lock of a read command's key, if nothing needs it any longer.
 	UnlockEarly()
+	// Decline says that the command has had no effect, and has just got text as its error reply.
+	Decline(text string)
 }

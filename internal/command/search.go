@@ -172,6 +172,13 @@ func (c *Ctx) SearchHere(spec *Spec, argv [][]byte, db int, scope func() Scope) 
 	return s.Found, errText
 }
 
+// SearchError is Error for a command that has a Spec.Search. If a shard is missing, the proxy port repeats the command.
+func (c *Ctx) SearchError(text string) {
+	if c.Error(text); !c.Global && resp.ReplyError(text).Code() == "CLUSTERDOWN" {
+		c.Client.Decline(text)
+	}
+}
+
 // SearchAll runs the command's search on all shards, and returns the keys in order. If ok is false, it has
 // replied with an error.
 func (c *Ctx) SearchAll() (found []Found, ok bool) {
@@ -188,7 +195,7 @@ func (c *Ctx) SearchAll() (found []Found, ok bool) {
 		})
 	}
 	if errText != "" {
-		c.Error(errText)
+		c.SearchError(errText)
 		return nil, false
 	}
 	slices.SortFunc(found, func(a, b Found) int { return bytes.Compare(a.Key, b.Key) })

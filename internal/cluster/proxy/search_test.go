@@ -19,3 +19,23 @@ func TestSearchInShardedAndUnshardedDatabases(t *testing.T) {
 	c.want("FLUSHDB; FT._LIST; SELECT 1; FT.DROPINDEX i DD; DBSIZE", "OK; []; OK; OK; 0")
 	c.want("MULTI; FT.CREATE i SCHEMA n TAG; EXEC; FT.SEARCH i *; FLUSHDB; FT._LIST", "...; [OK]; [0]; OK; []")
 }
+
+func TestQueriesWaitForAMissingShard(t *testing.T) {
+	t.Parallel()
+	for query, want := range map[string]string{"TS.QUERYINDEX l=v": "[{b}s]", "FT.SEARCH i *": "[1 b [n 1]]"} {
+		cluster := skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-require-full-coverage": "no"})
+		here, other := cluster.Owner("b"), cluster.Owner("a")
+		c := dial(t, here.ProxyAddr())
+		c.want("FT.CREATE i SCHEMA n NUMERIC; HSET b n 1; TS.ADD {b}s 1 1 LABELS l v", "OK; 1; 1")
+		other.Kill()
+		admin := dial(t, here.Addr())
+		admin.want("CONFIG SET proxy-timeout 20", "OK")
+		c.want(query, "CLUSTERDOWN ... within proxy-timeout: The command needs all shards...")
+		admin.want("CONFIG SET proxy-timeout 600000", "OK")
+		c = dial(t, here.ProxyAddr())
+		c.send(query + "; DEL b {b}s")
+		other.Restart()
+		c.hears(want)
+		c.hears("2")
+	}
+}

@@ -64,6 +64,8 @@ func newSpec(name string, arity int, flags command.Flags, run func(*command.Ctx)
 		Run: func(c *command.Ctx) {
 			if err := run(c); err != nil && indexdefs.Conflict(err) {
 				c.Mismatch(err.Error())
+			} else if err != nil && c.Spec.Search != nil {
+				c.SearchError(err.Error())
 			} else if err != nil {
 				c.Error(err.Error())
 			}
