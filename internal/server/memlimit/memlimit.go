@@ -263,11 +263,11 @@ func (l *Limiter) LimitClients() {
 
 // collapseTime is roughly how much of each second is spent on turning small memory pages
 // into huge ones.
-const collapseTime = 5 * time.Millisecond
+const collapseTime = 2 * time.Millisecond
 
-// In a virtual machine a single page can take that long, so the excess is taken from the next seconds.
+// In a virtual machine a single page can take longer, so the excess is taken from the next seconds.
 // mostCollapseDebt bounds it, because the time includes waits for a processor.
-const mostCollapseDebt = 10 * collapseTime
+const mostCollapseDebt = 50 * time.Millisecond
 
 // CollapsePages turns small memory pages into huge ones for about collapseTime, taking turns with
 // the clients. That makes free pages resident, so it leaves them alone near a container's limit.
