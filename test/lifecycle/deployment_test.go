@@ -129,6 +129,12 @@ func (d *deployment) owner(slot int) *proc.Node {
 // home returns the primary of the home shard.
 func (d *deployment) home() *proc.Node { return d.owner(homeSlot) }
 
+// otherPrimary returns the primary of another shard.
+func (d *deployment) otherPrimary() *proc.Node {
+	home := d.home()
+	return slices.DeleteFunc(d.primaries(), func(n *proc.Node) bool { return n == home })[0]
+}
+
 // drop makes the operator leave a node alone, because it is about to go down.
 func (d *deployment) drop(n *proc.Node) *proc.Node {
 	d.traffic.down.Store(n.ProxyAddr(), true)

@@ -37,7 +37,7 @@ var episodes = []episode{
 }
 
 func moveQueues(d *deployment) {
-	home, other := d.home(), d.owner(otherSlot)
+	home, other := d.home(), d.otherPrimary()
 	for _, to := range []*proc.Node{other, home} {
 		for _, db := range []string{"1", "2"} {
 			d.manage("move", to.Addr(), "--database", db, "--to", to.Addr())

@@ -133,6 +133,9 @@ func (m *marathon) keepCacheFull(addr string) (stop func()) {
 	}
 }
 
+// rest is the time between episodes, in which the balancer takes restarted nodes back. The queues and the cache go on.
+const rest = 10 * time.Second
+
 // pass runs each episode once.
 func (m *marathon) pass(withRestarts bool) {
 	for _, e := range episodes {
@@ -140,6 +143,7 @@ func (m *marathon) pass(withRestarts bool) {
 			if m.run(e); m.t.Failed() {
 				m.t.FailNow()
 			}
+			time.Sleep(rest)
 		}
 	}
 }
@@ -180,6 +184,7 @@ func (m *marathon) run(e episode) {
 	delete(w.errors, "NOSCRIPT") // a workload calls its script before it loads it
 	for _, q := range m.queues {
 		w.jobs = max(w.jobs, q.longestPause())
+		q.crashing.Store(false)
 	}
 	primaries := m.primaries()
 	checkCopy(m.deployment, "the primaries", primaries, m.shardFinder(primaries))

@@ -11,7 +11,7 @@ import (
 type mover func(d *deployment, from, to *proc.Node)
 
 func thereAndBack(move mover) func(*deployment) {
-	return func(d *deployment) { visit(d, move, d.owner(otherSlot)) }
+	return func(d *deployment) { visit(d, move, d.otherPrimary()) }
 }
 
 func visit(d *deployment, move mover, to *proc.Node) {
