@@ -201,11 +201,12 @@ func TestCacheInAContainerLoadsItsAppendOnlyFile(t *testing.T) {
 	const limit = 128 << 20
 	p, _ := inMockContainer(t, limit)
 	n := proc.StartNode(t, p, "--maxmemory-policy", "allkeys-lru", "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
+	program := peakResident(t, n) - n.Anonymous() // pages of the binary, which the kernel can drop
 	workload.FillCache(t, n, 80<<20, []workload.Sizes{{1000, 1000}, {3000, 3000}, {8000, 8000}})
 	n.Stop()
 	n.Launch()
 	n.WaitReadyWithin(proc.ToolPatience)
-	if peak := peakResident(t, n); peak > limit {
+	if peak := peakResident(t, n) - program; peak > limit {
 		t.Errorf("%d MB were resident during the load", peak>>20)
 	}
 }
