@@ -54,11 +54,20 @@ func (n *Node) Failover() {
 		r = all[0]
 	}
 	n.w.converge()
+	old := r.up().Bus().InForce().Myself().Primary
 	if _, err := r.do("CLUSTER", "FAILOVER"); err != nil {
 		n.w.t.Fatalf("skeintest: Failover: %v: %v", r, err)
 	}
+	swapped := func() bool {
+		for _, o := range n.w.nodes {
+			if (o == r || o.id == old) && o.up().Bus().InForce().Myself().Flags.Has(model.FlagReplica) == (o == r) {
+				return false
+			}
+		}
+		return true
+	}
 	// The clock is not advanced meanwhile, or the failover could time out on a busy machine.
-	if !n.w.awaitReal(func() bool { return !r.up().Bus().InForce().Myself().Flags.Has(model.FlagReplica) }) {
+	if !n.w.awaitReal(swapped) {
 		n.w.t.Fatalf("skeintest: not within %v: %v takes over", patience, r)
 	}
 	n.w.converge()
