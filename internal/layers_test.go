@@ -164,7 +164,7 @@ const layers = `
 	s3store: archive
 	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
 	transfer: libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
-	importer: libcopy replclient indexcopy search/* hashslot resp client cmdline terminal dataset transfer
+	importer: libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
 	restorer: transfer hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp rdb archive dataset client cmdline terminal

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/indexcopy"
@@ -70,52 +70,16 @@ func (r *round) readIndexes(ctx context.Context) (all indexdefs.Set, exact bool,
 	return all, false, err
 }
 
-// updateIndexes follows the origin's changes to indexes that the target had before the import, and that matched the
-// origin's. Such an index is never dropped. It gets new fields, and gives up an alias that the origin has moved.
-// The plan reports any other change as a conflict.
-func (r *round) updateIndexes(to *transfer.Target, wanted indexdefs.Set) error {
-	for _, old := range r.t.matched {
-		name := old.Def.Name
-		now := wanted.Find(old.DB, name)
-		if indexcopy.Same(old, now) {
-			continue
-		}
-		ask := func(args ...string) (resp.Reply, error) { return to.AskIn(old.DB, to.Primaries[0].Addr, args...) }
-		present, err := indexcopy.Dump(ask)
-		if err != nil && !client.Refused(err) {
-			return err
-		}
-		own := present.Find(old.DB, name)
-		if own == nil {
-			continue
-		}
-		var commands [][]string
-		if fields := addedFields(own, now); fields != nil {
-			commands = append(commands, append([]string{"FT.ALTER", name, "SCHEMA", "ADD"}, fields...))
-		}
-		for _, alias := range old.Aliases {
-			if holder := wanted.Find(old.DB, alias); holder != nil && holder != now && slices.Contains(own.Aliases, alias) {
-				commands = append(commands, []string{"FT.ALIASDEL", alias})
-			}
-		}
-		for _, args := range commands {
-			if _, err := ask(args...); err != nil {
-				return fmt.Errorf("search index %q: %w", name, err)
-			}
-		}
+// announceReplacement prints the definition of an index that the target had before the import. If the target cannot
+// show it, the origin's earlier one is printed, which lacks only the target's own aliases and synonyms.
+func (r *round) announceReplacement(to *transfer.Target, old *indexdefs.Record) error {
+	present, err := indexcopy.Dump(func(args ...string) (resp.Reply, error) { return to.AskIn(old.DB, to.Primaries[0].Addr, args...) })
+	if err != nil && !client.Refused(err) {
+		return err
+	}
+	r.t.say("Replacing the target's search index %q, because the origin has changed it. These commands restore it in database %d:", old.Def.Name, old.DB)
+	for _, words := range cmp.Or(present.Find(old.DB, old.Def.Name), old).Commands() {
+		r.t.say("  %s", config.JoinArgs(words...))
 	}
 	return nil
-}
-
-// addedFields returns the arguments with which FT.ALTER turns one definition into another, or nil if it cannot.
-func addedFields(from, to *indexdefs.Record) []string {
-	if to == nil || len(to.Def.Fields) <= len(from.Def.Fields) {
-		return nil
-	}
-	begin := *to.Def
-	begin.Fields = begin.Fields[:len(from.Def.Fields)]
-	if !slices.Equal(begin.Args(), from.Def.Args()) {
-		return nil
-	}
-	return to.Def.Args()[len(begin.Args()):]
 }

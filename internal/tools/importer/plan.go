@@ -179,9 +179,6 @@ func (r *round) define() (*transfer.Plan, error) {
 	if err == nil {
 		err = r.dropOutdated(to, from)
 	}
-	if err == nil {
-		err = r.updateIndexes(to, from.Indexes)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -208,6 +205,7 @@ func (r *round) define() (*transfer.Plan, error) {
 }
 
 // dropOutdated deletes what this import has defined and the origin has dropped or changed since. Documents stay.
+// An index that the target already had, perhaps from an interrupted import, is deleted only to make way for its successor.
 func (r *round) dropOutdated(to *transfer.Target, from transfer.Contents) error {
 	for name := range r.t.libraries {
 		for i := 0; i < len(to.Primaries) && from.Functions[name] == ""; i++ {
@@ -216,6 +214,17 @@ func (r *round) dropOutdated(to *transfer.Target, from transfer.Contents) error 
 			}
 		}
 	}
+	for _, old := range r.t.matched {
+		inUse := func(name string) bool { return from.Indexes.Find(old.DB, name) != nil }
+		if r.t.indexes.Find(old.DB, old.Def.Name) == nil && !indexcopy.Same(old, from.Indexes.Find(old.DB, old.Def.Name)) &&
+			(inUse(old.Def.Name) || slices.ContainsFunc(old.Aliases, inUse)) {
+			if err := r.announceReplacement(to, old); err != nil {
+				return err
+			}
+			r.t.indexes = append(r.t.indexes, old)
+		}
+	}
+	r.t.matched = nil
 	for _, old := range slices.Clone(r.t.indexes) {
 		if !indexcopy.Same(old, from.Indexes.Find(old.DB, old.Def.Name)) {
 			if _, err := to.AskIn(old.DB, to.Primaries[0].Addr, "FT._DROPINDEXIFX", old.Def.Name); err != nil {

@@ -158,24 +158,8 @@ func TestIndexThatTheTargetHadFollowsTheOrigin(t *testing.T) {
 	if err := cmd.Execute(); err != nil {
 		t.Fatal(o.output, err)
 	}
-	do(t, target, "FT.TAGVALS own b; FT.TAGVALS live b; FT.INFO v1")
-}
-
-func TestIndexThatTheTargetHadIsNotReplaced(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct{ atOrigin, atTarget string }{
-		{"FT.DROPINDEX had; FT.CREATE had SCHEMA b TAG", "PING"},
-		{"FT.DROPINDEX had; FT.CREATE had SCHEMA b TAG c TAG", "PING"},
-		{"FT.CREATE new SCHEMA b TAG; FT.ALIASUPDATE live new", "FT.CREATE own SCHEMA a TAG; FT.ALIASUPDATE live own"},
-	} {
-		origin, target := servers(t)
-		const had = "FT.CREATE had SCHEMA a TAG; FT.ALIASADD live had"
-		do(t, origin, had)
-		do(t, target, had)
-		_, err := importWith(func() { do(t, origin, tt.atOrigin); do(t, target, tt.atTarget) }, origin.Addr(), target.Addr())
-		wantText(t, err, "Rename or delete them on one side")
-		if do(t, target, "FT.TAGVALS live a"); len(target.Calls("ft.alter")) > 0 {
-			t.Errorf("%+v: the index was altered", tt)
-		}
+	do(t, target, "FT.TAGVALS grows b; FT.TAGVALS live b")
+	if !strings.Contains(o.output, "FT.CREATE grows") || !strings.Contains(o.output, " own grows") {
+		t.Errorf("the output does not say how to restore the index:\n%s", o.output)
 	}
 }
