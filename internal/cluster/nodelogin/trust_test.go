@@ -55,6 +55,7 @@ func TestCommandsBetweenNodesNeedTheRightLogin(t *testing.T) {
 	}{
 		{l.admin, "CALLER default m addr name 0 get", onlyNodes},
 		{l.admin, "FORWARD HELLO default 0 s name", onlyNodes},
+		{l.admin, "DELIVER a b c", onlyNodes},
 		{internal, "FORWARD HELLO default 0 s name", onlyNodes},
 		{internal, "CALLER default m addr name -1 get", onlyNodes},
 		{internal, "DEFINITIONS EXPORT", "NOPERM"},

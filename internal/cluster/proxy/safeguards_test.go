@@ -87,11 +87,11 @@ func TestIndexForgetsTheKeysOfASlotThatHasLeft(t *testing.T) {
 // A client that got the invalidation first would cache the old value for ever.
 func TestInvalidationDoesNotOvertakeItsReply(t *testing.T) {
 	t.Parallel()
-	cluster := skeintest.Cluster(t, 2, 0)
+	cluster := skeintest.Cluster(t, 3, 0)
 	c, owner := dial(t, cluster.Owner("b").ProxyAddr()), dial(t, cluster.Owner("a").Addr())
-	c.want("MSET a old b old; HELLO 3; CLIENT TRACKING ON", "OK; ...")
-	cluster.Owner("b").Delay("mget", 300*time.Millisecond, 1)
-	c.send("MGET a b")
+	c.want("MSET a old c old; HELLO 3; CLIENT TRACKING ON", "OK; ...")
+	cluster.Owner("c").Delay("mget", 300*time.Millisecond, 1) // a delay does not apply to a node's link to itself
+	c.send("MGET a c")
 	owner.await("INFO stats", "...tracking_total_keys:1...")
 	owner.want("SET a new", "OK")
 	for _, want := range []string{"[old old]", "[invalidate [a]]"} {

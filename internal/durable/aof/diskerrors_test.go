@@ -151,3 +151,38 @@ func TestLoadedWritesOutlastAPowerFailure(t *testing.T) {
 		wantContent(t, f, firstIncr, cmds("SET a 1"))
 	}
 }
+
+type noRoomForACopy struct{}
+
+func (noRoomForACopy) BeforeReplace(aof.Files, bool) error { return syscall.ENOSPC }
+
+// The node has not loaded the log on its disk. Neither its RDB file nor a rewrite replaces that log without a copy.
+func TestLogStaysIfItCannotBeSetAside(t *testing.T) {
+	f := logWith(t, cmds("SET old 1"), "")
+	n := labtest.New(t, f, 16<<20)
+	defer n.Close()
+	a := aof.New(aof.Options{Data: n.Dataset, Saver: n.Saver, Log: n.Log, FS: f, Name: "appendonly.aof", DirName: "appendonlydir",
+		Dir: func() string { return "data" }, Settings: func() aof.Settings { return defaults }, Guard: noRoomForACopy{}})
+	n.Serve()
+	n.Client().Send("SET new 1", "SAVE")
+	a.Start()
+	if err := a.SwitchOn(); err != nil {
+		t.Fatal(err)
+	}
+	if a.Close() == nil {
+		t.Error("Close reports that the log has the data")
+	}
+	wantContent(t, f, "appendonly.aof.manifest", []byte(oneIncr))
+	wantContent(t, f, firstIncr, cmds("SET old 1"))
+}
+
+func TestLogWithADamagedManifestIsNotReplaced(t *testing.T) {
+	f := logWith(t, cmds("SET old 1"), "")
+	put(t, f, "appendonly.aof.manifest", []byte("damage\n"))
+	l := newLab(t, f, "data", nil)
+	l.aof.Start()
+	if errors.Join(l.aof.SwitchOn(), l.stop()) == nil {
+		t.Error("a new log is begun")
+	}
+	wantContent(t, f, firstIncr, cmds("SET old 1"))
+}

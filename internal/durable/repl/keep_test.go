@@ -29,17 +29,19 @@ func TestReplicaKeepsItsDataAndAsksAgain(t *testing.T) {
 		"the snapshot has no valid size":   {"+FULLRESYNC " + idA + " 100\r\n$-5\r\n", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, f := newNode(t, nil), newFakePrimary(t)
-			a.client().want("SET mine 1", "+OK")
-			a.repl.o.Storage = tt.storage
-			a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
-			w := f.accept()
-			w.shake(a.port)
-			w.expect("PSYNC ? -1")
-			w.send(tt.answer)
-			f.accept()
-			if got := a.content(); len(got) != 1 {
-				t.Errorf("the replica has %v", got)
+			for _, diskless := range []bool{false, true} {
+				a, f := newNode(t, func(s *Settings) { s.LoadFromSocket = diskless }), newFakePrimary(t)
+				a.client().want("SET mine 1", "+OK")
+				a.repl.o.Storage = tt.storage
+				a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+				w := f.accept()
+				w.shake(a.port)
+				w.expect("PSYNC ? -1")
+				w.send(tt.answer)
+				f.accept()
+				if got := a.content(); len(got) != 1 {
+					t.Errorf("the replica has %v; diskless: %v", got, diskless)
+				}
 			}
 		})
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
@@ -78,6 +80,9 @@ func TestKeyStaysUnlessTheTargetsShardHasIt(t *testing.T) {
 		"the target was replaced":       {&scriptedTarget{replies: replies{"WAIT": ":1"}, replaced: true}, "has replaced it"},
 		"the target dies during WAIT":   {&scriptedTarget{replies: replies{"WAIT": hangUp}}, "IOERR"},
 		"the target dies during ROLE":   {&scriptedTarget{replies: replies{"WAIT": ":0", "ROLE": hangUp}}, "IOERR"},
+		"the target dies during ASKING": {&scriptedTarget{replies: replies{"WAIT": ":0", "ASKING": hangUp}}, "IOERR"},
+		"it lists a replica that lags":  {&scriptedTarget{replies: replies{"WAIT": ":0", "ROLE": "*3\r\n+master\r\n:1\r\n*1\r\n*0"}}, "NOREPLICAS"},
+		"it lists no replica":           {&scriptedTarget{replies: replies{"WAIT": ":0", "ROLE": "*3\r\n+master\r\n:1\r\n*0"}}, "OK"},
 		"the database is refused":       {&scriptedTarget{replies: replies{"WAIT": ":1", "SELECT": "-ERR no"}}, "ERR no"},
 		"the target is no Redis":        {&scriptedTarget{replies: replies{"WAIT": ":1", "RESTORE-ASKING": "HTTP/1.1 400"}}, "IOERR"},
 	} {
@@ -96,5 +101,27 @@ func TestKeyStaysUnlessTheTargetsShardHasIt(t *testing.T) {
 				t.Errorf("%s: the target's key was deleted", name)
 			}
 		})
+	}
+}
+
+// demotingWait is a target beside which the source is demoted while it waits for its own replicas.
+type demotingWait struct {
+	*scriptedTarget
+	e *engine.Engine
+}
+
+func (d demotingWait) Await(int64, time.Duration) { d.e.SetView(&route.View{Replica: true}) }
+
+func TestSourceThatIsDemotedWhileItWaitsSendsNothing(t *testing.T) {
+	n := labtest.New(t, labtest.NewDisk(), 16<<20)
+	defer n.Close()
+	dial := func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
+	m := New(Options{Dial: dial, Cluster: true, Replicas: demotingWait{new(scriptedTarget), n.E}})
+	defer m.Close()
+	n.Serve(m.Specs())
+	m.unconfirmed.Store(1)
+	n.Client().Do("SET k v")
+	if got := n.Client().Do("MIGRATE target 1 k 0 3000"); !strings.HasPrefix(got, "-UNBLOCKED") {
+		t.Errorf("got %q", got)
 	}
 }

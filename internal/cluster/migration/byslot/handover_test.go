@@ -35,11 +35,13 @@ func TestImportEndsWhenItsDataIsInDoubt(t *testing.T) {
 type gapped struct {
 	Tail
 	lost bool
+	next []byte
 }
 
 func (g gapped) Lost() bool                { return g.lost }
 func (g gapped) Lag() int64                { return 0 }
-func (g gapped) Next(int64) ([]byte, bool) { return nil, !g.lost }
+func (g gapped) Next(int64) ([]byte, bool) { return g.next, !g.lost }
+func (g gapped) End() int64                { return 0 }
 
 func TestExportEndsWhenItsDataIsInDoubt(t *testing.T) {
 	var x *exporter
@@ -56,7 +58,9 @@ func TestExportEndsWhenItsDataIsInDoubt(t *testing.T) {
 		{"the target is demoted", func(s *scene) { s.nodes[nodeA].Primary = false }, "no longer a primary"},
 		{"a slot is lost", func(s *scene) { s.owners[1] = nodeC }, errNotOwner},
 		{"the ticker finds a gap", func(*scene) { x.shared.Store(new(Tail(gapped{lost: true}))) }, errTooSlow},
-		{"the sender finds it", func(*scene) { x.tail = gapped{lost: true}; x.pump(-1) }, errTooSlow},
+		{"a flush just before the pause", func(s *scene) { x.tail = *x.shared.Swap(nil); s.flush(); x.freeze() }, errFlushed},
+		{"a database is unsharded", func(*scene) { x.tail = gapped{next: []byte(array("PINDB 1 7") + "\r\n")}; x.pump(-1) }, errPins.Error()},
+		{"the sender finds a gap", func(*scene) { x.tail = gapped{lost: true}; x.pump(-1) }, errTooSlow},
 	})
 }
 
