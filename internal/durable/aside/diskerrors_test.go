@@ -85,3 +85,16 @@ func TestCopyDoesNotChangeWithAFileThatStaysInUse(t *testing.T) {
 		t.Errorf("the copy has %q; error %v", got, err)
 	}
 }
+
+func TestNoteThatCouldNotBeReadStillProtectsItsCopy(t *testing.T) {
+	f := labtest.NewDisk()
+	s, at := shelfWithACopy(t, f, "data")
+	s.raiseLost(1000)
+	f.Fail(func(op, path string) error { return syscall.EIO })
+	s.find(at)
+	f.Fail(nil)
+	_, err := s.put(at, note{})
+	if got, _ := disk.ReadFile(f, at.path); err != nil || string(got) != "old" {
+		t.Errorf("the copy has %q; error %v", got, err)
+	}
+}

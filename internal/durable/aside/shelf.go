@@ -99,7 +99,7 @@ func (old *note) outranks(n *note) bool {
 
 // put makes a durable copy in place of the present one, and reports whether it has done so.
 func (s *shelf) put(at place, n note) (done bool, err error) {
-	if old := s.copy.Load(); old != nil && old.at.path != at.path { // dir or dbfilename has changed
+	if old := s.copy.Load(); old == nil || old.at.path != at.path { // the note may have been unreadable, or dir or dbfilename has changed
 		s.find(at)
 	}
 	s.forgetIfGone()
