@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
@@ -90,9 +91,8 @@ func TestNoteThatCouldNotBeReadStillProtectsItsCopy(t *testing.T) {
 	f := labtest.NewDisk()
 	s, at := shelfWithACopy(t, f, "data")
 	s.raiseLost(1000)
-	f.Fail(func(op, path string) error { return syscall.EIO })
+	s.o.FS = disktest.FailRead(f, 1)
 	s.find(at)
-	f.Fail(nil)
 	_, err := s.put(at, note{})
 	if got, _ := disk.ReadFile(f, at.path); err != nil || string(got) != "old" {
 		t.Errorf("the copy has %q; error %v", got, err)
