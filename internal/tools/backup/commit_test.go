@@ -408,3 +408,35 @@ func TestBackupSaysWhatItHasNoRightToSave(t *testing.T) {
 	wantText(t, &out, "shared settings are not saved")
 	wantText(t, r.definitions, "earlier")
 }
+
+func TestRunningBackupMakesRoomWhenItsDestinationFills(t *testing.T) {
+	t.Parallel()
+	for _, failure := range []error{syscall.ENOSPC, errSpoiled} {
+		synctest.Test(t, func(t *testing.T) {
+			dir, failing := t.TempDir(), false
+			for range 2 {
+				c, _ := newCommitter(t, archive.Folder(dir))
+				commitCommands(t, c)
+				time.Sleep(time.Hour)
+			}
+			snapshots := func() int {
+				files, _ := filepath.Glob(dir + "/*/shard-*")
+				return len(files)
+			}
+			c, _ := newCommitter(t, refusing{archive.Folder(dir), func(string) error {
+				if failing && snapshots() == 3 {
+					return failure
+				}
+				return nil
+			}})
+			c.r.Follow, c.r.Retain, failing = false, archive.Policy{Period: time.Minute, Keep: 1}, true
+			wantErr, wantLeft := failure, 3
+			if failure == syscall.ENOSPC {
+				wantErr, wantLeft = nil, 2
+			}
+			if err := c.run(t.Context(), t.Context()); !errors.Is(err, wantErr) || snapshots() != wantLeft {
+				t.Errorf("%v: error %v with %d snapshots left, want %v with %d", failure, err, snapshots(), wantErr, wantLeft)
+			}
+		})
+	}
+}

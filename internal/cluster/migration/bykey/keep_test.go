@@ -125,3 +125,25 @@ func TestSourceThatIsDemotedWhileItWaitsSendsNothing(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// A target that has answered may have applied the request, and its clients may have changed the keys since.
+func TestRequestIsRepeatedOnlyBeforeTheFirstReply(t *testing.T) {
+	for hangsUpAt, want := range map[string]int{"SELECT": 2, "RESTORE-ASKING": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			target, dials := &scriptedTarget{replies: map[string]string{hangsUpAt: hangUp}}, 0
+			dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+				dials++
+				return target.dial(ctx, network, addr)
+			}
+			n, m := labtest.New(t, labtest.NewDisk(), 16<<20), New(Options{Dial: dial, Cluster: true})
+			n.Serve(m.Specs())
+			defer n.Close()
+			defer m.Close()
+			c := n.Client()
+			c.Do("SET k v")
+			if reply := c.Do("MIGRATE target 1 k 0 3000 REPLACE"); !strings.Contains(reply, "IOERR") || dials != want {
+				t.Errorf("the target hangs up at %s: got %q after %d attempts, want IOERR after %d", hangsUpAt, reply, dials, want)
+			}
+		})
+	}
+}
