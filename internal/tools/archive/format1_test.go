@@ -41,3 +41,16 @@ func TestUntrimmedFormat1KeepsAnUnlistedSnapshot(t *testing.T) {
 		t.Errorf("left: %q, want %q", w.m.matching(""), before)
 	}
 }
+
+func TestInterruptedTrimOfFormat1IsCompleted(t *testing.T) {
+	w := trimmableFormat1(t)
+	name := w.b.ID + "/" + manifestName
+	old := w.m.files[name]
+	for range 2 {
+		w.m.files[name] = old
+		_, _, err := w.a.TrimNow(t.Context(), w.b.ID, w.b.To)
+		if w.check(err); bytes.Equal(w.m.files[name], old) {
+			t.Error("the old manifest is still there")
+		}
+	}
+}

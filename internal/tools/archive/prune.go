@@ -185,16 +185,15 @@ func (a *Archive) TrimNow(ctx context.Context, id string, cutoff Time) (b *Backu
 				err = a.Save(ctx, b)
 			}
 		}
-		if err == nil && format1 {
-			err = a.Mark(ctx, id)
-		}
 		if err == nil {
 			break
 		} else if !errors.As(err, new(Conflict)) || conflicts == maxConflicts {
 			return nil, deleted, err
 		}
 	}
-	err = sweep(func(string) bool { return false })
+	if err = a.Mark(ctx, id); err == nil { // a manifest of format 1 would still list the garbage
+		err = sweep(func(string) bool { return false })
+	}
 	return b, deleted, err
 }
 
