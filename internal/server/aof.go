@@ -55,7 +55,7 @@ func (s *Server) switchAOF() error {
 
 // switchAOFLater does what CONFIG SET appendonly has asked for while data was loaded.
 func (s *Server) switchAOFLater() {
-	if s.aofLater.Load() && !s.engine.Gate(engine.GateLoading) && s.aofLater.Swap(false) {
+	if s.aofLater.Swap(false) {
 		s.switchAOF()
 	}
 }

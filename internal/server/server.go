@@ -366,7 +366,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.Listening()
 	}
 	loaded, err := dataload.Load(dataload.Options{Config: s.Config, Log: s.Log, Engine: s.engine, Changes: s.changes, Saver: s.saver, AOF: s.aof,
-		Repl: s.repl, Aside: s.aside, Durability: s.durability, BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
+		Repl: s.repl, Aside: s.aside, Durability: s.durability, BeforeServing: s.switchAOFLater, BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
 	if err != nil && ctx.Err() != nil {
 		// The data on disk is complete, the data in memory is not, so nothing is saved.
 		s.Log.Warn("Received shutdown signal during loading, exiting now.")
@@ -379,7 +379,6 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		return err
 	}
 	s.aof.Start()
-	s.switchAOFLater()
 	s.repl.Start()
 	if s.bus != nil {
 		if err := s.bus.Start(loaded); err != nil {
@@ -537,7 +536,9 @@ func (s *Server) cron(ctx context.Context) {
 		s.engine.Tracking.Tick()
 		s.functions.Tick()
 		s.saver.Tick()
-		s.switchAOFLater()
+		if s.aofLater.Load() && !s.engine.Gate(engine.GateLoading) {
+			s.switchAOFLater()
+		}
 		s.durability.Tick()
 		s.observer.Tick()
 		s.evict.Tick()

@@ -35,6 +35,8 @@ type Options struct {
 	Durability *ondisk.Tracker
 	// BacklogSize returns the size of the replication backlog, which clients may change during the load.
 	BacklogSize func() int64
+	// BeforeServing is called when the data is loaded, and clients still get LOADING.
+	BeforeServing func()
 }
 
 // Load reads the node's data from disk, sets its position in the replication stream, and connects to
@@ -93,6 +95,7 @@ func Load(o Options) (model.Position, error) {
 		found.Generation = changelog.Generation(history.ID)
 	}
 	o.Aside.Loaded(log)
+	o.BeforeServing()
 	o.Engine.EndLoad(true)
 	if primary.Host != "" {
 		o.Repl.Follow(primary.Host, primary.Port, repl.FollowOptions{})
