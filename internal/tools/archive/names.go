@@ -51,7 +51,8 @@ type fileName struct {
 func parseName(name string) (n fileName) {
 	kind, rest, _ := strings.Cut(name, "-")
 	known := []string{kindSnapshot, kindLog, kindLogIndex, kindIndex, kindCheckpoint, kindNodes, kindUsers}
-	if !slices.Contains(known, kind) || !strings.Contains(name, ".zst") || strings.ContainsAny(name, `/\`) {
+	extension := strings.LastIndex(rest, ".zst") // WRITER is random, and may begin with zst
+	if !slices.Contains(known, kind) || extension < 0 || strings.ContainsAny(name, `/\`) {
 		return n
 	}
 	number := func(text string) int64 {
@@ -61,9 +62,8 @@ func parseName(name string) (n fileName) {
 		return -1
 	}
 	start, _, _ := strings.Cut(rest, "-")
-	rest, _, _ = strings.Cut(rest, ".zst")
 	var f [6]string
-	copy(f[:], strings.Split(rest, "."))
+	copy(f[:], strings.Split(rest[:extension], "."))
 	return fileName{kind, number(f[1]), number(start), number(f[2]), f[3], f[4], Time(number(f[5])), strings.HasSuffix(name, ".tmp")}
 }
 
