@@ -427,7 +427,8 @@ func (r *Repl) countGood(s *Settings, now time.Time) {
 	few := s.MinReplicas > 0 && s.MinReplicasMaxLag > 0 && r.goodReplica < s.MinReplicas
 	if safe := r.safe.state.Load(); safe.Holds() {
 		r.goodReplica = len(safe.Must)
-		few = !r.safeEnough(r.goodReplica)
+		// A node that does not lead has no set. Its view makes clients wait or go elsewhere.
+		few = safe.Leads && !r.safeEnough(r.goodReplica)
 	}
 	r.e.SetGate(engine.GateMinReplicas, few)
 }

@@ -154,3 +154,21 @@ func TestStreamOfAnotherHistoryDoesNotFollowASnapshot(t *testing.T) {
 		f.accept() // the replica begins again
 	}
 }
+
+// A primary that hands over forgets its in-sync set before commands see the view that redirects them.
+func TestResigningPrimaryDoesNotLackReplicas(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, func(s *Settings) { s.SafeReplicas = 1 })
+	for _, step := range []struct {
+		state   insync.State
+		refuses bool
+	}{
+		{insync.State{On: true, Leads: true, Must: []insync.Member{{ID: [40]byte([]byte(idA)), Life: 1}}}, false},
+		{insync.State{On: true}, false},
+		{insync.State{On: true, Leads: true}, true},
+	} {
+		if n.repl.SetSafe(step.state); n.e.Gate(engine.GateMinReplicas) != step.refuses {
+			t.Errorf("in the state %+v, want NOREPLICAS: %v", step.state, step.refuses)
+		}
+	}
+}
