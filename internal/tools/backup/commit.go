@@ -64,6 +64,10 @@ func (c *committer) run(stop, ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-stopped:
+		case <-r.full:
+		case <-time.After(time.Until(next)):
+		}
+		if stopAt == 0 && stop.Err() != nil { // after a failed commit, several cases above are ready at once
 			if stopped, stopAt = nil, r.time(); !c.visible {
 				return errors.New("interrupted; no backup was made")
 			}
@@ -71,8 +75,6 @@ func (c *committer) run(stop, ctx context.Context) error {
 			r.mu.Lock()
 			r.exported = time.Time{}
 			r.mu.Unlock()
-		case <-r.full:
-		case <-time.After(time.Until(next)):
 		}
 		if next = time.Now(); len(c.unwritten) < commitBytes {
 			c.take()
