@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // countTicks lets d microseconds pass and counts the ticks of each node.
@@ -42,6 +43,8 @@ func TestReportsMeetWithin2T(t *testing.T) {
 	seeds := few(2)
 	if n, err := strconv.Atoi(os.Getenv("SKEIN_SEEDS")); err == nil {
 		seeds = uint64(n)
+	} else if testlimit.Short() {
+		seeds = 1
 	}
 	late := 0
 	for seed := uint64(1); seed <= seeds; seed++ {

@@ -23,16 +23,18 @@ func TestRareSafeRuns(t *testing.T) {
 
 // Clients notice every broken rule, so that the simulations above can fail.
 func TestFlawsAreNoticed(t *testing.T) {
-	for _, flaw := range []string{"vote", "record", "move", "answer"} {
+	// Each search begins at a seed that is known to show the flaw. If it no longer does, put in the one that the test logs.
+	for flaw, first := range map[string]uint64{"vote": 1, "record": 315, "move": 15, "answer": 2} {
 		t.Run(flaw, func(t *testing.T) {
 			t.Parallel()
-			for seed := uint64(1); seed <= 500; seed++ {
+			for seed := first; seed < first+2000; seed++ {
 				r := Run(seed, Options{Nodes: 9, Safe: true, Flaw: flaw})
 				if r.Err != nil && strings.Contains(r.Err.Error(), "a client was told") {
+					t.Log("noticed with seed", seed)
 					return
 				}
 			}
-			t.Error("no client noticed anything in 500 runs")
+			t.Error("no client noticed anything in 2000 runs")
 		})
 	}
 }

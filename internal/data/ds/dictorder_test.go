@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 // longestWay returns how many full buckets follow one another in the table at most: what
@@ -109,7 +110,11 @@ func TestDictDrainedInOrder(t *testing.T) {
 // What stays is met by a scan during which another one deletes in the same order, so
 // that the table gets other seeds: at once, in steps, and several times.
 func TestDictScanWhileDrained(t *testing.T) {
-	for _, size := range []int{400, 6_000, 100_000} {
+	sizes := []int{400, 6_000, 100_000}
+	if testlimit.Short() {
+		sizes[2] = 25_000
+	}
+	for _, size := range sizes {
 		reseeded := 0 // a table keeps its seed now and then: it judges by a sample
 		for _, slow := range []int{1, 7, 40} {
 			m := newDictModel(t, spread)

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
 func newHeap(t testing.TB, o Options) *Heap {
@@ -95,7 +97,7 @@ func TestModel(t *testing.T) { testModel(t, nil) }
 
 func testModel(t *testing.T, sys *system) {
 	ops := 60000
-	if !discardZeroes { // most likely under the race detector, which is slow
+	if testlimit.Short() {
 		ops = 15000
 	}
 	h := newHeap(t, Options{Reserve: 256 << 20, Shards: 4, Poison: true, sys: sys})
