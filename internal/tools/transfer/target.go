@@ -34,6 +34,9 @@ type Primary struct {
 // If not, it may have lost keys.
 func StayedPrimary(before, after map[string]string) bool {
 	promoted := after["master_replid2"] != before["master_replid2"] && client.Number(after, "second_repl_offset") > 0
+	// A promotion after a broken full sync leaves no second ID.
+	const received = "total_net_repl_input_bytes"
+	promoted = promoted || after["master_replid"] != before["master_replid"] && client.Number(after, received) > client.Number(before, received)
 	return after["run_id"] == before["run_id"] && after["role"] == "master" && !promoted
 }
 
