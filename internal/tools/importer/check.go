@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -10,12 +11,28 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
 // asker sends commands of one database and passes on the replies: a link to the origin, or a
 // writer of the target.
 type asker func(cmds [][]string, each func(i int, v resp.Reply)) error
+
+// strict returns an asker that fails if the server does not allow a command or does not have it.
+// Otherwise the same refusal on both sides would count as a match.
+func (ask asker) strict() asker {
+	return func(cmds [][]string, each func(int, resp.Reply)) error {
+		var refusal error
+		err := ask(cmds, func(i int, v resp.Reply) {
+			if client.HasCode(v.Err(), "NOPERM") || client.Is(v.Err(), client.UnknownCommand) {
+				refusal = fmt.Errorf("cannot compare %q: %s: %w", keyOf(cmds[i]), cmds[i][0], v.Err())
+			}
+			each(i, v)
+		})
+		return cmp.Or(err, refusal)
+	}
+}
 
 // compare returns those of some keys of one database that differ between origin and target,
 // in type, expiry or any part of their value.
@@ -27,7 +44,7 @@ func (r *round) compare(ctx context.Context, from *link, to *writer, keys []key)
 	}
 	var got [2][]state
 	for i, ask := range sides {
-		if got[i], err = r.states(ask, keys); err != nil {
+		if got[i], err = r.states(ask.strict(), keys); err != nil {
 			return nil, err
 		}
 	}
@@ -50,7 +67,7 @@ func (r *round) compare(ctx context.Context, from *link, to *writer, keys []key)
 		}
 		var sums [2][]sum
 		for side, ask := range sides {
-			if sums[side], err = digests(ask, parts[first:last]); err != nil {
+			if sums[side], err = digests(ask.strict(), parts[first:last]); err != nil {
 				return nil, err
 			}
 		}

@@ -179,6 +179,13 @@ func TestComparisonFindsEveryKindOfDifference(t *testing.T) {
 			}
 		}
 	}
+	for denied, create := range map[string]string{"type": "SET k a", "strlen": "SET k a", "hgetall": "HSET k f a", "xrange": "XADD k 1 f a"} {
+		for _, n := range []*skeintest.Node{origin, copied} {
+			do(t, n, "DEL k;"+create+"; ACL SETUSER default +@all -"+denied)
+		}
+		_, err := r.compare(t.Context(), from, to, []key{{name: "k"}})
+		wantText(t, err, `cannot compare "k": `+strings.ToUpper(denied))
+	}
 }
 
 func TestImportNeedsAnOwnerForEverySlot(t *testing.T) {
