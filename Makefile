@@ -32,7 +32,7 @@ up: build ## start a cluster of 3 primaries and 3 replicas on ports 7000-7005; C
 .PHONY: build
 build: ## compile bin/skein, with a link by the name skein-server
 	@mkdir -p $(BIN)
-	@test -e $(BIN)/skein || echo "Compiling Skein. The first time, this takes about two minutes on two cores."
+	@test -e $(BIN)/skein || echo "Compiling Skein. The first time, this takes two minutes or more on two cores."
 	CGO_ENABLED=0 $(COMPILE) build -trimpath -o $(BIN)/skein ./cmd/skein
 	@ln -sf skein $(BIN)/skein-server
 
