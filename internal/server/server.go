@@ -348,6 +348,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.changes.BeginRecovery()
 		s.startCatalog()
 	}
+	fromLog := s.Config.AppendOnly.Get()
 	if err := s.listeners.Open(); err != nil {
 		var op *net.OpError
 		if errors.As(err, &op) && strings.HasPrefix(op.Net, "tcp") {
@@ -366,7 +367,8 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.Listening()
 	}
 	loaded, err := dataload.Load(dataload.Options{Config: s.Config, Log: s.Log, Engine: s.engine, Changes: s.changes, Saver: s.saver, AOF: s.aof,
-		Repl: s.repl, Aside: s.aside, Durability: s.durability, BeforeServing: s.switchAOFLater, BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
+		Repl: s.repl, Aside: s.aside, Durability: s.durability, FromLog: fromLog, BeforeServing: s.switchAOFLater,
+		BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
 	if err != nil && ctx.Err() != nil {
 		// The data on disk is complete, the data in memory is not, so nothing is saved.
 		s.Log.Warn("Received shutdown signal during loading, exiting now.")

@@ -33,6 +33,8 @@ type Options struct {
 	Repl       *repl.Repl
 	Aside      *aside.Keeper
 	Durability *ondisk.Tracker
+	// FromLog is the setting appendonly from before any client could change it. It says which files have the data.
+	FromLog bool
 	// BacklogSize returns the size of the replication backlog, which clients may change during the load.
 	BacklogSize func() int64
 	// BeforeServing is called when the data is loaded, and clients still get LOADING.
@@ -51,7 +53,7 @@ func Load(o Options) (model.Position, error) {
 	var log aof.Files // that the data comes from
 	o.Aside.Open(o.AOF.OnDisk())
 	o.AOF.SeparateFromDump()
-	if o.Config.AppendOnly.Get() {
+	if o.FromLog {
 		o.Durability.CheckSyncMark()
 		err = o.AOF.Open()
 		at, quiet, log = o.AOF.LoadedPosition(), o.AOF.LoadedQuiet(), o.AOF.OnDisk()
@@ -108,7 +110,7 @@ func (o *Options) replicaWithoutPosition(keys int) changelog.PositionState {
 	switch {
 	case !o.Config.ClusterEnabled.Get() || keys == 0:
 		return changelog.Unsynced // it may never have been synchronized
-	case o.Config.AppendOnly.Get():
+	case o.FromLog:
 		// An older release or Redis wrote the files. They hold a complete state, since a full sync
 		// replaces them only when all data has arrived.
 		return changelog.Unknown
