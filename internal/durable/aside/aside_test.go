@@ -36,7 +36,7 @@ func newNode(t *testing.T, saved, keys int) *node {
 	n.Saver = persist.New(persist.Options{Data: n.Dataset, Config: n.Conf, Log: n.Log, FS: f, Guard: n.k})
 	n.Set("stop-writes-on-bgsave-error", "no")
 	n.Serve()
-	n.k.Open(aof.Files{})
+	n.k.Open(aof.Files{}, false)
 	n.k.Loaded(aof.Files{})
 	n.Changes.StartBacklog(1 << 16)
 	n.Changes.UpdateEngine()
@@ -267,7 +267,7 @@ func TestRestartedNodeKnowsWhetherItsFilesAreItsOwn(t *testing.T) {
 	var log aof.Files
 	restart := func(n *node) {
 		n.k = New(n.k.o)
-		n.k.Open(log)
+		n.k.Open(log, n.Conf.AppendOnly.Get())
 		n.k.Loaded(log)
 	}
 	write := func(n *node, path, text string) {

@@ -99,8 +99,8 @@ func (k *Keeper) logStamps(log aof.Files) (manifest *stamp, parts []*stamp) {
 }
 
 // Open finds the copies and the stamps of earlier processes. Call it before the data is loaded, with
-// the append-only file that is on disk.
-func (k *Keeper) Open(log aof.Files) {
+// the append-only file that is on disk. fromLog says whether the data will be read from that file.
+func (k *Keeper) Open(log aof.Files, fromLog bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for s, at := range map[*shelf]place{&k.rdb: k.rdbPlace(k.rdbPath()), &k.aof: k.aofPlace(log)} {
@@ -111,12 +111,12 @@ func (k *Keeper) Open(log aof.Files) {
 	if text, err := disk.ReadFile(k.o.FS, k.stampPath()); err != nil || json.Unmarshal(text, &k.own) != nil {
 		k.own = ownFiles{unknown: true}
 	}
-	k.oldLog = len(log.Names) > 0 && !k.o.Config.AppendOnly.Get()
+	k.oldLog = len(log.Names) > 0 && !fromLog
 	if k.own.Manifest == nil && !k.own.Complete {
 		return
 	}
 	switch manifest, parts := k.logStamps(log); {
-	case !k.o.Config.AppendOnly.Get() || manifest == nil:
+	case !fromLog || manifest == nil:
 		k.complete.Store(k.own.Complete && k.own.Manifest == nil && k.stampOf(k.rdbPath()).sameContent(k.own.RDB))
 	case k.own.Manifest == nil:
 	case manifest.replaces(k.own.Manifest) || k.own.Log != nil && !slices.EqualFunc(parts, k.own.Log, (*stamp).sameContent):

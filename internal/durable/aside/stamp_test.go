@@ -17,17 +17,14 @@ func TestStampOfRelease040(t *testing.T) {
 	for content, restored := range map[string]bool{manifest: false, manifest + "file appendonly.aof.2.incr.aof seq 2 type i\n": true} {
 		dir := t.TempDir()
 		t.Chdir(dir)
-		cfg := config.New() // it takes the working directory
-		if err := cfg.Set([]string{"appendonly", "yes"}, true); err != nil {
-			t.Fatal(err)
-		}
+		cfg := config.New() // it takes the working directory, and has appendonly off, as after an early CONFIG SET
 		for name, text := range map[string]string{"dump.rdb.stamp": stamp, "base": "", "manifest": content} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
 		k := New(Options{Config: cfg, FS: disk.OS{}})
-		if k.Open(aof.Files{Dir: dir, Names: []string{"base", "manifest"}}); k.Restored() != restored || k.Complete() {
+		if k.Open(aof.Files{Dir: dir, Names: []string{"base", "manifest"}}, true); k.Restored() != restored || k.Complete() {
 			t.Errorf("with the manifest %q: restored = %v, complete = %v", content, k.Restored(), k.Complete())
 		}
 	}

@@ -51,7 +51,7 @@ func Load(o Options) (model.Position, error) {
 	var gone changelog.Deletions
 	var err error
 	var log aof.Files // that the data comes from
-	o.Aside.Open(o.AOF.OnDisk())
+	o.Aside.Open(o.AOF.OnDisk(), o.FromLog)
 	o.AOF.SeparateFromDump()
 	if o.FromLog {
 		o.Durability.CheckSyncMark()
