@@ -19,6 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/testkit/testseed"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/restorer"
@@ -59,7 +60,7 @@ func documents(n, size int) (commands []string) {
 func TestAnyLayoutRestores(t *testing.T) {
 	t.Parallel()
 	seed, rounds := testseed.Get(t), 30
-	if testing.Short() {
+	if testlimit.Short() {
 		rounds = 3
 	}
 	for round := range rounds {
