@@ -30,7 +30,7 @@ func (s *Server) newCatalog() error {
 	s.legacy.Catalog, s.cmdEnv.Definitions = s.catalog, s.catalogCommands()
 	s.ack.AwaitShared = func() { s.catalog.Flush(s.ctx) }
 	s.unsharded = unshard.New(unshard.Options{Engine: s.engine, Clock: s.env.Clock, Log: s.Log.With(journal.Kind("cluster")), Catalog: s.catalog,
-		View: s.bus.View, Announce: s.bus.Reconfigure, Moving: func() bool { return s.mover.Busy() != "" }})
+		View: s.bus.View, Announce: func() { s.bus.Reconfigure() }, Moving: func() bool { return s.mover.Busy() != "" }})
 	return nil
 }
 

@@ -418,18 +418,20 @@ func (b *Bus) Close() {
 	b.lock.Unlock()
 }
 
-// Reconfigure applies changed directives. The caller may hold locks. Before Start it
-// returns at once, and Start applies them.
-func (b *Bus) Reconfigure() {
+// Reconfigure applies changed directives, and reports whether nodes.conf has what follows from them.
+// The caller may hold locks. It does not wait before Start, or while the driver is stuck saving a claim.
+// The directives are then applied as soon as the driver runs.
+func (b *Bus) Reconfigure() (saved bool) {
 	configure := func(m *protocol.Machine, now model.Times) {
 		m.Configure(now, b.settings())
 		b.checkSecrets()
 	}
-	if b.running.Load() {
-		b.call(untilSaved, configure)
-	} else {
-		go b.call(untilSaved, configure)
+	running := b.running.Load()
+	if running && b.callForClient(untilSaved, configure) == nil {
+		return b.Saved()
 	}
+	go b.call(untilSaved, configure)
+	return !running && b.Saved()
 }
 
 // View returns the cluster as the engine routes by it now. The engine uses the same

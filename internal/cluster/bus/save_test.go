@@ -1,9 +1,11 @@
 package bus
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -15,12 +17,15 @@ import (
 
 // fullDisk starts a node with slots whose file system is then full, and the forged
 // nodes that it knows: another primary and the replica of it that asks for votes.
-func fullDisk(t *testing.T) (n *node, g *disktest.FS, b, r *fakepeer.Peer) {
+func fullDisk(t *testing.T, edits ...func(*model.Settings)) (n *node, g *disktest.FS, b, r *fakepeer.Peer) {
 	g = disktest.New()
 	n = newNodeWith(t, func(o *Options) {
 		g.Mkdir(filepath.Dir(o.Path))
 		o.FS = g
 		tuned(o, func(s *model.Settings) { s.NodeTimeout = 15000 })
+		for _, edit := range edits {
+			tuned(o, edit)
+		}
 	})
 	n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")
 	b = fakepeer.Primary(t, "b", 2, quarter(1))
@@ -134,4 +139,42 @@ func TestFullDiskAnswersClaims(t *testing.T) {
 		return ""
 	})
 	n.is("CLUSTER ADDSLOTS 16000", "+OK\r\n")
+}
+
+// CONFIG SET and a shutdown call Reconfigure, and must not wait for a disk that stays broken.
+func TestFullDiskPostponesNewSettings(t *testing.T) {
+	var timeout atomic.Int64
+	timeout.Store(15000)
+	n, g, _, _ := fullDisk(t, func(s *model.Settings) { s.NodeTimeout = model.Millis(timeout.Load()) })
+	defer g.Fail(nil)
+	if _, err := n.Admin(model.BumpEpoch{}); !errors.Is(err, ErrPostponed) {
+		t.Fatalf("BUMPEPOCH answered %v", err)
+	}
+	for range cap(n.events) - len(n.events) { // as the links do while the driver takes nothing
+		select {
+		case n.events <- event{in: model.Wake{}}:
+		default:
+		}
+	}
+	timeout.Store(20000)
+	saved := make(chan bool, 1)
+	go func() { saved <- n.Reconfigure() }()
+	until(t, "the end of Reconfigure", func() string {
+		if len(saved) == 0 {
+			return "it waits"
+		}
+		return ""
+	})
+	if <-saved {
+		t.Error("the settings were reported as saved")
+	}
+	g.Fail(nil)
+	until(t, "the new setting", func() (wrong string) {
+		n.call(untilRun, func(m *protocol.Machine, _ model.Times) {
+			if m.Settings().NodeTimeout != 20000 {
+				wrong = "the node timeout is the old one"
+			}
+		})
+		return wrong
+	})
 }

@@ -98,8 +98,7 @@ func (t *Tracker) Close() { t.mark.Close() }
 // could be told so. The caller holds mu.
 func (t *Tracker) stopAwaitingDisk() bool {
 	if t.complete.Swap(false) {
-		t.bus.Reconfigure()
-		if t.o.Config.ClusterSafeWrites.Get() && !t.bus.Saved() {
+		if !t.bus.Reconfigure() && t.o.Config.ClusterSafeWrites.Get() {
 			t.complete.Store(true)
 			t.bus.Reconfigure()
 			return false
@@ -125,7 +124,7 @@ func (t *Tracker) Tick() {
 	case failing && t.o.Ack.RequireDisk.Load() && t.bus.Saved():
 		tell = func() { t.stopAwaitingDisk() } // so that reads can go on
 	case !failing && t.noteFiles():
-		tell = t.bus.Reconfigure
+		tell = func() { t.bus.Reconfigure() }
 	default:
 		t.mu.Unlock()
 		return
@@ -171,8 +170,7 @@ func (t *Tracker) RecordCleanShutdown() {
 		t.offset.Store(offset)
 	}
 	t.complete.Store(true)
-	t.bus.Reconfigure()
-	if t.bus.Saved() { // the exact offset makes the mark needless, and holds for data files of any kind
+	if t.bus.Reconfigure() { // the exact offset makes the mark needless, and holds for data files of any kind
 		t.mark.Remove()
 	}
 }
