@@ -22,6 +22,9 @@ import (
 // maxStrangers bounds their memory where the limit on open files is very high.
 const maxStrangers = 10_000
 
+// HandshakeTime is how long a client has for its TLS handshake, also where it may log in as late as it likes.
+const HandshakeTime = 10 * time.Second
+
 // Options say what there is to share. The functions are called for each new connection.
 type Options struct {
 	Limit   func() int           // the limit on open files

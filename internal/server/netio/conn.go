@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -231,7 +232,7 @@ func (c *Conn) awake(err error) bool {
 }
 
 func (c *Conn) handshake() bool {
-	c.raw.SetDeadline(time.Now().Add(handshakeTime))
+	c.raw.SetDeadline(time.Now().Add(connlimit.HandshakeTime))
 	t := tls.Server(underTLS(c.raw), c.tlsConf)
 	if err := t.HandshakeContext(c.s.ctx); err != nil {
 		c.s.tlsFails.Add(1)

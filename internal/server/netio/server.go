@@ -131,8 +131,7 @@ func DefaultLimits() Limits {
 }
 
 const (
-	defaultQueryLimit = 1 << 30          // client-query-buffer-limit
-	handshakeTime     = 10 * time.Second // for TLS, also without a LoginTimeout
+	defaultQueryLimit = 1 << 30 // client-query-buffer-limit
 	sweepEvery        = time.Second
 )
 

@@ -104,9 +104,11 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn, 
 	}
 	if c.secure {
 		secured := tls.Server(conn, p.TLS())
+		conn.SetDeadline(time.Now().Add(connlimit.HandshakeTime))
 		if secured.Handshake() != nil {
 			return
 		}
+		conn.SetDeadline(time.Time{})
 		if c.loggedIn {
 			ticket.Served()
 		}
