@@ -94,8 +94,8 @@ func (c *conn) hears(want string) {
 func (c *conn) await(commands, want string) {
 	c.t.Helper()
 	for got := ""; !matches(got, want); time.Sleep(2 * time.Millisecond) {
-		if got = c.do(commands); strings.HasSuffix(got, "timeout") || got == "closed" {
-			c.t.Fatalf("%s never gave %q", commands, want)
+		if got = c.do(commands); got == "timeout" || strings.HasSuffix(got, "; timeout") || got == "closed" {
+			c.t.Fatalf("%s never gave %q, and ended with %q", commands, want, got)
 		}
 	}
 }
