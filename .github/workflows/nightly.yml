@@ -36,7 +36,8 @@ jobs:
       - name: Install the peers and the tests' programs
         run: |
           apt-get update -q
-          apt-get install -y -q debootstrap dpkg-dev e2fsprogs iproute2 procps tcl
+          apt-get install -y -q debootstrap dpkg-dev e2fsprogs iproute2 procps tcl prometheus php-cli php-redis ruby-sidekiq \
+            python3-celery python3-channels-redis python3-django-redis python3-limits python3-redis python3-rq
           scripts/peers.sh /opt/peers
       - run: make nightly NIGHTLY="$STEPS"
         env:
