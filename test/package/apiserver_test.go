@@ -67,7 +67,7 @@ users: [{name: test, user: {token: %q}}], contexts: [{name: test, context: {clus
 		return err
 	})
 	daemon(t, dir, "kube-controller-manager", "--kubeconfig", c.kubeconfig, "--leader-elect=false", "--secure-port", "0",
-		"--controllers", "statefulset,deployment,replicaset,job,garbagecollector,endpoint")
+		"--controllers", "statefulset,deployment,replicaset,job,garbagecollector,endpoint,disruption")
 	return c
 }
 
