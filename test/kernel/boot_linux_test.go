@@ -3,6 +3,7 @@ package kernel
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
@@ -49,6 +50,7 @@ func must(err error) {
 
 // prepareGuest mounts the file systems and starts the loopback interface.
 func prepareGuest() {
+	rand.Text() // waits until the kernel has gathered entropy, which can take longer than a server has for its start
 	for _, m := range [][3]string{{"proc", "/proc", "proc"}, {"sys", "/sys", "sysfs"}, {"dev", "/dev", "devtmpfs"}, {"cgroup", cgroups, "cgroup2"}, {"/dev/nvme0n1", "/tmp", "ext4"}} {
 		must(os.MkdirAll(m[1], 0o755))
 		err := syscall.Mount(m[0], m[1], m[2], 0, "")
