@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
@@ -38,7 +39,10 @@ type Options struct {
 }
 
 // Shards implements command.Shards. It is safe for concurrent use.
-type Shards struct{ o Options }
+type Shards struct {
+	o      Options
+	silent atomic.Pointer[model.NodeID] // the last node that has not answered, until it does
+}
 
 // New returns the Shards of a node.
 func New(o Options) *Shards { return &Shards{o: o} }
@@ -56,14 +60,14 @@ const (
 func (s *Shards) Search(c *command.Ctx, argv [][]byte) ([]command.Found, string) {
 	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: argv, caller: peers.CallerOf(c)}
 	left := new(model.SlotSet)
-	for i := range left {
-		left[i] = 0xff
+	if pin := c.DB.Pin(); pin >= 0 {
+		left.Add(pin)
+	} else {
+		for i := range left {
+			left[i] = 0xff
+		}
 	}
 	if c.Global { // a transaction or a script, which cannot wait for other nodes
-		if pin := c.DB.Pin(); pin >= 0 {
-			*left = model.SlotSet{}
-			left.Add(pin)
-		}
 		q.slots, q.readOnly = left, true
 		a, errText := s.answer(c, &q)
 		if errText == "" && (*a.served != *left || len(a.shared) > 0) {
@@ -169,7 +173,8 @@ func (p plan) add(n *model.NodeView, slot int) {
 	p[n].Add(slot)
 }
 
-// askAll asks the nodes at the same time, and returns the union of their answers.
+// askAll asks the nodes at the same time, and returns the union of their answers. A node that was silent is asked
+// first, so that searches which are repeated during an outage cost the other shards nothing.
 func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all answer, errText string) {
 	ctx, cancel := context.WithTimeout(s.o.Context, s.o.Config.NodeTimeout())
 	defer cancel()
@@ -177,11 +182,19 @@ func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all 
 		answer
 		errText string
 	}
-	nodes := slices.Collect(maps.Keys(p))
+	all = answer{served: new(model.SlotSet), shared: map[int]model.NodeID{}}
+	nodes, silent := slices.Collect(maps.Keys(p)), s.silent.Load()
+	if i := slices.IndexFunc(nodes, func(n *model.NodeView) bool { return silent != nil && n.ID == *silent }); i >= 0 {
+		q.slots = p[nodes[i]]
+		if all, errText = s.ask(ctx, nodes[i], &q); errText != "" {
+			return all, errText
+		}
+		s.silent.CompareAndSwap(silent, nil)
+		nodes = slices.Delete(nodes, i, i+1)
+	}
 	if i := slices.Index(nodes, v.Myself()); i > 0 { // c belongs to this goroutine
 		nodes[0], nodes[i] = nodes[i], nodes[0]
 	}
-	all = answer{served: new(model.SlotSet), shared: map[int]model.NodeID{}}
 	for _, r := range peers.Each(nodes, func(n *model.NodeView) (r result) {
 		q := q
 		if q.slots = p[n]; n == v.Myself() {
@@ -217,5 +230,6 @@ func (s *Shards) ask(ctx context.Context, n *model.NodeView, q *question) (a ans
 	case errors.As(err, &refusal) && refusal.Code() == "ERR":
 		return a, fmt.Sprintf("ERR The command needs all shards, but %s has refused it: %v", s.o.Peers.Name(n), err)
 	}
+	s.silent.Store(new(n.ID))
 	return a, fmt.Sprintf("CLUSTERDOWN The command needs all shards, but %s has not answered: %v", s.o.Peers.Name(n), err)
 }

@@ -171,7 +171,11 @@ func (c *Client) settle(calls []*call) {
 			}
 			c.noteSilence(head)
 			if hops = 0; !c.pause() {
-				head.fail(fmt.Sprintf("CLUSTERDOWN The command was not run, because slot %d was not served within proxy-timeout: %s", head.slot, head.why()))
+				missing := fmt.Sprint("slot ", head.slot)
+				if head.spec.Search != nil { // its own slot only says where it is sent
+					missing = "a slot"
+				}
+				head.fail(fmt.Sprintf("CLUSTERDOWN The command was not run, because %s was not served within proxy-timeout: %s", missing, head.why()))
 				return
 			}
 			v = c.p.o.View()

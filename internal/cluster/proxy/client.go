@@ -258,6 +258,8 @@ func (c *Client) execute(r request) reply {
 		return p.run(c, r)
 	}
 	switch slot := c.slotOf(r); {
+	case p.fansOut:
+		return c.atHomeAlone(r)
 	case slot == noSlot:
 		return c.atHome(r)
 	case slot != manySlot:

@@ -140,7 +140,7 @@ func (c *Client) sitOutPause() bool {
 
 // findCursor runs a command where its search cursor is. That may have been opened through another node.
 func (c *Client) findCursor(r request) reply {
-	home := c.atHome(r)
+	home := c.atHomeAlone(r)
 	if home == nil || !home.failed() {
 		return home
 	}

@@ -139,7 +139,8 @@ func (c *Client) plainSlot(b engine.Batch, i int) int {
 	if slot, ok := b.OnlyKey(i); ok && c.pin == noSlot {
 		return slot
 	}
-	if !spec.ArityOK(len(argv)) {
+	// A query gets a slot only in an unsharded database, and asks no other shard there.
+	if !spec.ArityOK(len(argv)) || c.p.policies[spec.ID].fansOut && spec.Search == nil {
 		return noSlot
 	}
 	return c.slotOf(request{spec, argv})

@@ -14,6 +14,7 @@ type policy struct {
 	inline    string // the command that takes the script itself, not its hash
 	wide      bool   // it is about all shards, so a transaction cannot have it if there are several
 	onDB      bool   // even without keys, it runs where an unsharded database is
+	fansOut   bool   // the node that runs it may wait for other shards, so it gets a link to itself
 	anyNode   bool   // replicas answer it too
 	listens   bool   // it changes subscriptions
 	resets    bool
@@ -101,6 +102,7 @@ func newPolicies(t *command.Table) []policy {
 		p.listens = p.resets || has(command.RepliesByPush)
 		p.local = p.local || p.listens || rule == command.AtOwner && spec.Group == command.Connection
 		p.onDB = p.onDB || spec.Program != nil || spec.Search != nil || has(command.OnDatabase)
+		p.fansOut = (spec.Search != nil || has(command.OnDatabase)) && !spec.NamesKeys()
 		switch {
 		case p.step == queues && has(command.NotQueued):
 			p.step = bypasses

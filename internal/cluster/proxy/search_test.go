@@ -30,7 +30,7 @@ func TestQueriesWaitForAMissingShard(t *testing.T) {
 		other.Kill()
 		admin := dial(t, here.Addr())
 		admin.want("CONFIG SET proxy-timeout 20", "OK")
-		c.want(query, "CLUSTERDOWN ... within proxy-timeout: The command needs all shards...")
+		c.want(query, "CLUSTERDOWN ... a slot was not served within proxy-timeout: The command needs all shards...")
 		admin.want("CONFIG SET proxy-timeout 600000", "OK")
 		c = dial(t, here.ProxyAddr())
 		c.send(query + "; DEL b {b}s")
@@ -38,4 +38,49 @@ func TestQueriesWaitForAMissingShard(t *testing.T) {
 		c.hears(want)
 		c.hears("2")
 	}
+}
+
+func TestRepeatedQueriesSpareTheHealthyShards(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-require-full-coverage": "no"})
+	c, healthy := dial(t, cluster.Owner("b").Addr()), dial(t, cluster.Owner("c").Addr())
+	cluster.Owner("a").Kill()
+	for range 5 {
+		c.want("TS.QUERYINDEX l=v", "CLUSTERDOWN The command needs all shards...")
+	}
+	healthy.want("INFO commandstats", "...searchshard:calls=1,...")
+}
+
+func TestCommandThatWaitsForAShardHoldsUpNoOtherClient(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ db, command, want string }{
+		{"0", "TS.QUERYINDEX l=v", "[]"},
+		{"0", "FT.CREATE i SCHEMA n NUMERIC", "OK"},
+		{"1", "FT.CREATE i SCHEMA n NUMERIC", "OK"},
+	} {
+		cluster := skeintest.Cluster(t, 2, 1, skeintest.Settings{"cluster-node-timeout": "600000", "proxy-timeout": "600000"})
+		home, other := cluster.Owner("b"), cluster.Owner("a")
+		cluster.Unshard(1) // on the first shard, which is home
+		entry := home.Replicas()[0].ProxyAddr()
+		c := dial(t, entry)
+		c.want("SELECT "+tt.db, "OK")
+		other.Pause()
+		c.send(tt.command)
+		for range 64 { // some of them share a lane with c
+			dial(t, entry).want("SELECT "+tt.db+"; SET b 1", "OK; OK")
+		}
+		other.Resume()
+		c.hears(tt.want)
+	}
+}
+
+func TestQueryOfUnshardedDatabaseNeedsNoOtherShard(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-require-full-coverage": "no"})
+	home := cluster.Owner("b")
+	cluster.Unshard(1) // on the first shard, which is home
+	c := dial(t, home.ProxyAddr())
+	c.want("SELECT 1; FT.CREATE i SCHEMA n NUMERIC; HSET a n 1; TS.ADD s 1 1 LABELS l v", "OK; OK; 1; 1")
+	cluster.Owner("a").Kill()
+	c.want("FT.SEARCH i *; TS.QUERYINDEX l=v", "[1 a [n 1]]; [s]")
 }
