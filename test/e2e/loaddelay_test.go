@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/skeindb/skein/test/proc"
 )
@@ -95,4 +98,51 @@ func TestKeySaveDelay(t *testing.T) {
 	})
 	n.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
 	proc.WaitForSync(t, n, r)
+}
+
+// A node takes PUBLISH and SUBSCRIBE while it loads, although it has not heard from any other node yet.
+func TestMessagesOfALoadingNodeArrive(t *testing.T) {
+	t.Parallel()
+	nodes := proc.StartCluster(t, 3, 0, "--proxy-port", proc.OwnProxyPort, "--cluster-node-timeout", "600000").Nodes
+	loading := nodes[0]
+	for i := range 1000 {
+		loading.Must("SET", fmt.Sprint("{b}", i), i)
+	}
+	loading.Must("SAVE")
+	connect := func(addr string) *redis.Client {
+		c := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: proc.Patience})
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	var subscribers []*redis.PubSub
+	subscribe := func(n *proc.Node) {
+		s := connect(n.ProxyAddr()).Subscribe(t.Context(), "news")
+		if _, err := s.ReceiveTimeout(t.Context(), proc.Patience); err != nil {
+			t.Fatal(err)
+		}
+		subscribers = append(subscribers, s)
+	}
+	subscribe(nodes[1])
+	loading.Stop()
+	loading.Args = append(loading.Args, "--key-load-delay", "1000000")
+	loading.Launch()
+	defer loading.Kill()
+	proc.Wait(t, proc.Patience, "the node to load", func() string {
+		if _, err := loading.Do("DBSIZE"); !redis.HasErrorPrefix(err, "LOADING") {
+			return fmt.Sprint(err)
+		}
+		return ""
+	})
+	subscribe(loading)
+	for _, addr := range []string{loading.ProxyAddr(), loading.Addr(), nodes[2].ProxyAddr()} {
+		if err := connect(addr).Publish(t.Context(), "news", addr).Err(); err != nil {
+			t.Fatal(err)
+		}
+		for i, s := range subscribers {
+			got, err := s.ReceiveTimeout(t.Context(), proc.Patience)
+			if m, ok := got.(*redis.Message); !ok || m.Payload != addr {
+				t.Fatalf("subscriber %d got %v, %v; want the message from %s", i, got, err, addr)
+			}
+		}
+	}
 }

@@ -31,6 +31,7 @@ type Options struct {
 	Broker      *pubsub.Broker
 	Log         *slog.Logger
 	View        func() *model.View
+	BusRunning  func() bool // false while the node loads its data, when the view cannot tell which nodes have a Courier
 	NodeTimeout func() time.Duration
 	Ask         func(ctx context.Context, to model.NodeID, args ...string) (resp.Reply, error)
 }

@@ -130,7 +130,7 @@ func (c *Courier) deliver(p *peer, args []string, limit time.Duration, retry boo
 	defer cancel()
 	for err := errSilent; ; time.Sleep(retryPause) {
 		n := c.o.View().Node(p.id)
-		if n != nil && n.Catalog {
+		if n != nil && (n.Catalog || !c.o.BusRunning()) {
 			reply, failure := c.o.Ask(ctx, p.id, args...)
 			if err = failure; err == nil {
 				return parseHeader(reply.Str)
