@@ -46,7 +46,8 @@ var operations = []operation{
 	{"HGETALL of 10", 16, 50, 500, "HGETALL hash10"},
 	{"LPUSH", 16, 50, 1000, "LPUSH list V"},
 	{"LRANGE of 100", 16, 50, 250, "LRANGE list100 0 99"},
-	{"SADD", 16, 50, 1000, "SADD set member:R"},
+	{"SADD, existing member", 16, 50, 1000, "SADD set member:R"},
+	{"SADD, new member", 16, 50, 1000, "SADD growing __rand_int__:R"},
 	{"SINTER, 2 of 100", 16, 50, 100, "SINTER ints1 ints2"},
 	{"ZADD", 16, 50, 1000, "ZADD zset R member:R"},
 	{"ZRANGE of 10", 16, 50, 1000, "ZRANGE zset 1000 1009"},
@@ -64,6 +65,7 @@ var operations = []operation{
 	{"script: ten HSET", 16, 50, 250, "@hashes"},
 	{"script: 100 strings joined", 16, 50, 250, "@join"},
 	{"script: 1000 remainders", 16, 50, 250, "@sum"},
+	{"SCRIPT LOAD, new script", 16, 50, 50, "SCRIPT LOAD return{__rand_int__,__rand_int__}"},
 }
 
 var scripts = map[string]string{
@@ -164,7 +166,7 @@ func (op operation) label() string {
 }
 
 // publishedOperations selects the rows for the page of results.
-const publishedOperations = `^PING$|^[GS]ET(| of 100 kB)(|, unpipelined)$|^(MGET|INCR|HSET|LPUSH|LRANGE|SADD|ZADD|PFADD|XADD|PUBLISH)|limiter|remainders`
+const publishedOperations = `^PING$|^[GS]ET(| of 100 kB)(|, unpipelined)$|^(MGET|INCR|HSET|LPUSH|LRANGE|SADD|ZADD|PFADD|XADD|PUBLISH|SCRIPT)|limiter|remainders`
 
 // cpu measures the time that each server's process runs, so the speed of the client does not matter.
 func cpu(r *rig.Rig) {
@@ -193,7 +195,8 @@ func cpu(r *rig.Rig) {
 		servers[i].fill(r)
 	})
 	run := func(s filled, op operation) float64 { return s.run(op, max(*requests*op.share/1000, 1)) }
-	rig.Caption("%v keys with values of %v bytes, 50 connections and pipelines of 16; median of %v rounds.", *keys, *size, *rounds)
+	rig.Caption("50 connections and pipelines of 16; median of %v rounds. `GET`, `SET` and `MGET` choose among %v keys with values of %v bytes, "+
+		"and most other commands among %v keys or members.", *rounds, *keys, *size, *members)
 	r.Comparison("µs per command", "Kernel's share of Skein's time")
 	skein := servers[0]
 	for _, op := range ops {

@@ -39,7 +39,8 @@ func jobs(r *rig.Rig) {
 		{name: "BullMQ", program: []string{"node", "test/apps/node/bullmq-jobs.js"}},
 		{name: "asynq", program: []string{rig.Must(os.Executable()) + "-asynq"}},
 	}
-	rig.Caption("Ten producers add %v jobs one by one, while ten workers complete them; median of %v rounds.", *count, *rounds)
+	rig.Caption("Ten producers add %v jobs one by one, while ten workers complete them; median of %v rounds. "+
+		"With BullMQ, the producers share one connection, and so do the workers.", *count, *rounds)
 	r.Comparison("µs per job")
 	for i := range libraries {
 		l := &libraries[i]

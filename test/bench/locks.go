@@ -57,7 +57,7 @@ func underLogLock(profile string) (percent float64) {
 func logLock(r *rig.Rig) {
 	requests := r.Flags.Int("requests", 6_000_000, "requests of the pipelined row; the other has a tenth")
 	r.Parse("--requests=300000")
-	rig.Caption("Shares of the CPU profile of a primary with an append-only file and a replica, while 50 connections set 1,000,000 keys to values of 64 bytes.")
+	rig.Caption("Shares of one CPU profile of a primary on one core, with an append-only file and a replica, while 50 connections set 1,000,000 keys to values of 64 bytes.")
 	rig.Header("", "% under the change log's lock", "Cores that saturate it", "% writing the file")
 	primaryCores := r.ServerCores
 	for _, row := range []struct{ pipeline, requests int }{{1, *requests / 10}, {16, *requests}} {

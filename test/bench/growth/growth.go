@@ -106,8 +106,10 @@ func compare(at [2][2]server, pick *regexp.Regexp, rounds int, allowed float64) 
 						s = at[i][1]
 					}
 					d, err := measure(s, &f, n)
-					if err != nil {
-						lacks = fmt.Sprintf("%s: %v", []string{"skein", "peer"}[i], err)
+					if err != nil && i == 0 {
+						return marks, fmt.Errorf("%s of size %d: %w", f.name, n, err)
+					} else if err != nil {
+						lacks = fmt.Sprint("peer: ", err)
 						break
 					}
 					if r == 0 || d < t[i][step] {
