@@ -51,10 +51,15 @@ func (b *backup) overTLS(args ...string) []string {
 
 var restorable = regexp.MustCompile(`restorable from \S+ to (\S+)`)
 
+func (b *backup) list() string {
+	out, _ := proc.Run(b.d.t, patience, "", proc.Binary(b.d.t), "backup", "list", b.dir)
+	return out
+}
+
 // await waits until a time after t can be restored.
 func (b *backup) await(t time.Time) {
 	proc.Wait(b.d.t, patience, "the backup to catch up", func() string {
-		out, _ := proc.Run(b.d.t, patience, "", proc.Binary(b.d.t), "backup", "list", b.dir)
+		out := b.list()
 		for _, match := range restorable.FindAllStringSubmatch(out, -1) {
 			if to, _ := time.Parse(time.RFC3339Nano, match[1]); to.After(t) {
 				return ""
@@ -65,8 +70,8 @@ func (b *backup) await(t time.Time) {
 	})
 }
 
-// check restores the backup after the clients have stopped, and checks the invariants there.
-func (b *backup) check() {
+// check restores the backup after the clients have stopped, and checks the invariants there. It returns the restored server.
+func (b *backup) check() *proc.Node {
 	d := b.d
 	b.await(time.Now())
 	b.await(time.Now()) // a poll that has ended after the last write may have begun before it
@@ -76,4 +81,5 @@ func (b *backup) check() {
 		d.t.Fatalf("restore: %v\n%s", err, out)
 	}
 	checkCopy(d, "the backup", []*proc.Node{n}, func(string) int { return 0 })
+	return n
 }

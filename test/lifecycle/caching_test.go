@@ -11,9 +11,9 @@ import (
 )
 
 // caching keeps keys of all shards in a client-side cache, and changes them over other connections. Invariant: after
-// a change, the key is invalidated, the cache is flushed, or the caching connection is closed.
+// a change, the key is invalidated, the cache is flushed, or the caching connection is closed, which the event must explain.
 type caching struct {
-	tag         string
+	tag, node   string
 	turn, loads int
 	conn        *wire.Conn
 	cached      map[string]bool
@@ -34,7 +34,11 @@ func (w *caching) step(c *client) (err error) {
 		defer w.disconnect()
 		return fmt.Errorf("%s has changed, but is still cached", key)
 	}
-	if err != nil || w.load(c, key) != nil {
+	if err == nil {
+		err = w.load(c, key)
+	}
+	if err != nil {
+		c.judge(w.node, connectionFailure(err))
 		w.disconnect()
 	}
 	return nil
@@ -44,11 +48,11 @@ func (w *caching) step(c *client) (err error) {
 func (w *caching) load(c *client, key string) (err error) {
 	commands := []command{{"GET", key}}
 	if w.conn == nil {
-		addr := c.traffic.entry()
-		if w.conn, err = c.connect(addr); err != nil {
+		w.node = c.traffic.entry()
+		if w.conn, err = c.connect(w.node); err != nil {
 			return err
 		}
-		delete(c.conns, addr)
+		delete(c.conns, w.node)
 		c.conns["caching"] = w.conn // which closes it at the end
 		commands = append([]command{{"HELLO", "3"}, {"CLIENT", "TRACKING", "ON"}}, commands...)
 	}

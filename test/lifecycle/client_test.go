@@ -18,6 +18,14 @@ import (
 // disconnected is the test's own error code for a connection that failed.
 const disconnected = "DISCONNECTED"
 
+// connectionFailure returns the text for an error of a connection. No event excuses one that hangs.
+func connectionFailure(err error) string {
+	if wire.TimedOut(err) {
+		return "TIMEOUT " + err.Error()
+	}
+	return disconnected + " " + err.Error()
+}
+
 type command []string
 
 // A result is a reply, and what follows from it.
@@ -67,9 +75,7 @@ func (c *client) do(key string, commands ...command) result {
 	}
 	if r.failure != "" {
 		delete(c.owners, slot)
-		if !c.traffic.countError(r.node, r.failure) {
-			c.app.fail(fmt.Errorf("%s gave an error that the event does not explain: %s", r.node, r.failure))
-		}
+		c.judge(r.node, r.failure)
 		return r
 	}
 	c.served.Add(1)
@@ -81,12 +87,19 @@ func (c *client) do(key string, commands ...command) result {
 	return r
 }
 
+// judge counts an error, and fails the workload if it is not expected.
+func (c *client) judge(node, failure string) {
+	if !c.traffic.countError(node, failure) {
+		c.app.fail(fmt.Errorf("%s gave an error that the event does not explain: %s", node, failure))
+	}
+}
+
 // exchange sends a pipeline to one node.
 func (c *client) exchange(addr string, commands []command) result {
 	r := result{node: addr, outcome: refused, sent: time.Now()}
 	conn, err := c.connect(addr)
 	if err != nil {
-		r.failure = disconnected + " " + err.Error()
+		r.failure = connectionFailure(err)
 		return r
 	}
 	var request []byte
@@ -110,7 +123,7 @@ func (c *client) exchange(addr string, commands []command) result {
 	case err != nil:
 		conn.Close()
 		delete(c.conns, addr)
-		r.outcome, r.failure = uncertain, disconnected+" "+err.Error()
+		r.outcome, r.failure = uncertain, connectionFailure(err)
 		if c.traffic.graceful {
 			r.outcome = refused
 		}

@@ -24,8 +24,8 @@ var episodes = []episode{
 	{name: "Move of slots", run: thereAndBack(func(d *deployment, from, to *proc.Node) {
 		d.manage("move", from.Addr(), "--from", from.Addr(), "--to", to.Addr(), fmt.Sprint(homeSlot, "-", lastHomeSlot()))
 	})},
-	{name: "Move of a queue's database", run: moveQueues},
 	{name: "Adding and removing a shard", run: scaleOutAndIn},
+	{name: "Move of a queue's database", run: moveQueues}, // which brings the queues back to the home shard
 	{name: "Snapshot and AOF rewrite", run: snapshot},
 	{name: "Rotation of the cluster's secret", run: func(d *deployment) {
 		replaceSecret(d, "old", "new")

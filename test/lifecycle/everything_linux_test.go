@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/skeindb/skein/test/proc"
+	"github.com/skeindb/skein/test/workload"
 )
 
 var onlyEpisodes = flag.String("episodes", "", "TestEverything runs only the events whose names match this regular expression")
@@ -72,21 +73,69 @@ func TestEverything(t *testing.T) {
 
 	defer m.report()
 	began := time.Now()
-	for m.pass(true); time.Since(began) < *soakTime/2; {
+	m.pass(true)
+	early := m.levels()
+	for time.Since(began) < *soakTime/2 {
 		m.pass(true)
 	}
 	m.pass(false)
 	before := m.levels()
+	for _, name := range []string{goroutines, descriptors} { // the memory of a restarted node has yet to reach its level
+		before[name] = min(before[name], early[name])
+	}
 	for m.pass(false); time.Since(began) < *soakTime; {
 		m.pass(false)
 	}
 	m.awaitLevels(before)
 	stopCache()
+	m.stopQueues()
+	m.checkReplicas()
+	t.Log(backup.list())
+	m.checkRestored(backup)
+}
+
+// stopQueues ends the queues' programs when all jobs have run to their end.
+func (m *marathon) stopQueues() {
 	for _, q := range m.queues {
 		q.drain()
 	}
-	m.checkReplicas()
-	backup.check()
+	proc.Wait(m.t, redeliveryTime, "the last jobs to end", func() string {
+		contents := m.contents()
+		for _, key := range []string{"1 bull:steady:active", "2 asynq:{default}:active"} {
+			if contents[key] != "" {
+				return key + " is not empty"
+			}
+		}
+		return ""
+	})
+	for _, q := range m.queues {
+		q.kill()
+	}
+}
+
+func (m *marathon) contents() workload.Contents {
+	all := workload.Contents{}
+	for _, p := range m.primaries() {
+		maps.Copy(all, workload.ReadContents(m.t, p, 3))
+	}
+	return all
+}
+
+// checkRestored compares all keys of the backup with those of the cluster, and the cache's index with its keys in both.
+func (m *marathon) checkRestored(b *backup) {
+	for _, n := range m.nodes {
+		n.Must("CONFIG", "SET", "maxmemory", 0) // long replies would evict keys
+	}
+	restored := b.check()
+	proc.Wait(m.t, patience, "the backup to equal the cluster", func() string { // keys still expire
+		pages := int64(len(restored.Must("KEYS", pagePrefix+"*").([]any)))
+		for _, n := range []*proc.Node{restored, m.home()} {
+			if found := n.Must("FT.SEARCH", "pages", "@size:[0 +inf]", "LIMIT", 0, 0, "TIMEOUT", 0).([]any)[0]; found != pages {
+				return fmt.Sprintf("%s finds %v of %d pages", n, found, pages)
+			}
+		}
+		return workload.ReadContents(m.t, restored, 3).Diff(m.contents())
+	})
 }
 
 func (m *marathon) unshardQueues(flags ...string) {
@@ -151,6 +200,9 @@ func (m *marathon) pass(withRestarts bool) {
 // run takes new instances of all workloads through an episode, and checks their data.
 func (m *marathon) run(e episode) {
 	m.t.Logf("%s: %s", time.Now().Format(time.StampMilli), e.name)
+	if dbs := m.home().Info("keyspace"); e.crash && (dbs["db1"] == "" || dbs["db2"] == "") {
+		m.t.Fatal("the crash would miss the queues")
+	}
 	m.deleteWorkloadKeys()
 	tr := m.newTraffic()
 	balance(m.deployment)
@@ -161,16 +213,17 @@ func (m *marathon) run(e episode) {
 	for i, w := range workloads {
 		tr.start(w, tagOf(i))
 	}
-	for _, q := range m.queues {
-		q.crashing.Store(e.crash)
-	}
 	tr.waitProgress(2 * int64(len(m.nodes))) // each client has connected to each node
 	for _, q := range m.queues {
+		q.crashing.Store(e.crash)
 		q.longestPause()
 	}
 	tr.longestWait()
 
 	e.run(m.deployment)
+	for _, q := range m.queues {
+		q.crashing.Store(false)
+	}
 	m.settle()
 	tr.waitProgress(10)
 	tr.stop()
@@ -184,7 +237,6 @@ func (m *marathon) run(e episode) {
 	delete(w.errors, "NOSCRIPT") // a workload calls its script before it loads it
 	for _, q := range m.queues {
 		w.jobs = max(w.jobs, q.longestPause())
-		q.crashing.Store(false)
 	}
 	primaries := m.primaries()
 	checkCopy(m.deployment, "the primaries", primaries, m.shardFinder(primaries))
@@ -199,7 +251,7 @@ func (m *marathon) deleteWorkloadKeys() {
 	}
 }
 
-// checkReplicas compares the replicas with their primaries. The idle workers still write now and then.
+// checkReplicas compares the replicas with their primaries.
 func (m *marathon) checkReplicas() {
 	for _, p := range m.primaries() {
 		for _, r := range m.replicas(p) {
@@ -218,6 +270,8 @@ func (m *marathon) report() {
 	m.t.Log("\n" + table)
 }
 
+const goroutines, descriptors = "goroutines", "connections and files"
+
 // levels returns sums over all nodes, while only the queues and the cache are in use.
 func (m *marathon) levels() map[string]int64 {
 	time.Sleep(10 * time.Second) // idle nodes release buffers and collect garbage
@@ -228,8 +282,8 @@ func (m *marathon) levels() map[string]int64 {
 			m.t.Fatal(err)
 		}
 		sums["private kB"] += n.Anonymous() >> 10
-		sums["goroutines"] += n.InfoInt("memory", "mem_go_goroutines")
-		sums["connections and files"] += int64(len(files))
+		sums[goroutines] += n.InfoInt("memory", "mem_go_goroutines")
+		sums[descriptors] += int64(len(files))
 	}
 	m.t.Log("levels: ", sums)
 	return sums

@@ -26,6 +26,7 @@ type jobQueue struct {
 	name  string
 	t     *testing.T
 	input io.Closer
+	kill  func() error
 
 	counting, crashing atomic.Bool
 
@@ -61,6 +62,7 @@ func startQueue(t *testing.T, name string, argv ...string) *jobQueue {
 	var reading sync.WaitGroup
 	t.Cleanup(reading.Wait)
 	runUntilEnd(t, cmd)
+	q.kill = cmd.Process.Kill
 	reading.Go(func() {
 		for lines := bufio.NewScanner(output); lines.Scan(); {
 			q.note(lines.Text())
@@ -122,11 +124,13 @@ func (q *jobQueue) longestPause() (pause time.Duration) {
 	return pause
 }
 
-// drain stops the producer, and waits until all jobs have run. After a crash, the libraries need up to two
-// minutes to give a job to another worker.
+// After a crash, the libraries need up to two minutes to give a job to another worker.
+const redeliveryTime = 4 * time.Minute
+
+// drain stops the producer, and waits until all jobs have run.
 func (q *jobQueue) drain() {
 	q.input.Close()
-	proc.Wait(q.t, 4*time.Minute, "all jobs of "+q.name+" to run", func() string {
+	proc.Wait(q.t, redeliveryTime, "all jobs of "+q.name+" to run", func() string {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		repeated := 0
@@ -141,7 +145,8 @@ func (q *jobQueue) drain() {
 	})
 }
 
-// startHAProxy balances the proxy ports with the settings of the guide for three machines, and returns its address.
+// startHAProxy balances the proxy ports as in the guide for three machines, and returns its address. It checks only
+// the ordinary port, because the rules of a check cannot name two ports that differ from node to node.
 func startHAProxy(d *deployment) string {
 	addr := fmt.Sprint("127.0.0.1:", testport.Free(d.t))
 	conf := fmt.Sprintf(`listen skein

@@ -64,4 +64,9 @@ func snapshot(d *deployment) {
 	d.retry(primary, "BGSAVE")
 	d.retry(primary, "BGREWRITEAOF")
 	d.wait("the rewrite", func() bool { return !rewriting(primary) })
+	for _, field := range []string{"rdb_last_bgsave_status", "aof_last_bgrewrite_status"} {
+		if got := primary.Info("persistence")[field]; got != "ok" {
+			d.t.Errorf("%s is %q", field, got)
+		}
+	}
 }

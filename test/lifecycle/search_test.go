@@ -35,7 +35,7 @@ func (w *searching) step(c *client) error {
 		}
 	}
 	r := c.do(w.tag, strings.Fields("FT.AGGREGATE found * GROUPBY 0 REDUCE COUNT 0 REDUCE MIN 1 turn TIMEOUT 0"))
-	if r.outcome != acknowledged || c.traffic.outageSince(w.phase) {
+	if r.outcome != acknowledged || c.traffic.outageSince(w.phase) && !c.traffic.lossless {
 		w.known = 0
 		return nil
 	}

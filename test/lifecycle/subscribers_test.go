@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,9 +11,9 @@ import (
 )
 
 // subscribers sends messages and causes keyspace events through changing nodes. Invariant: a subscriber gets each of them
-// once and in order, or is disconnected.
+// once and in order, or is disconnected, which the event must explain.
 type subscribers struct {
-	key         string
+	key, node   string
 	turn, heard int
 	conn        *wire.Conn
 }
@@ -20,9 +21,11 @@ type subscribers struct {
 func newSubscribers(tag string) application { return &subscribers{key: tag + "announced"} }
 
 func (w *subscribers) step(c *client) error {
-	if w.conn == nil && w.subscribe(c) != nil {
-		w.disconnect()
-		return nil
+	if w.conn == nil {
+		if err := w.subscribe(c); err != nil {
+			w.lost(c, err)
+			return nil
+		}
 	}
 	w.turn++
 	text := func(n int) string { return fmt.Sprint(w.turn, ".", n) }
@@ -31,7 +34,9 @@ func (w *subscribers) step(c *client) error {
 		{{"MULTI"}, {"ZINCRBY", w.key, "1", "n"}, {"PUBLISH", w.key, text(2)}, {"EXEC"}, {"PUBLISH", w.key, text(3)}},
 	} {
 		if c.do(w.key, commands...).outcome != acknowledged {
-			w.disconnect() // nobody knows what it should get
+			if err := w.subscribe(c); err != nil { // nobody knows what the old channels should get
+				w.lost(c, err)
+			}
 			return nil
 		}
 	}
@@ -42,13 +47,14 @@ func (w *subscribers) step(c *client) error {
 			w.heard++
 			continue
 		}
-		defer w.disconnect()
 		for err == nil { // later messages may arrive before the disconnection
 			_, err = w.conn.Next()
 		}
 		if wire.TimedOut(err) {
+			w.disconnect()
 			return fmt.Errorf("the subscriber stays connected, but has got %v instead of %s", r.Elems, want)
 		}
+		w.lost(c, err)
 		break
 	}
 	return nil
@@ -56,19 +62,28 @@ func (w *subscribers) step(c *client) error {
 
 // subscribe also chooses new channels, so that no late message of an earlier attempt arrives.
 func (w *subscribers) subscribe(c *client) (err error) {
-	addr := c.traffic.entry()
-	if w.conn, err = c.connect(addr); err != nil {
-		return err
+	if w.conn == nil {
+		w.node = c.traffic.entry()
+		if w.conn, err = c.connect(w.node); err != nil {
+			return err
+		}
+		delete(c.conns, w.node)
+		c.conns["subscriber"] = w.conn // which closes it at the end
 	}
-	delete(c.conns, addr)
-	c.conns["subscriber"] = w.conn // which closes it at the end
 	w.key = fmt.Sprint(w.key[:strings.IndexByte(w.key, '}')+1], "announced:", w.turn)
-	for _, args := range []command{{"SUBSCRIBE", w.key}, {"PSUBSCRIBE", "__keyspace@*__:" + w.key}} {
-		if _, err := w.conn.Ask(patience, args...); err != nil {
+	w.conn.SetDeadline(time.Now().Add(patience))
+	fmt.Fprintf(w.conn, "UNSUBSCRIBE\r\nPUNSUBSCRIBE\r\nSUBSCRIBE %s\r\nPSUBSCRIBE __keyspace@*__:%[1]s\r\n", w.key) // if it fails, so does Next
+	for {
+		r, err := w.conn.Next()
+		if err = cmp.Or(err, r.Err()); err != nil || r.Elems[0].Text() == "psubscribe" {
 			return err
 		}
 	}
-	return nil
+}
+
+func (w *subscribers) lost(c *client, err error) {
+	c.judge(w.node, connectionFailure(err))
+	w.disconnect()
 }
 
 func (w *subscribers) disconnect() {

@@ -106,12 +106,15 @@ func (tr *traffic) countError(node, text string) (expected bool) {
 	code, _, _ := strings.Cut(text, " ")
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
+	if _, down := tr.down.Load(node); down && code == disconnected {
+		tr.seen[code+" from a stopped node"]++
+		return true
+	}
 	tr.seen[code]++
 	in := func(list []string) bool {
 		return slices.ContainsFunc(list, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 	}
-	_, down := tr.down.Load(node)
-	return down && code == disconnected || in(routineErrors) || in(tr.expected)
+	return in(routineErrors) || in(tr.expected)
 }
 
 func (tr *traffic) noteWait(wait time.Duration) {
