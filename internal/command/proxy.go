@@ -49,7 +49,7 @@ const (
 	ClearsAllNodes // likewise, so a transaction on one of several shards cannot have it
 	OnAnyNode      // succeeds if it does on some node
 	FindsScripts
-	BesideScripts // must not wait behind a script
+	BesideScripts // must not wait behind a script, nor hold up other clients
 	ChangesFunctions
 	ChangesSettings
 	DescribesServer

@@ -265,6 +265,7 @@ func (c *Client) linkFor(node model.NodeID, one *call) *link {
 		return c.p.link(linkKey{node, c.identity, c.lane})
 	}
 	l := c.p.link(linkKey{node, c.identity, privateLane})
+	l.limited.Store(c.p.policies[one.spec.ID].fansOut)
 	c.blocked.Load().enter(l)
 	return l
 }

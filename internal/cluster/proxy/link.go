@@ -68,6 +68,7 @@ type link struct {
 	waiting atomic.Int32 // groups without their replies
 	moved   atomic.Bool  // bytes have arrived, or a wait has begun, since the last check
 	stalled atomic.Bool  // a group has waited for longer than patience
+	limited atomic.Bool  // it is private, but proxy-timeout applies to its present call
 	silent  time.Duration
 }
 
@@ -272,7 +273,7 @@ func (l *link) check(v *model.View) {
 	switch n := v.Node(l.key.node); {
 	case n == nil || n.Flags.Has(model.FlagFail):
 		l.close(errFailed)
-	case waits && l.silent > l.p.timeout() && (l.key.lane >= 0 || !peers.Reachable(n)):
+	case waits && l.silent > l.p.timeout() && (l.key.lane >= 0 || l.limited.Load() || !peers.Reachable(n)):
 		l.close(errSilent)
 	}
 }

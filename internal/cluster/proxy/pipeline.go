@@ -80,7 +80,7 @@ func (c *Client) plan(b engine.Batch, i int) (end int) {
 			return i
 		case !split && !overLinks && int(v.Owners[max(slot, 0)]) == v.Me:
 			local = true
-		case !b.Valid(i) || split && (local || c.p.policies[spec.ID].split == nil):
+		case !b.Valid(i) || c.p.policies[spec.ID].fansOut || split && (local || c.p.policies[spec.ID].split == nil):
 			return i
 		case split:
 			parts, order := splitBySlot(request{spec, argv})
@@ -139,8 +139,7 @@ func (c *Client) plainSlot(b engine.Batch, i int) int {
 	if slot, ok := b.OnlyKey(i); ok && c.pin == noSlot {
 		return slot
 	}
-	// A query gets a slot only in an unsharded database, and asks no other shard there.
-	if !spec.ArityOK(len(argv)) || c.p.policies[spec.ID].fansOut && spec.Search == nil {
+	if !spec.ArityOK(len(argv)) {
 		return noSlot
 	}
 	return c.slotOf(request{spec, argv})

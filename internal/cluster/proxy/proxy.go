@@ -200,7 +200,7 @@ func (p *Proxy) link(key linkKey) *link {
 func (p *Proxy) release(l *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l.usable() {
+	if l.limited.Store(false); l.usable() {
 		p.idle[l.key] = append(p.idle[l.key], l)
 	}
 }

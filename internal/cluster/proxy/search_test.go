@@ -57,6 +57,7 @@ func TestCommandThatWaitsForAShardHoldsUpNoOtherClient(t *testing.T) {
 		{"0", "TS.QUERYINDEX l=v", "[]"},
 		{"0", "FT.CREATE i SCHEMA n NUMERIC", "OK"},
 		{"1", "FT.CREATE i SCHEMA n NUMERIC", "OK"},
+		{"1", "FT.SEARCH missing *", "...no such index"},
 	} {
 		cluster := skeintest.Cluster(t, 2, 1, skeintest.Settings{"cluster-node-timeout": "600000", "proxy-timeout": "600000"})
 		home, other := cluster.Owner("b"), cluster.Owner("a")
@@ -83,4 +84,13 @@ func TestQueryOfUnshardedDatabaseNeedsNoOtherShard(t *testing.T) {
 	c.want("SELECT 1; FT.CREATE i SCHEMA n NUMERIC; HSET a n 1; TS.ADD s 1 1 LABELS l v", "OK; OK; 1; 1")
 	cluster.Owner("a").Kill()
 	c.want("FT.SEARCH i *; TS.QUERYINDEX l=v", "[1 a [n 1]]; [s]")
+}
+
+func TestProxyTimeoutLimitsTheWaitForAFrozenShard(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"cluster-node-timeout": "600000", "proxy-timeout": "200"})
+	here, other := cluster.Owner("b"), cluster.Owner("a")
+	other.Pause()
+	defer other.Resume()
+	dial(t, here.ProxyAddr()).want("TS.QUERYINDEX l=v", "CLUSTERDOWN ... within proxy-timeout...")
 }
