@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,6 +59,12 @@ func (r request) repeatable() bool {
 	return r.spec.Flags&(command.Write|command.MayReplicate|command.Admin) == 0 && r.spec.Group != command.Scripting
 }
 
+// onlyOnKeys reports whether a call has no effects other than writes to keys and messages.
+func (c *call) onlyOnKeys() bool {
+	other := func(r request) bool { return r.spec.Flags&(command.Admin|command.OwnLocks) != 0 }
+	return !other(c.request) && !slices.ContainsFunc(c.before, other)
+}
+
 func (c *call) settled() bool { return c.state >= answered }
 
 func (c *call) fail(text string) { c.state, c.reply = failed, errorReply(text) }
@@ -95,6 +102,8 @@ func (c *call) read(l *link, r *bufio.Reader) (err error) {
 		c.queued = append(c.queued, c.reply...)
 		if c.reply, err = appendReply(c.reply[:0], r); err != nil {
 			return err
+		} else if string(c.reply) == engine.NothingWritten {
+			return errNothingWritten
 		}
 	}
 	if c.state = answered; c.reply[0] != engine.Declined {

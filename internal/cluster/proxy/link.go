@@ -91,6 +91,8 @@ type group struct {
 var (
 	errFailed = errors.New("it has failed")
 	errSilent = errors.New("it has not answered within proxy-timeout")
+
+	errNothingWritten = errors.New("it can no longer confirm what it has read")
 )
 
 // refusedError says that a node is there, and does not accept the link.
@@ -177,11 +179,11 @@ func (l *link) run() {
 }
 
 // abandon ends the calls of a group that have no reply. Reads may be repeated, unless a write may have
-// run after them.
+// run after them. So may commands on keys, if the owner says that they have changed nothing.
 func (l *link) abandon(g *group, outcome state) {
-	writes := false
+	writes, unchanged := false, context.Cause(l.ctx) == errNothingWritten
 	for _, c := range g.calls {
-		writes = writes || c.state == underWay && !c.repeatable
+		writes = writes || c.state == underWay && !c.repeatable && !(unchanged && c.onlyOnKeys())
 	}
 	if !writes {
 		outcome = unsent

@@ -14,6 +14,10 @@ const (
 	CodeTooLong = "TOOLONG" // the command has run, but its reply is over the output limit
 )
 
+// NothingWritten is the last line on a link whose replies safe writes can no longer confirm, provided that none of
+// the commands without a reply has written or published anything. The other node may then send them again.
+const NothingWritten = string(Declined) + "UNCONFIRMED\r\n"
+
 // ActFor says how a link treats the next commands. cache is the client's stand-in for client-side caching, or
 // nil, and remembers whether their keys are tracked. retried says that a declined command is sent again.
 func (b Batch) ActFor(cache *tracking.Client, remembers, retried bool) {

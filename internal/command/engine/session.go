@@ -83,6 +83,7 @@ type Session struct {
 	era        uint32        // with safe writes, the engine's era when those commands ran; else 0 (confirm.go)
 	closing    bool          // close the connection after sending the replies
 	discarded  bool          // the writes of the running command will be dropped (discard.go)
+	dirtied    bool          // the batch has changed data, whether or not the change log is on
 	wrote      bool          // the batch has appended to the change log
 	askingNext bool          // ASKING was the last command
 	noBlock    bool          // DispatchOptions.NoBlock
@@ -472,12 +473,15 @@ func (s *Session) sendReplies() {
 	}
 	if !ok || s.era != 0 && !s.awaitConfirmed(wrote) {
 		s.out.Buf = s.out.Buf[:0]
+		if ok && !wrote && !s.dirtied && s.touched&command.PubSubFlag == 0 && !s.closing && s.isLink() {
+			s.out.Buf = append(s.out.Buf, NothingWritten...)
+		}
 		s.closing = true
 	}
 	if s.touched&command.PubSubFlag != 0 {
 		s.awaitOtherNodes()
 	}
-	s.wrote, s.touched = false, 0
+	s.wrote, s.dirtied, s.touched = false, false, 0
 	s.flush()
 }
 

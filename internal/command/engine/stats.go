@@ -223,6 +223,7 @@ func (s *Session) foldTally() {
 	}
 	if t.dirty != 0 {
 		s.lane().dirty.Add(t.dirty)
+		s.dirtied = true
 	}
 	if t.expired != 0 {
 		st.Expired.Add(t.expired)

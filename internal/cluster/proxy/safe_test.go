@@ -1,0 +1,39 @@
+package proxy_test
+
+import (
+	"testing"
+
+	"github.com/skeindb/skein/skeintest"
+)
+
+// A demoted primary drops the replies that wait for confirmation. Only a command that has written has an unknown outcome.
+func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 2, skeintest.Settings{"cluster-safe-writes": "yes", "cluster-safe-replica-timeout": "600000",
+		"cluster-node-timeout": "600000", "proxy-timeout": "600000"})
+	primary, entry := cluster.Owner("b"), cluster.Owner("a").ProxyAddr()
+	successor, slow := dial(t, primary.Replicas()[0].Addr()), primary.Replicas()[1]
+	admin, writer, served, idle := dial(t, primary.Addr()), dial(t, entry), dial(t, entry), dial(t, entry)
+	reader := dial(t, cluster.Owner("c").ProxyAddr())
+	writer.await("SET b 1", "OK")
+	served.send("BLPOP {b}jobs 0")
+	admin.await("INFO clients", "...blocked_clients:1...")
+
+	slow.Pause()
+	writer.send("RPUSH {b}jobs 1 2")
+	admin.await("INFO commandstats", "...rpush:calls=1,...")
+	idle.send("BRPOP {b}empty 0.01")
+	reader.send("MULTI; SETNX b 2; GET b; EXEC")
+	admin.await("INFO commandstats", "...brpop:calls=1,...")
+	admin.await("INFO commandstats", "...setnx:calls=1,...")
+	successor.await("CLUSTER FAILOVER; ROLE", "...; [master ...")
+	writer.hears("closed")
+	served.hears("closed")
+	slow.Resume()
+
+	idle.hears("nil")
+	for _, want := range []string{"OK", "QUEUED", "QUEUED", "[0 1]"} {
+		reader.hears(want)
+	}
+	idle.want("LRANGE {b}jobs 0 -1", "[2]")
+}
