@@ -40,7 +40,9 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 			timer := time.NewTimer(patience)
 			select {
 			case <-quiet:
-				timer.Stop()
+				if timer.Stop(); !e.Abandon {
+					b.awaitConfirmed()
+				}
 				b.post(model.Done{ID: e.ID})
 				return
 			case <-timer.C:
@@ -65,6 +67,22 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 			}
 		}
 	})
+}
+
+// confirmPatience is more than a member of the in-sync set may lag with the default settings,
+// and leaves a manual failover time for its election.
+const confirmPatience = 1500 * time.Millisecond
+
+// awaitConfirmed lets the last writes before a hand-over reach the whole in-sync set. The successor waits only until
+// it has them itself, and their clients are disconnected if this node loses its role before it may reply.
+func (b *Bus) awaitConfirmed() {
+	if safe := b.view.Load().Safe; safe.Holds() && safe.Leads {
+		select {
+		case <-b.opt.Engine.Confirmed():
+		case <-time.After(confirmPatience):
+		case <-b.quit:
+		}
+	}
 }
 
 // resumeWrites carries out ResumeWrites.

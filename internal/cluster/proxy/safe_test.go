@@ -2,6 +2,7 @@ package proxy_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/skeintest"
 )
@@ -10,7 +11,7 @@ import (
 func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 	t.Parallel()
 	cluster := skeintest.Cluster(t, 3, 2, skeintest.Settings{"cluster-safe-writes": "yes", "cluster-safe-replica-timeout": "600000",
-		"cluster-node-timeout": "600000", "proxy-timeout": "600000"})
+		"cluster-node-timeout": "600000", "cluster-manual-failover-timeout": "600000", "proxy-timeout": "600000"})
 	primary, entry := cluster.Owner("b"), cluster.Owner("a").ProxyAddr()
 	successor, slow := dial(t, primary.Replicas()[0].Addr()), primary.Replicas()[1]
 	admin, writer, served, idle := dial(t, primary.Addr()), dial(t, entry), dial(t, entry), dial(t, entry)
@@ -26,7 +27,7 @@ func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 	reader.send("MULTI; SETNX b 2; GET b; EXEC")
 	admin.await("INFO commandstats", "...brpop:calls=1,...")
 	admin.await("INFO commandstats", "...setnx:calls=1,...")
-	successor.await("CLUSTER FAILOVER; ROLE", "...; [master ...")
+	successor.want("CLUSTER FAILOVER", "OK")
 	writer.hears("closed")
 	served.hears("closed")
 	slow.Resume()
@@ -36,4 +37,25 @@ func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 		reader.hears(want)
 	}
 	idle.want("LRANGE {b}jobs 0 -1", "[2]")
+}
+
+func TestPlannedFailoverAnswersTheLastWrites(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 2, skeintest.Settings{"cluster-safe-writes": "yes", "cluster-safe-replica-timeout": "600000",
+		"cluster-node-timeout": "600000", "cluster-manual-failover-timeout": "600000"})
+	primary := cluster.Owner("b")
+	successor, slow := dial(t, primary.Replicas()[0].Addr()), primary.Replicas()[1]
+	admin, writer := dial(t, primary.Addr()), dial(t, cluster.Owner("a").ProxyAddr())
+	writer.await("SET b 1", "OK")
+	slow.Pause()
+	writer.send("INCR b")
+	admin.await("INFO commandstats", "...incr:calls=1,...")
+	asked := time.Now()
+	successor.want("CLUSTER FAILOVER", "OK")
+	time.Sleep(300 * time.Millisecond) // in which the failover must not end
+	slow.Resume()
+	if got := writer.next(); got != "2" && time.Since(asked) < 1500*time.Millisecond { // the primary waits no longer
+		t.Errorf("INCR got %q, want 2", got)
+	}
+	successor.await("ROLE", "[master ...")
 }

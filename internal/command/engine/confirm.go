@@ -27,6 +27,10 @@ const adviceNoReplicas = " With cluster-safe-writes a primary needs a replica th
 // EndEra drops the replies and messages that wait for confirmation. Any goroutine may call it.
 func (e *Engine) EndEra() { e.era.Add(1) }
 
+// Confirmed returns a channel that is closed when the writes so far are confirmed and their notices are sent, or
+// when they never will be.
+func (e *Engine) Confirmed() <-chan struct{} { return e.post(false).sent }
+
 // dataFlags returns the flags Write and ReadOnly of a command, corrected for the data that it really reveals.
 func dataFlags(spec *command.Spec, replica bool) command.Flags {
 	switch {
@@ -82,7 +86,7 @@ func (s *Session) awaitConfirmed(wrote bool) bool {
 		return false
 	}
 	if s.touched&(command.Global|command.Write) == command.Global|command.Write {
-		<-s.e.post(false).sent // a flush posts its invalidations without a session
+		<-s.e.Confirmed() // a flush posts its invalidations without a session
 	} else if posting != nil && posting.last != nil {
 		<-posting.last.sent
 	}
