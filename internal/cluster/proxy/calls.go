@@ -59,9 +59,9 @@ func (r request) repeatable() bool {
 	return r.spec.Flags&(command.Write|command.MayReplicate|command.Admin) == 0 && r.spec.Group != command.Scripting
 }
 
-// onlyOnKeys reports whether a call has no effects other than writes to keys and messages.
+// onlyOnKeys reports whether a call has no effects other than messages and writes to the owner's keys.
 func (c *call) onlyOnKeys() bool {
-	other := func(r request) bool { return r.spec.Flags&(command.Admin|command.OwnLocks) != 0 }
+	other := func(r request) bool { return r.spec.Flags&(command.Admin|command.OwnLocks|command.Freezes) != 0 }
 	return !other(c.request) && !slices.ContainsFunc(c.before, other)
 }
 

@@ -2,6 +2,7 @@ package proxy_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/skeintest"
 )
@@ -93,4 +94,16 @@ func TestProxyTimeoutLimitsTheWaitForAFrozenShard(t *testing.T) {
 	other.Pause()
 	defer other.Resume()
 	dial(t, here.ProxyAddr()).want("TS.QUERYINDEX l=v", "CLUSTERDOWN ... within proxy-timeout...")
+}
+
+func TestSearchCommandsWaitForAPauseBeyondProxyTimeout(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 1, 1, skeintest.Settings{"proxy-timeout": "2000"})
+	primary := cluster.Owner("b")
+	admin, c := dial(t, primary.Addr()), dial(t, primary.Replicas()[0].ProxyAddr())
+	admin.want("CLIENT PAUSE 600000 WRITE", "OK")
+	c.send("FT.CREATE i SCHEMA n NUMERIC")
+	time.Sleep(3 * time.Second)
+	admin.want("CLIENT UNPAUSE", "OK")
+	c.hears("OK")
 }

@@ -49,9 +49,10 @@ func (s *Session) declineWith(text string) {
 }
 
 // declinePaused declines a command that would hold up a shared link for a whole pause, and reports whether it has.
+// It also declines searches, because proxy-timeout limits their private links too.
 func (s *Session) declinePaused() bool {
 	switch d := s.dispatch.Load(); {
-	case d == nil || !d.retried || !d.NoBlock || !d.trying:
+	case d == nil || !d.retried || !d.NoBlock && s.ctx.Spec.Flags&command.OnDatabase == 0 && s.ctx.Spec.Search == nil || !d.trying:
 		return false
 	case s.e.PausedFor("shutdown"):
 		s.declineWith("CLUSTERDOWN its node is shutting down")
