@@ -223,9 +223,8 @@ func (p *Proxy) readInvalidations(in *bufio.Reader) error {
 			continue
 		}
 		k, message := value.(*caching), parts[1].elems()
-		if len(message) != 2 {
+		if len(message) != 2 { // see standIn.Kill
 			k.invalidate(nil)
-			k.c.Cache().Disconnect()
 			continue
 		}
 		var keys [][]byte

@@ -17,6 +17,8 @@ func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 	admin, writer, served, idle := dial(t, primary.Addr()), dial(t, entry), dial(t, entry), dial(t, entry)
 	reader := dial(t, cluster.Owner("c").ProxyAddr())
 	writer.await("SET b 1", "OK")
+	caching := dial(t, cluster.Owner("c").Replicas()[0].ProxyAddr())
+	caching.want("HELLO 3; CLIENT TRACKING ON; LLEN {b}jobs", "...; OK; 0")
 	served.send("BLPOP {b}jobs 0")
 	admin.await("INFO clients", "...blocked_clients:1...")
 
@@ -37,6 +39,14 @@ func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 		reader.hears(want)
 	}
 	idle.want("LRANGE {b}jobs 0 -1", "[2]")
+
+	caching.hears("[invalidate nil]")
+	caching.send("PING")
+	for got := caching.next(); got != "PONG"; got = caching.next() {
+		if !matches(got, "[invalidate ...") {
+			t.Fatalf("the caching client got %q", got)
+		}
+	}
 }
 
 func TestPlannedFailoverAnswersTheLastWrites(t *testing.T) {

@@ -34,7 +34,8 @@ func (s *standIn) Push(message []byte) {
 	}
 }
 
-// Kill is called if nobody knows whether a key has changed. An empty message closes only that client.
+// Kill is called if nobody knows whether a key has changed. After an empty message the client drops its whole cache.
+// It stays connected, because its next reads go to whichever node then owns the key.
 func (s *standIn) Kill()                    { s.Push(arrayReply()) }
 func (s *standIn) RESP3() bool              { return true }
 func (s *standIn) Subscribed() bool         { return false }
