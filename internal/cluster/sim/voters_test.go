@@ -120,3 +120,9 @@ func TestAnyNodeMayFail(t *testing.T) {
 		}
 	}
 }
+
+// A restarted primary does not follow the node that it has replaced, although a majority names that
+// node as the owner: the node itself, and a voter that was reset and has learned the slots from it.
+func TestRestartedPrimaryDoesNotYieldToItsPredecessor(t *testing.T) {
+	seeds(t, Options{Nodes: 3, Voters: true, Safe: true, Faults: AllFaults(true)}, 1242, 1242)
+}

@@ -17,7 +17,8 @@ import (
 //
 // A single UPDATE is not enough, because its sender may be just as stale. Slots that
 // another shard claims are left to the epochs: if a slot was imported just before a crash,
-// nobody else knows it yet.
+// nobody else knows it yet. With safe writes, the successor must be the leader of the
+// primary's in-sync set, or have an epoch above the term of that set.
 
 const (
 	provingTime      model.Millis = 1500

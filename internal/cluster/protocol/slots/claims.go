@@ -363,6 +363,11 @@ func (cl *Claims) Announced(n *node) *model.SlotSet {
 // overruled handles an UPDATE about node n while self is unproven. It returns
 // true if self has yielded.
 func (cl *Claims) overruled(sender, n *node, u *model.Update) bool {
+	if set := cl.shard.OwnSet(); cl.env.Cfg.SafeWrites && set != nil && set.Leader != n.ID && u.ConfigEpoch <= set.Term {
+		// The sender has missed or forgotten that term. If self followed n, it would take n's
+		// older data, and still count as a member of the in-sync set.
+		return false
+	}
 	if !cl.majority.Outvote(sender, n, u) {
 		return false
 	}

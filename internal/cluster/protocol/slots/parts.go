@@ -54,6 +54,7 @@ type Mover interface {
 // Shard is what this package needs from safewrites.Shard.
 type Shard interface {
 	InForce() bool
+	OwnSet() *model.InSync
 }
 
 // Host is what this package needs from protocol.Machine.
