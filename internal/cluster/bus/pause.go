@@ -79,7 +79,7 @@ func (b *Bus) awaitConfirmed() {
 	if safe := b.view.Load().Safe; safe.Holds() && safe.Leads {
 		select {
 		case <-b.opt.Engine.Confirmed():
-		case <-time.After(confirmPatience):
+		case <-b.clock.After(confirmPatience):
 		case <-b.quit:
 		}
 	}
