@@ -72,6 +72,7 @@ func (s *Server) drainProxy() (resume func()) {
 func (s *Server) drainForReset() (resume func()) {
 	if s.proxy != nil {
 		defer s.proxy.NoteReset()
+		defer s.courier.Await(true) // the others learn that this node causes no more keyspace events
 	}
 	return s.drainProxy()
 }

@@ -190,7 +190,10 @@ func (c *Courier) lock() {
 		if p == nil {
 			p = &peer{id: n.ID, heard: time.Now(), own: header{session: rand.Text(), skipped: c.published.Load()}}
 		}
-		p.own.serves = !v.Myself().Slots.Empty()
+		served := p.own.serves
+		if p.own.serves = !v.Myself().Slots.Empty(); served && !p.own.serves && !p.interest.empty() {
+			c.queued(p) // its subscribers need not be disconnected any more when this node stops
+		}
 		if p.known && p.node.Slots.Empty() != n.Slots.Empty() {
 			p.told.serves = p.told.serves || !n.Slots.Empty() // until it says otherwise
 			c.ping(p)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -25,7 +26,8 @@ const nodeTimeout = 5 * time.Second
 // network has three nodes in virtual time.
 type network struct {
 	mu    sync.Mutex
-	nodes [3]*Courier      // nil: crashed
+	nodes [3]*Courier // nil: crashed
+	views [3]atomic.Pointer[model.View]
 	cut   [3][3]bool       // from, to
 	deaf  [3][3]bool       // requests arrive, but answers do not
 	hang  [3]time.Duration // of the sender, during its next request
@@ -56,8 +58,9 @@ func (n *network) start(i int) *Courier {
 		id, _ := model.ParseID(strings.Repeat(fmt.Sprint(j+1), model.IDLen))
 		v.Nodes = append(v.Nodes, &model.NodeView{ID: id, Catalog: true, Answers: true, Slots: v.Mine})
 	}
+	n.views[i].Store(v)
 	c := New(Options{Broker: &pubsub.Broker{Forward: func(bool, []byte, []byte) {}}, Log: slog.New(slog.DiscardHandler),
-		View: func() *model.View { return v }, NodeTimeout: func() time.Duration { return nodeTimeout },
+		View: n.views[i].Load, NodeTimeout: func() time.Duration { return nodeTimeout },
 		Ask: func(_ context.Context, to model.NodeID, args ...string) (resp.Reply, error) {
 			return n.ask(i, int(to[0]-'1'), args)
 		}})
@@ -217,6 +220,37 @@ func TestPrimaryThatCrashesAtOnceEndsSubscriptionsToEvents(t *testing.T) {
 		time.Sleep(nodeTimeout)
 		events.want(t, "[] true")
 	})
+}
+
+// emptyIn lets node i see that node j has no slots.
+func (n *network) emptyIn(i, j int) {
+	old := n.views[i].Load()
+	v := &model.View{Me: i, Mine: old.Mine, Nodes: slices.Clone(old.Nodes)}
+	v.Nodes[j] = &model.NodeView{ID: old.Nodes[j].ID, Catalog: true, Answers: true, Slots: new(model.SlotSet)}
+	n.views[i].Store(v)
+}
+
+func TestPrimaryThatHasGivenAwayItsSlotsMayStop(t *testing.T) {
+	for _, order := range [][]int{{0, 1}, {1, 0}, {1}} { // in which the nodes learn of it
+		inNetwork(t, func(t *testing.T, n *network) {
+			events := n.subscribe(0, "__keyevent@0__:expired")
+			for _, i := range order {
+				time.Sleep(2 * tick)
+				n.emptyIn(i, 1)
+			}
+			n.nodes[1].Await(true) // as before CLUSTER RESET
+			n.crash(1)
+			time.Sleep(nodeTimeout)
+			events.want(t, "[] false")
+		})
+	}
+}
+
+func TestLateAnswerDoesNotReplaceANewerBatch(t *testing.T) {
+	c, p := New(Options{}), &peer{told: header{session: "s", batch: 2}, outbox: outbox{informed: true}}
+	if c.hear(p, header{session: "s", batch: 1, serves: true}); p.told.serves {
+		t.Error("the node counts as a primary again")
+	}
 }
 
 func TestNodeWithoutAProxyPortTellsWhatItHasNotSent(t *testing.T) {

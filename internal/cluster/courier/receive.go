@@ -16,7 +16,9 @@ func (c *Courier) hear(p *peer, h header) (gap bool) {
 		p.told, p.interest, p.known, p.mute = header{session: h.session}, interest{}, false, false
 	}
 	gap, p.told.gaps = h.gaps > p.told.gaps, max(h.gaps, p.told.gaps)
-	p.told.serves = h.serves
+	if h.batch >= p.told.batch { // a batch may overtake an answer
+		p.told.serves = h.serves
+	}
 	if p.owed || !p.informed {
 		c.ping(p)
 	}
