@@ -41,7 +41,7 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 			select {
 			case <-quiet:
 				if timer.Stop(); !e.Abandon {
-					b.awaitConfirmed()
+					b.awaitConfirmed(min(confirmPatience, time.Duration(e.Spare)*time.Millisecond))
 				}
 				b.post(model.Done{ID: e.ID})
 				return
@@ -69,17 +69,16 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 	})
 }
 
-// confirmPatience is more than a member of the in-sync set may lag with the default settings,
-// and leaves a manual failover time for its election.
+// confirmPatience is more than a member of the in-sync set may lag with the default settings.
 const confirmPatience = 1500 * time.Millisecond
 
 // awaitConfirmed lets the last writes before a hand-over reach the whole in-sync set. The successor waits only until
 // it has them itself, and their clients are disconnected if this node loses its role before it may reply.
-func (b *Bus) awaitConfirmed() {
+func (b *Bus) awaitConfirmed(limit time.Duration) {
 	if safe := b.view.Load().Safe; safe.Holds() && safe.Leads {
 		select {
 		case <-b.opt.Engine.Confirmed():
-		case <-b.clock.After(confirmPatience):
+		case <-b.clock.After(limit):
 		case <-b.quit:
 		}
 	}

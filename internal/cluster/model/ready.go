@@ -78,6 +78,7 @@ type Follow struct {
 type PauseWrites struct {
 	ID    uint64
 	Until Millis
+	Spare Millis // how long Done may wait for replicas, so that the failover still has time for its election
 	All   bool
 	// Abandon says not to wait for commands that are blocked (HealthBlocked). Their connections are
 	// closed instead, so that none of them is acknowledged.

@@ -94,7 +94,7 @@ func (m *Machine) recvMFStart(l *link, sender *node, msg *model.Message) {
 	m.out.ViewChanged = true
 	m.out.Log(model.LevelInfo, "manual failover: pausing writes for a replica", sender)
 	m.out.Task(model.PauseWrites{ID: m.mfPauseID, Until: m.env.Now.Mono + 2*m.env.Cfg.ManualFailoverTimeout, All: m.env.Cfg.SafeWrites,
-		Abandon: m.env.Since(m.mfSwitchAt) < m.env.Cfg.ManualFailoverTimeout})
+		Spare: m.env.Cfg.ManualFailoverTimeout / 3, Abandon: m.env.Since(m.mfSwitchAt) < m.env.Cfg.ManualFailoverTimeout})
 }
 
 // paused is called when PauseWrites has taken effect and the offset is final.
