@@ -97,10 +97,7 @@ func (f *Flags) Run(stdout io.Writer) int {
 		fmt.Fprintln(stdout, err)
 		return 2
 	}
-	c := campaign{opt: opt, out: stdout, verbose: f.verbose, replay: replay(f.nodes, f.faults, f.faultTime, f.refused, f.safe, f.flaw)}
-	if f.voters {
-		c.replay = strings.Replace(c.replay, " --trace", " --voters --trace", 1)
-	}
+	c := campaign{opt: opt, out: stdout, verbose: f.verbose, replay: replay(opt, f.faults)}
 	return c.run(first, last, cmp.Or(f.jobs, runtime.GOMAXPROCS(0)))
 }
 
@@ -143,22 +140,24 @@ func parseSeeds(s string) (first, last uint64, err error) {
 
 // replay returns the command that repeats a seed, without the seed's number, which follows
 // it.
-func replay(nodes int, faults string, faultTime time.Duration, refused, safe bool, flaw string) string {
-	s := fmt.Sprintf("skein sim --nodes %d", nodes)
+func replay(opt Options, faults string) string {
+	s := fmt.Sprintf("skein sim --nodes %d", opt.Nodes)
 	if faults != "" {
 		s += " --faults " + faults
 	}
-	if faultTime > 0 {
-		s += fmt.Sprintf(" --fault-time %v", faultTime)
+	if opt.FaultTime > 0 {
+		s += fmt.Sprintf(" --fault-time %v", time.Duration(opt.FaultTime)*time.Millisecond)
 	}
-	if refused {
+	if opt.Refused {
 		s += " --refused"
 	}
-	if safe {
+	if opt.Flaw != "" { // which implies --safe
+		s += " --flaw " + opt.Flaw
+	} else if opt.Safe {
 		s += " --safe"
 	}
-	if flaw != "" {
-		s += " --flaw " + flaw
+	if opt.Voters {
+		s += " --voters"
 	}
 	return s + " --trace sim.trace --seeds "
 }

@@ -18,7 +18,7 @@ func seeds(t *testing.T, opt Options, first, last uint64) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			if r := Run(seed, opt); r.Err != nil {
-				t.Errorf("%v\nreplay: %s%d", r.Err, replay(opt.Nodes, strings.Join(opt.Faults, ","), 0, opt.Refused, opt.Safe, opt.Flaw), seed)
+				t.Errorf("%v\nreplay: %s%d", r.Err, replay(opt, strings.Join(opt.Faults, ",")), seed)
 			}
 		})
 	}
@@ -601,7 +601,7 @@ func TestCommand(t *testing.T) {
 		t.Errorf("with a trace: %d, %s", code, out)
 	}
 	var out bytes.Buffer
-	c := campaign{out: &out, replay: replay(8, "kill", 0, true, false, "")}
+	c := campaign{out: &out, replay: replay(Options{Nodes: 8, Refused: true}, "kill")}
 	c.report(Result{Seed: 17, Err: fmt.Errorf("invariant 4 broken")})
 	if want := "replay: skein sim --nodes 8 --faults kill --refused --trace sim.trace --seeds 17\n"; !strings.Contains(out.String(), want) || c.failed != 1 {
 		t.Errorf("a failed seed prints %q, want %q", out.String(), want)
