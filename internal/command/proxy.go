@@ -50,6 +50,7 @@ const (
 	OnAnyNode      // succeeds if it does on some node
 	FindsScripts
 	BesideScripts // must not wait behind a script, nor hold up other clients
+	WaitsForNodes // likewise, but it changes something, so it is not sent twice
 	ChangesFunctions
 	ChangesSettings
 	DescribesServer
@@ -63,6 +64,9 @@ const (
 
 // Splits reports whether a command may name keys of several shards.
 func (r ProxyRule) Splits() bool { return r >= SplitValues && r <= PopsMember }
+
+// FansOut reports whether the node that runs a command may wait for other shards, as in a search.
+func (s *Spec) FansOut() bool { return (s.Search != nil || s.Flags&OnDatabase != 0) && !s.NamesKeys() }
 
 // AfterBlock is Spec.TimeoutArg for a timeout in milliseconds that follows the option BLOCK.
 const AfterBlock = -1 << 31

@@ -91,7 +91,7 @@ func (c *Client) onAnyNode(r request) reply {
 
 // atHomeAlone is atHome on a link of its own, where it neither waits for a script nor holds up other clients.
 func (c *Client) atHomeAlone(r request) reply {
-	one := &call{request: r, slot: c.home(), repeatable: r.repeatable() || r.spec.Proxy == command.BesideScripts && r.spec.Flags&command.Admin == 0, private: true}
+	one := &call{request: r, slot: c.home(), repeatable: r.repeatable() || r.spec.Proxy == command.BesideScripts, private: true}
 	if c.do(one); one.state == answered {
 		c.p.release(one.link)
 	}

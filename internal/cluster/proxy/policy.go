@@ -81,6 +81,7 @@ func newPolicies(t *command.Table) []policy {
 		command.OnAnyNode:        {anyNode: true, run: (*Client).onAnyNode},
 		command.FindsScripts:     {anyNode: true, run: (*Client).scriptExists},
 		command.BesideScripts:    {run: (*Client).atHomeAlone},
+		command.WaitsForNodes:    {run: (*Client).atHomeAlone},
 		command.ChangesFunctions: {wide: true, run: (*Client).changeFunctions},
 		command.ChangesSettings:  {anyNode: true, run: (*Client).configSet},
 		command.DescribesServer:  {standalone: true, run: (*Client).info},
@@ -102,7 +103,7 @@ func newPolicies(t *command.Table) []policy {
 		p.listens = p.resets || has(command.RepliesByPush)
 		p.local = p.local || p.listens || rule == command.AtOwner && spec.Group == command.Connection
 		p.onDB = p.onDB || spec.Program != nil || spec.Search != nil || has(command.OnDatabase)
-		p.fansOut = (spec.Search != nil || has(command.OnDatabase)) && !spec.NamesKeys()
+		p.fansOut = spec.FansOut()
 		switch {
 		case p.step == queues && has(command.NotQueued):
 			p.step = bypasses

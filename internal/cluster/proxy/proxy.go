@@ -2,7 +2,7 @@
 //
 // A Client runs a command on this node if its slot is here. Otherwise it sends a call over a link, which is
 // a connection to the owner's client port with the rights of the client's user. Most calls share a few
-// links; one that blocks or watches keys borrows a private one. Whatever is more than a plain command
+// links; one that blocks, searches or watches keys borrows a private one. Whatever is more than a plain command
 // reaches this node over a link too, in memory, so that there is one path for it.
 //
 // Package peers connects a link and logs it in, but its pool cannot replace links. The pool has one request

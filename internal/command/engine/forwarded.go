@@ -52,7 +52,7 @@ func (s *Session) declineWith(text string) {
 // It also declines searches, because proxy-timeout limits their private links too.
 func (s *Session) declinePaused() bool {
 	switch d := s.dispatch.Load(); {
-	case d == nil || !d.retried || !d.NoBlock && s.ctx.Spec.Flags&command.OnDatabase == 0 && s.ctx.Spec.Search == nil || !d.trying:
+	case d == nil || !d.retried || !d.NoBlock && !s.ctx.Spec.FansOut() || !d.trying:
 		return false
 	case s.e.PausedFor("shutdown"):
 		s.declineWith("CLUSTERDOWN its node is shutting down")
