@@ -254,6 +254,19 @@ func (c *Courier) Send(m pubsub.Message) {
 	})
 }
 
+// Drop implements pubsub.Cluster.
+func (c *Courier) Drop(m pubsub.Message) {
+	c.route(&m, func(p *peer) {
+		p.own.gaps, p.owed = p.own.gaps+1, true
+		c.queued(p)
+	})
+	c.mu.Lock()
+	missed := c.own.match(&m).proxied > 0
+	if c.mu.Unlock(); missed {
+		c.disconnect(everybody, m.Event, "the write that caused a message could not be confirmed")
+	}
+}
+
 // route visits the peers that may have subscribers for a message.
 func (c *Courier) route(m *pubsub.Message, visit func(*peer)) {
 	if !c.active.Load() && !c.published.Load() {

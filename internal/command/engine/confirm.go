@@ -97,7 +97,7 @@ func (s *Session) awaitConfirmed(wrote bool) bool {
 type notice struct {
 	era  uint32
 	send func()
-	drop func() // called instead of send if the write is in doubt; may be nil
+	drop func() // called instead of send if the write is in doubt
 }
 
 // mail is a group of notices that wait for the same confirmation.
@@ -175,7 +175,7 @@ func (e *Engine) sendMail() {
 		for _, n := range m.notices {
 			if ok && n.era == era {
 				n.send()
-			} else if n.drop != nil {
+			} else {
 				n.drop()
 			}
 		}

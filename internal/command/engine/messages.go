@@ -93,7 +93,16 @@ func (b Batch) Published() bool { return b.s.touched&command.PubSubFlag != 0 }
 // sendConfirmed sends a message once the writes of the batch are confirmed.
 func (s *Session) sendConfirmed(m pubsub.Message) {
 	s.touched |= command.ReadOnly
-	s.e.hold(s, notice{send: func() { s.e.PubSub.Send(m) }})
+	s.e.hold(s, s.e.message(m))
+}
+
+// message returns the notice for a message or a keyspace event.
+func (e *Engine) message(m pubsub.Message) notice {
+	return notice{send: func() { e.PubSub.Send(m) }, drop: func() {
+		if c := e.PubSub.Cluster; c != nil && !m.Repeated {
+			c.Drop(m)
+		}
+	}}
 }
 
 // trackingConn is a session as package tracking sees it.

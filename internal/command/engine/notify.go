@@ -159,7 +159,6 @@ func (e *Engine) announce(by *Session, channel, text []byte) {
 		e.PubSub.Send(m)
 	case m.Wanted || e.PubSub.Listeners(m) > 0:
 		m.Text = bytes.Clone(text)
-		held := m
-		e.hold(by, notice{send: func() { e.PubSub.Send(held) }})
+		e.hold(by, e.message(m))
 	}
 }

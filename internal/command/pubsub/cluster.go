@@ -11,6 +11,8 @@ type Cluster interface {
 	// Wants reports whether Send may have to pass a message on. If not, Send need not be called.
 	Wants(Message) bool
 	Send(Message)
+	// Drop takes the place of Send for a message that is lost. Subscribers at proxy ports that miss it are disconnected.
+	Drop(Message)
 	// Carries reports whether the messages of a node arrive by DeliverProxied, and not only on the bus.
 	Carries(node [40]byte) bool
 	// Await waits until the other nodes have the messages and subscriptions so far, or have been given up.
