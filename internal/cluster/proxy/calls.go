@@ -56,7 +56,7 @@ func newCall(r request, slot int) *call {
 }
 
 func (r request) repeatable() bool {
-	return r.spec.Flags&(command.Write|command.MayReplicate|command.Admin) == 0 && r.spec.Group != command.Scripting
+	return r.spec.Flags&(command.Write|command.MayReplicate|command.Admin) == 0 && r.spec.Group != command.Scripting && r.spec.Proxy != command.UsesCursor
 }
 
 // onlyOnKeys reports whether a call has no effects other than messages and writes to the owner's keys.
