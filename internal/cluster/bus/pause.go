@@ -40,8 +40,8 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 			timer := time.NewTimer(patience)
 			select {
 			case <-quiet:
-				if timer.Stop(); !e.Abandon {
-					b.awaitConfirmed(min(confirmPatience, time.Duration(e.Spare)*time.Millisecond))
+				if timer.Stop(); !b.trouble().Any(model.HealthCannotServe) {
+					b.awaitConfirmed(time.Duration(e.Spare) * time.Millisecond)
 				}
 				b.post(model.Done{ID: e.ID})
 				return
@@ -68,9 +68,6 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 		}
 	})
 }
-
-// confirmPatience is more than a member of the in-sync set may lag with the default settings.
-const confirmPatience = 1500 * time.Millisecond
 
 // awaitConfirmed lets the last writes before a hand-over reach the whole in-sync set. The successor waits only until
 // it has them itself, and their clients are disconnected if this node loses its role before it may reply.

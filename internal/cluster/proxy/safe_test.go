@@ -1,6 +1,7 @@
 package proxy_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 	t.Parallel()
 	cluster := skeintest.Cluster(t, 3, 2, skeintest.Settings{"cluster-safe-writes": "yes", "cluster-safe-replica-timeout": "600000",
-		"cluster-node-timeout": "600000", "cluster-manual-failover-timeout": "600000", "proxy-timeout": "600000"})
+		"cluster-node-timeout": "600000", "cluster-manual-failover-timeout": "15000", "notify-keyspace-events": "Kl", "proxy-timeout": "600000"})
 	primary, entry := cluster.Owner("b"), cluster.Owner("a").ProxyAddr()
 	successor, slow := dial(t, primary.Replicas()[0].Addr()), primary.Replicas()[1]
 	admin, writer, served, idle := dial(t, primary.Addr()), dial(t, entry), dial(t, entry), dial(t, entry)
@@ -19,6 +20,10 @@ func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 	writer.await("SET b 1", "OK")
 	caching := dial(t, cluster.Owner("c").Replicas()[0].ProxyAddr())
 	caching.want("HELLO 3; CLIENT TRACKING ON; LLEN {b}jobs", "...; OK; 0")
+	near, far, other := dial(t, primary.ProxyAddr()), dial(t, entry), dial(t, cluster.Owner("c").ProxyAddr())
+	near.want("SUBSCRIBE __keyspace@0__:{b}jobs", "[subscribe ...")
+	far.want("SUBSCRIBE __keyspace@0__:{b}jobs", "[subscribe ...")
+	other.want("SUBSCRIBE news", "[subscribe ...")
 	served.send("BLPOP {b}jobs 0")
 	admin.await("INFO clients", "...blocked_clients:1...")
 
@@ -32,6 +37,9 @@ func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 	successor.want("CLUSTER FAILOVER", "OK")
 	writer.hears("closed")
 	served.hears("closed")
+	near.hears("closed")
+	far.hears("closed")
+	other.want("PING", "[pong...")
 	slow.Resume()
 
 	idle.hears("nil")
@@ -51,22 +59,27 @@ func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 
 func TestPlannedFailoverAnswersTheLastWrites(t *testing.T) {
 	t.Parallel()
-	cluster := skeintest.Cluster(t, 3, 2, skeintest.Settings{"cluster-safe-writes": "yes", "cluster-safe-replica-timeout": "600000",
+	t.Run("cluster", func(t *testing.T) { answersTheLastWrites(t, 3, "CLUSTER FAILOVER") })
+	t.Run("sentinel", func(t *testing.T) { answersTheLastWrites(t, 1, "SENTINEL FAILOVER mymaster") })
+}
+
+func answersTheLastWrites(t *testing.T, shards int, failover string) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, shards, 2, skeintest.Settings{"cluster-safe-writes": "yes", "cluster-safe-replica-timeout": "600000",
 		"cluster-node-timeout": "600000", "cluster-manual-failover-timeout": "600000"})
 	primary := cluster.Owner("b")
 	successor, slow := dial(t, primary.Replicas()[0].Addr()), primary.Replicas()[1]
-	admin, writer := dial(t, primary.Addr()), dial(t, cluster.Owner("a").ProxyAddr())
+	admin, writer := dial(t, primary.Addr()), dial(t, primary.Replicas()[0].ProxyAddr())
+	dial(t, slow.Addr()).want("CONFIG SET cluster-replica-no-failover yes", "OK")
+	successor.await("CLUSTER NODES", "...nofailover...")
 	writer.await("SET b 1", "OK")
 	slow.Pause()
 	writer.send("INCR b")
 	admin.await("INFO commandstats", "...incr:calls=1,...")
-	asked := time.Now()
-	successor.want("CLUSTER FAILOVER", "OK")
+	successor.await(failover, "OK")
 	time.Sleep(300 * time.Millisecond) // in which the failover must not end
 	slow.Resume()
-	if got := writer.next(); got != "2" && time.Since(asked) < 1500*time.Millisecond { // the primary waits no longer
-		t.Errorf("INCR got %q, want 2", got)
-	}
+	writer.hears("2")
 	successor.await("ROLE", "[master ...")
 }
 
@@ -91,4 +104,26 @@ func TestPlannedFailoverBesideAHungReplicaKeepsAShortTimeout(t *testing.T) {
 		}
 	}
 	t.Error("each failover has timed out")
+}
+
+// A second FT.CURSOR READ would return the next rows, and the client would never see the first.
+func TestBrokenLinkDoesNotRepeatACursorRead(t *testing.T) {
+	t.Parallel()
+	primary := skeintest.Cluster(t, 1, 2, skeintest.Settings{"cluster-safe-writes": "yes", "cluster-safe-replica-timeout": "600000",
+		"cluster-node-timeout": "600000"}).Owner("b")
+	admin, reader, slow := dial(t, primary.Addr()), dial(t, primary.Replicas()[0].ProxyAddr()), primary.Replicas()[1]
+	reader.await("HSET a n 1", "1")
+	reader.want("HSET b n 2; HSET c n 3; FT.CREATE i SCHEMA n NUMERIC", "1; 1; OK")
+	reader.await("FT.SEARCH i * LIMIT 0 0", "[3]")
+	reader.send("FT.AGGREGATE i * LOAD 1 n WITHCURSOR COUNT 1")
+	words := strings.Fields(strings.TrimSuffix(reader.next(), "]"))
+
+	slow.Pause() // which holds back the next replies
+	dial(t, primary.Addr()).send("INCR x")
+	admin.await("INFO commandstats", "...incr:calls=1,...")
+	reader.send("FT.CURSOR READ i " + words[len(words)-1])
+	admin.await("INFO commandstats", "...read:calls=1,...")
+	admin.want("CLIENT KILL TYPE normal", "...")
+	slow.Resume()
+	reader.hears("closed")
 }
