@@ -13,12 +13,16 @@ import (
 	"time"
 )
 
-// A turn lasts between these two, and grows with the square of the time that the connections took before it.
+// A turn usually lasts between these two, and grows with the square of the time that the connections took before it.
 // So a few clients hardly wait, and many busy ones leave the work its share.
 const (
 	shortest = 50 * time.Microsecond
 	longest  = 400 * time.Microsecond
 )
+
+// After slow commands, or on an overloaded machine, a turn lasts a quarter of the wait, so that the work is not
+// starved. A wait counts up to longestWait, because the whole process may have been stopped.
+const longestWait = 100 * time.Millisecond
 
 // A Yielder divides the work of one goroutine into turns.
 type Yielder struct {
@@ -66,8 +70,13 @@ func (t *Yielder) Pass() {
 	// Of the goroutines that one poll wakes, the scheduler runs the last one first, which is this one.
 	runtime.Gosched()
 	t.since = time.Now()
-	took := min(t.since.Sub(ended), longest)
-	t.least = max(took*took/longest, shortest)
+	t.least = turnAfter(t.since.Sub(ended))
+}
+
+// turnAfter returns the length of a turn that has waited for the given time.
+func turnAfter(wait time.Duration) time.Duration {
+	short := min(wait, longest)
+	return max(shortest, short*short/longest, min(wait, longestWait)/4)
 }
 
 // End closes the pipe. After that Pass only yields.

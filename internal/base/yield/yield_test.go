@@ -115,3 +115,12 @@ func pair(t *testing.T) (a, b net.Conn) {
 	t.Cleanup(func() { a.Close(); b.Close() })
 	return a, b
 }
+
+func TestTurnsKeepUpWithSlowCommands(t *testing.T) {
+	const us, ms = time.Microsecond, time.Millisecond
+	for wait, want := range map[time.Duration]time.Duration{10 * us: 50 * us, 200 * us: 100 * us, ms: 400 * us, 20 * ms: 5 * ms, time.Minute: 25 * ms} {
+		if got := turnAfter(wait); got != want {
+			t.Errorf("after a wait of %v a turn lasts %v, want %v", wait, got, want)
+		}
+	}
+}
