@@ -289,13 +289,15 @@ func (m *marathon) levels() map[string]int64 {
 	return sums
 }
 
+// awaitLevels lets the test go on after a failure, so that a long run still checks the data.
 func (m *marathon) awaitLevels(before map[string]int64) {
-	proc.Wait(m.t, 2*patience, "the levels to return", func() string {
-		for name, now := range m.levels() {
-			if now > before[name]*11/10 {
-				return fmt.Sprintf("%s: %d, up from %d", name, now, before[name])
-			}
+	var raised map[string]int64
+	for began := time.Now(); time.Since(began) < 2*patience; {
+		raised = m.levels()
+		maps.DeleteFunc(raised, func(name string, now int64) bool { return now <= before[name]*11/10 })
+		if len(raised) == 0 {
+			return
 		}
-		return ""
-	})
+	}
+	m.t.Errorf("the levels %v have not returned to %v", raised, before)
 }

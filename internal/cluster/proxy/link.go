@@ -56,7 +56,7 @@ type link struct {
 	wake      chan struct{} // for the writer
 	peer      atomic.Pointer[peer]
 	connected chan struct{} // closed once peer is set
-	retired   atomic.Bool   // its login has ended
+	retired   atomic.Bool   // its login has ended, or it is about to be closed as unused
 
 	mu      sync.Mutex
 	out     []byte   // the requests of unsent
@@ -265,7 +265,7 @@ func (p progress) Read(b []byte) (int, error) {
 	return p.Conn.Read(b)
 }
 
-// check closes the link if its replies cannot be expected. Only Proxy.supervise calls it.
+// check closes the link if its replies cannot be expected, or if it is shared and unused. Only Proxy.supervise calls it.
 func (l *link) check(v *model.View) {
 	waits := l.waiting.Load() > 0
 	if l.silent += checkEvery; l.moved.Swap(false) {
@@ -277,6 +277,10 @@ func (l *link) check(v *model.View) {
 		l.close(errFailed)
 	case waits && l.silent > l.p.timeout() && (l.key.lane >= 0 || l.limited.Load() || !peers.Reachable(n)):
 		l.close(errSilent)
+	case !waits && l.key.lane >= 0 && l.silent > keepIdle:
+		if l.retired.Store(true); l.silent > keepIdle+endedTime { // a client may have chosen it just before
+			l.close(net.ErrClosed)
+		}
 	}
 }
 

@@ -222,7 +222,7 @@ func (p *Proxy) forget(l *link) {
 
 const (
 	checkEvery = 100 * time.Millisecond
-	keepIdle   = 30 * time.Second // a private link that nobody borrows
+	keepIdle   = 30 * time.Second // a link that nobody uses
 )
 
 // supervise closes the links that are stuck or unused, and the clients whose feeds or relay lead to the wrong nodes.
@@ -252,6 +252,9 @@ func (p *Proxy) supervise() {
 		p.checkCaches(old, v)
 		if old = v; ticks%10 == 0 {
 			p.standIns.sweep(p.o.Engine)
+		}
+		if ticks%int(keepIdle/checkEvery/2) == 0 {
+			p.keepCacheLinks()
 		}
 	}
 }

@@ -1,0 +1,35 @@
+package proxy_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/skeintest"
+)
+
+func TestUnusedLinksAreClosedUnlessACacheNeedsThem(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-node-timeout": "600000"})
+	entry, owner := cluster.Owner("a").ProxyAddr(), cluster.Owner("b").Addr()
+	caching, plain := dial(t, entry), dial(t, entry)
+	caching.want("HELLO 3; CLIENT TRACKING ON; GET b", "...; OK; nil")
+	plain.want("INCR {b}n", "1")
+
+	links := func() int {
+		admin := dial(t, owner)
+		admin.send("CLIENT LIST")
+		return strings.Count(admin.next(), "name=skein-proxy")
+	}
+	time.Sleep(30 * time.Second)
+	for tries := 0; links() != 1; tries++ {
+		if time.Sleep(time.Second); tries == 120 {
+			t.Fatalf("%d links are open, want that of the caching client", links())
+		}
+	}
+	for _, c := range []*conn{plain, caching} {
+		c.SetDeadline(time.Now().Add(time.Minute))
+	}
+	plain.want("INCR {b}n; SET b 1", "2; OK")
+	caching.hears("[invalidate [b]]")
+}
