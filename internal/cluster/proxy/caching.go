@@ -207,20 +207,6 @@ func (p *Proxy) checkCaches(old, v *model.View) {
 	}
 }
 
-// keepCacheLinks counts the links on which invalidations may arrive as used. Only supervise calls it.
-func (p *Proxy) keepCacheLinks() {
-	for _, value := range p.caches.Range {
-		k := value.(*caching)
-		k.mu.Lock()
-		for _, r := range k.at {
-			if r.link.waiting.Load() == 0 {
-				r.link.silent = 0
-			}
-		}
-		k.mu.Unlock()
-	}
-}
-
 // readInvalidations passes on the pushes at the front of a link's input. It returns once a reply has begun to arrive.
 func (p *Proxy) readInvalidations(in *bufio.Reader) error {
 	for {

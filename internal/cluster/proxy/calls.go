@@ -192,7 +192,7 @@ func (c *Client) settle(calls []*call) {
 		c.blocked.Load().resume(head)
 		c.sendAll(v, calls[:min(len(calls), maxCalls)])
 	}
-	if head.state == answered && !head.repeatable {
+	if head.state == answered && !head.repeatable && head.spec.Flags&command.ReadOnly == 0 {
 		c.wrote(head.link.key.node, head.link.peer.Load().runID)
 	}
 }

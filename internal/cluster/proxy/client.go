@@ -33,7 +33,8 @@ type Client struct {
 	conn Conn
 	lane int
 	identity
-	pin int // the slot of the selected database, or noSlot if that is sharded
+	access shownAccess
+	pin    int // the slot of the selected database, or noSlot if that is sharded
 
 	// For the pipeline that is under way.
 	forwarded []forwarded
@@ -121,6 +122,7 @@ func (c *Client) Dispatch(b engine.Batch) (i int) {
 		}
 		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch(), acl.StandingOf(c.Session)}, time.Time{}
 		c.pin = c.p.pinOf(c.db)
+		c.access.set(access{c.user, c.db})
 		if c.caching != nil && c.caching.identity != c.identity {
 			c.caching.register(false)
 		}

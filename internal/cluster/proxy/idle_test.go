@@ -8,13 +8,13 @@ import (
 	"github.com/skeindb/skein/skeintest"
 )
 
-func TestUnusedLinksAreClosedUnlessACacheNeedsThem(t *testing.T) {
+func TestUnusedLinksAreClosedUnlessAClientNeedsThem(t *testing.T) {
 	t.Parallel()
 	cluster := skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-node-timeout": "600000"})
 	entry, owner := cluster.Owner("a").ProxyAddr(), cluster.Owner("b").Addr()
 	caching, plain := dial(t, entry), dial(t, entry)
 	caching.want("HELLO 3; CLIENT TRACKING ON; GET b", "...; OK; nil")
-	plain.want("INCR {b}n", "1")
+	plain.want("SELECT 2; INCR b; SELECT 1; INCR b", "OK; 1; OK; 1")
 
 	links := func() int {
 		admin := dial(t, owner)
@@ -22,14 +22,17 @@ func TestUnusedLinksAreClosedUnlessACacheNeedsThem(t *testing.T) {
 		return strings.Count(admin.next(), "name=skein-proxy")
 	}
 	time.Sleep(30 * time.Second)
-	for tries := 0; links() != 1; tries++ {
+	for tries := 0; links() != 2; tries++ {
 		if time.Sleep(time.Second); tries == 120 {
-			t.Fatalf("%d links are open, want that of the caching client", links())
+			t.Fatalf("%d links are open, want one for each client", links())
 		}
 	}
 	for _, c := range []*conn{plain, caching} {
 		c.SetDeadline(time.Now().Add(time.Minute))
 	}
-	plain.want("INCR {b}n; SET b 1", "2; OK")
+	dial(t, owner).want("ACL SETUSER default -select", "OK")
+	plain.want("INCR b", "2")
+	dial(t, owner).want("ACL SETUSER default +select; SET b 1", "OK; OK")
+	plain.want("SELECT 2; INCR b", "OK; 2")
 	caching.hears("[invalidate [b]]")
 }

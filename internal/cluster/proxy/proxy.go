@@ -254,7 +254,7 @@ func (p *Proxy) supervise() {
 			p.standIns.sweep(p.o.Engine)
 		}
 		if ticks%int(keepIdle/checkEvery/2) == 0 {
-			p.keepCacheLinks()
+			p.keepClientsLinks(v)
 		}
 	}
 }

@@ -127,3 +127,13 @@ func TestBrokenLinkDoesNotRepeatACursorRead(t *testing.T) {
 	slow.Resume()
 	reader.hears("closed")
 }
+
+func TestWaitDoesNotCountReadsAsLostWrites(t *testing.T) {
+	t.Parallel()
+	primary := skeintest.Cluster(t, 1, 2).Owner("b")
+	reader, successor := dial(t, primary.Replicas()[1].ProxyAddr()), dial(t, primary.Replicas()[0].Addr())
+	reader.want("FT.CURSOR READ missing 1; EVAL_RO return(1) 1 b", "...; 1")
+	successor.want("CLUSTER FAILOVER", "OK")
+	dial(t, primary.Addr()).await("ROLE", "[slave ...")
+	reader.await("WAIT 2 100", "2")
+}

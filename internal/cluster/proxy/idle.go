@@ -1,0 +1,52 @@
+package proxy
+
+import (
+	"sync"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// access is a user in a database.
+type access struct {
+	user string
+	db   int
+}
+
+// shownAccess is a client's access for other goroutines. Only the client changes it.
+type shownAccess struct {
+	mu sync.Mutex
+	is access
+}
+
+func (s *shownAccess) set(a access) {
+	if s.is != a {
+		s.mu.Lock()
+		s.is = a
+		s.mu.Unlock()
+	}
+}
+
+func (s *shownAccess) get() access {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.is
+}
+
+// keepClientsLinks counts a shared link to a primary as used while a client has its user and database. Invalidations
+// may arrive on it, and a new link would need a login and a SELECT, which the client itself does not repeat.
+// Only supervise calls it.
+func (p *Proxy) keepClientsLinks(v *model.View) {
+	used := map[access]bool{}
+	for _, s := range p.o.Engine.Clients() {
+		if c, ok := s.Dispatcher().(*Client); ok {
+			used[c.access.get()] = true
+		}
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for key, l := range p.shared {
+		if n := v.Node(key.node); n != nil && n.Flags.Has(model.FlagPrimary) && used[access{key.user, key.db}] && l.usable() && l.waiting.Load() == 0 {
+			l.silent = 0
+		}
+	}
+}
