@@ -48,7 +48,7 @@ func (c *Catalog) Confirm(ctx context.Context, news Table) error {
 		for retry := (backoff{}); peers.Reachable(n) && (err == nil || n.Answers); n = c.o.View().Node(n.ID) {
 			if r := c.tell(ctx, n, news); r.Refusal != "" {
 				err = fmt.Errorf("node %s has not confirmed it: %s", n.ID, r.Refusal)
-			} else if r.err == nil || ctx.Err() == nil {
+			} else if r.err == nil || err == nil { // a later error, such as a timeout, does not undo a refusal
 				return nil
 			}
 			retry = retry.after(c.o.Clock.Now(), firstPause)
