@@ -56,7 +56,7 @@ func TestEvents(t *testing.T) {
 					return ""
 				}
 			}
-			return strings.Join(lines, "\n")
+			return "the events are:\n" + strings.Join(lines, "\n")
 		})
 	}
 	wait(successor, before, "cluster notice election won", "the primary was silent for ", " s, 2 of 3 votes")
