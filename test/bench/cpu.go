@@ -173,7 +173,7 @@ func cpu(r *rig.Rig) {
 	keys := r.Flags.Int("keys", 1_000_000, "strings in each server, for GET and SET")
 	size := r.Flags.Int("size", 64, "bytes of their values")
 	members := r.Flags.Int("members", 100_000, "members of big collections, and keys of the other rows")
-	rounds := r.Flags.Int("rounds", 9, "rounds, of which the median is taken")
+	rounds := r.Flags.Int("rounds", 9, "rounds, of which the one with the median ratio is shown")
 	requests := r.Flags.Int("requests", 96_000, "requests of a pipelined measurement; the others are in proportion")
 	rows := r.Flags.String("rows", "", "a regular expression for the rows; . selects all (default: those of the page of results)")
 	newer := r.Flags.Bool("newer", false, "measure the commands of Redis 8.2 to 8.8 instead, without Valkey")
@@ -195,15 +195,18 @@ func cpu(r *rig.Rig) {
 		servers[i].fill(r)
 	})
 	run := func(s filled, op operation) float64 { return s.run(op, max(*requests*op.share/1000, 1)) }
-	rig.Caption("50 connections and pipelines of 16; median of %v rounds. `GET`, `SET` and `MGET` choose among %v keys with values of %v bytes, "+
+	rig.Caption("50 connections and pipelines of 16. Each row shows the round with the median ratio, of %v. `GET`, `SET` and `MGET` choose among %v keys with values of %v bytes, "+
 		"and most other commands among %v keys or members.", *rounds, *keys, *size, *members)
 	r.Comparison("µs per command", "Kernel's share of Skein's time")
 	skein := servers[0]
 	for _, op := range ops {
 		kernel, user := skein.Info("used_cpu_sys"), skein.Info("used_cpu_user")
-		micros := rig.ByTurns(*rounds, servers, func(s filled) float64 { return run(s, op) })
+		var micros [][]float64
+		for range *rounds {
+			micros = append(micros, rig.Each(servers, func(s filled) float64 { return run(s, op) }))
+		}
 		kernel, user = skein.Info("used_cpu_sys")-kernel, skein.Info("used_cpu_user")-user
-		rig.Lower(op.label(), micros, fmt.Sprintf("%.0f %%", 100*kernel/(kernel+user)))
+		rig.Lower(op.label(), rig.MedianRound(micros), fmt.Sprintf("%.0f %%", 100*kernel/(kernel+user)))
 	}
 	if r.Profile {
 		rig.Header(ownColumns(rig.SharesHeader)...)

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -50,12 +48,11 @@ func safe(r *rig.Rig) {
 	rig.Caption("A Skein primary and two replicas share one core. Each row shows the round with the median ratio, of %v.", *rounds)
 	rig.Header("Safe writes", "Off", "On", "Ratio")
 	for _, row := range rows {
-		var pairs [][2]float64 // of neighbouring runs, because the machine's speed drifts
+		var pairs [][]float64
 		for i, off := range row.results[0] {
-			pairs = append(pairs, [2]float64{off, row.results[1][i]})
+			pairs = append(pairs, []float64{off, row.results[1][i]})
 		}
-		slices.SortFunc(pairs, func(a, b [2]float64) int { return cmp.Compare(a[1]/a[0], b[1]/b[0]) })
-		middle := pairs[len(pairs)/2]
+		middle := rig.MedianRound(pairs)
 		rig.Figures(row.name, middle[0], middle[1], middle[1]/middle[0])
 	}
 	began := time.Now()

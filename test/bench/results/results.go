@@ -31,7 +31,7 @@ const (
 func Run(r *rig.Rig, parts []string) {
 	only := r.Flags.String("only", "", "the parts to measure, with commas between them (default: all)")
 	draft := r.Flags.Bool("draft", false, "accept a busy machine, and write copies of the pages in "+draftDir+"; --quick also selects small sizes")
-	limit := r.Flags.Duration("limit", 30*time.Minute, "when to give up the parts that have not finished; one part may take two fifths of it")
+	limit := r.Flags.Duration("limit", time.Hour, "when to give up the parts that have not finished; one part may take two fifths of it")
 	r.Parse("--draft")
 	*draft = *draft || r.Quick
 	ctx, cancel := context.WithTimeout(context.Background(), *limit)

@@ -19,6 +19,16 @@ func TestShares(t *testing.T) {
 	}
 }
 
+func TestMedianRoundIgnoresAChangeOfSpeed(t *testing.T) {
+	// The machine becomes twice as fast in the middle of the second round.
+	if got := MedianRound([][]float64{{14, 20, 22}, {14, 10, 11}, {6, 10, 11}}); !slices.Equal(got, []float64{14, 20, 22}) {
+		t.Errorf("with peers: %v", got)
+	}
+	if got := MedianRound([][]float64{{3}, {1}, {2}}); got[0] != 2 {
+		t.Errorf("alone: %v", got)
+	}
+}
+
 func TestMedianAndRatio(t *testing.T) {
 	if odd, even := Median([]float64{9, 1, 2}), Median([]float64{9, 1, 2, 4}); odd != 2 || even != 3 {
 		t.Errorf("medians %v and %v, want 2 and 3", odd, even)

@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -118,4 +119,16 @@ func ByTurns[T any](rounds int, contestants []T, measure func(T) float64) []floa
 		}
 	}
 	return Each(all, Median)
+}
+
+// MedianRound returns the round with the median ratio of its first result to the lowest other one. When the
+// machine changes its speed, the contestants' own medians may come from a fast and from a slow time.
+func MedianRound(rounds [][]float64) []float64 {
+	ratio := func(round []float64) float64 {
+		if len(round) == 1 {
+			return round[0]
+		}
+		return round[0] / slices.Min(round[1:])
+	}
+	return slices.SortedFunc(slices.Values(rounds), func(a, b []float64) int { return cmp.Compare(ratio(a), ratio(b)) })[len(rounds)/2]
 }
