@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -213,6 +214,25 @@ func TestManualFailoverTimeout(t *testing.T) {
 	w.run(2 * testTimeout)
 	if next.m.self.IsPrimary() {
 		t.Errorf("promoted after the end")
+	}
+}
+
+func TestPauseLeavesTimeForTheElection(t *testing.T) {
+	for _, timeout := range []model.Millis{300, 1400, 5000} {
+		w := newCluster(t, []int{1, 1, 1})
+		old := w.peers[0]
+		old.m.env.Cfg.ManualFailoverTimeout = timeout
+		w.peers[3].must(model.Failover{})
+		var pause model.PauseWrites
+		w.until(100, "the pause", func() bool {
+			return slices.ContainsFunc(old.tasks, func(task model.Task) (ok bool) {
+				pause, ok = task.(model.PauseWrites)
+				return ok
+			})
+		})
+		if pause.Spare <= 0 || pause.Spare > timeout/2 {
+			t.Errorf("the primary may wait for its replicas for %d of %d ms", pause.Spare, timeout)
+		}
 	}
 }
 
