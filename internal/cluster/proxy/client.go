@@ -33,8 +33,7 @@ type Client struct {
 	conn Conn
 	lane int
 	identity
-	access shownAccess
-	pin    int // the slot of the selected database, or noSlot if that is sharded
+	pin int // the slot of the selected database, or noSlot if that is sharded
 
 	// For the pipeline that is under way.
 	forwarded []forwarded
@@ -122,7 +121,6 @@ func (c *Client) Dispatch(b engine.Batch) (i int) {
 		}
 		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch(), acl.StandingOf(c.Session)}, time.Time{}
 		c.pin = c.p.pinOf(c.db)
-		c.access.set(access{c.user, c.db})
 		if c.caching != nil && c.caching.identity != c.identity {
 			c.caching.register(false)
 		}

@@ -1,35 +1,11 @@
 package proxy
 
-import (
-	"sync"
-
-	"github.com/skeindb/skein/internal/cluster/model"
-)
+import "github.com/skeindb/skein/internal/cluster/model"
 
 // access is a user in a database.
 type access struct {
 	user string
 	db   int
-}
-
-// shownAccess is a client's access for other goroutines. Only the client changes it.
-type shownAccess struct {
-	mu sync.Mutex
-	is access
-}
-
-func (s *shownAccess) set(a access) {
-	if s.is != a {
-		s.mu.Lock()
-		s.is = a
-		s.mu.Unlock()
-	}
-}
-
-func (s *shownAccess) get() access {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.is
 }
 
 // keepClientsLinks counts a shared link to a primary as used while a client has its user and database. Invalidations
@@ -38,8 +14,9 @@ func (s *shownAccess) get() access {
 func (p *Proxy) keepClientsLinks(v *model.View) {
 	used := map[access]bool{}
 	for _, s := range p.o.Engine.Clients() {
-		if c, ok := s.Dispatcher().(*Client); ok {
-			used[c.access.get()] = true
+		if _, ok := s.Dispatcher().(*Client); ok {
+			user, db := s.Access()
+			used[access{user, db}] = true
 		}
 	}
 	p.mu.RLock()

@@ -105,6 +105,13 @@ func (s *Session) Idle() time.Duration {
 // FollowsRedirects reports whether the client has sent CLIENT CAPA redirect.
 func (s *Session) FollowsRedirects() bool { return s.shown.state.Load()&FlagRedirect != 0 }
 
+// Access returns the client's user and database. Any goroutine may call it.
+func (s *Session) Access() (user string, db int) {
+	s.shown.mu.Lock()
+	defer s.shown.mu.Unlock()
+	return s.login.user, int(s.shown.db.Load())
+}
+
 // Info describes the connection. me is the session that asks, on whose goroutine this runs, or nil.
 func (s *Session) Info(me *Session) clientinfo.Info {
 	e, track := s.e, s.cache.Status()
