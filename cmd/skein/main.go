@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -21,6 +22,7 @@ import (
 )
 
 func main() {
+	runtime.MemProfileRate = 0 // nothing reads the heap profile, and Go never frees its records
 	os.Exit(profiled(os.Getenv("SKEIN_CPU_PROFILE"), func() int {
 		return withMutexProfile(os.Getenv("SKEIN_MUTEX_PROFILE"), func() int { return run(os.Args) })
 	}))
