@@ -19,6 +19,12 @@ func (p *Proxy) keepClientsLinks(v *model.View) {
 			used[access{user, db}] = true
 		}
 	}
+	for _, value := range p.caches.Range { // after SELECT or AUTH, stand-ins move only with the next command
+		k := value.(*caching)
+		k.mu.Lock()
+		used[access{k.identity.user, k.identity.db}] = true
+		k.mu.Unlock()
+	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	for key, l := range p.shared {

@@ -13,8 +13,9 @@ func TestUnusedLinksAreClosedUnlessAClientNeedsThem(t *testing.T) {
 	cluster := skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-node-timeout": "600000"})
 	entry, owner := cluster.Owner("a").ProxyAddr(), cluster.Owner("b").Addr()
 	caching, plain := dial(t, entry), dial(t, entry)
-	caching.want("HELLO 3; CLIENT TRACKING ON; GET b", "...; OK; nil")
-	plain.want("SELECT 2; INCR b; SELECT 1; INCR b", "OK; 1; OK; 1")
+	caching.want("HELLO 3; SELECT 4; CLIENT TRACKING ON; GET b", "...; OK; nil")
+	caching.want("SELECT 3", "OK")
+	plain.want("SELECT 2; INCR {b}n; SELECT 1; INCR {b}n", "OK; 1; OK; 1")
 
 	links := func() int {
 		admin := dial(t, owner)
@@ -31,8 +32,8 @@ func TestUnusedLinksAreClosedUnlessAClientNeedsThem(t *testing.T) {
 		c.SetDeadline(time.Now().Add(time.Minute))
 	}
 	dial(t, owner).want("ACL SETUSER default -select", "OK")
-	plain.want("INCR b", "2")
+	plain.want("INCR {b}n", "2")
 	dial(t, owner).want("ACL SETUSER default +select; SET b 1", "OK; OK")
-	plain.want("SELECT 2; INCR b", "OK; 2")
+	plain.want("SELECT 2; INCR {b}n", "OK; 2")
 	caching.hears("[invalidate [b]]")
 }
