@@ -95,8 +95,12 @@ func TestPlannedFailoverBesideAHungReplica(t *testing.T) {
 	defer slow.Resume()
 	writer.send("INCR b")
 	admin.await("INFO commandstats", "...incr:calls=1,...")
+	began := time.Now()
 	successor.want("CLUSTER FAILOVER", "OK")
 	successor.await("ROLE", "[master ...")
+	if took := time.Since(began); took < 2900*time.Millisecond {
+		t.Errorf("the primary has waited for %v, want a third of the timeout", took)
+	}
 }
 
 // A second FT.CURSOR READ would return the next rows, and the client would never see the first.
