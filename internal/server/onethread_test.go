@@ -172,6 +172,7 @@ func TestScriptLoadedInItsTransaction(t *testing.T) {
 func TestLoginWaitsForUserChanges(t *testing.T) {
 	p := start(t, serverCommand)
 	p.expect(t, "ACL SETUSER u on >secret +@all ~> OK")
+	p.expect(t, "CONFIG SET busy-reply-threshold 600000 => OK") // after it, AUTH waits no longer, so that SCRIPT KILL can follow
 	changer, done := p.again(t), make(chan error, 1)
 	go func() {
 		const pause = "EVAL 'for i = 1, 1e6 do end' 0\r\n"
