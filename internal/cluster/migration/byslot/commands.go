@@ -226,11 +226,9 @@ func (m *Mover) cancelSlotMigrations(c *command.Ctx) {
 		return
 	}
 	exports, imports := m.allExports(), m.allImports()
-	if len(exports)+len(imports) == 0 {
-		c.Error("ERR No migrations ongoing")
-		return
-	}
+	ongoing := len(imports) > 0
 	for _, x := range exports {
+		ongoing = ongoing || !x.state().Final() // one that has ended stays in the list while it cleans up
 		x.step(Event{Kind: EvCancel})
 	}
 	for _, i := range imports {
@@ -245,6 +243,10 @@ func (m *Mover) cancelSlotMigrations(c *command.Ctx) {
 			case <-ctx.Done():
 			}
 		}
+	}
+	if !ongoing {
+		c.Error("ERR No migrations ongoing")
+		return
 	}
 	c.OK()
 }
