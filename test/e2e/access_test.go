@@ -461,9 +461,10 @@ func TestFewOpenFiles(t *testing.T) {
 	limited := proc.Skein(t).WithProcs(2)
 	limited.Path, limited.Args = "sh", append([]string{"-c", `ulimit -n 64; exec "$0" "$@"`, limited.Path}, limited.Args...)
 	n, ports := guardedPorts(t, limited, "--maxclients", "26", "--appendonly", "yes")
-	for range 26 - n.InfoInt("clients", "connected_clients") {
-		wantReply(t, connectAndSend(t, n.Port, "AUTH the-password\r\n"), "+OK\r\n")
-	}
+	awaitText(t, "26", func() string { // the test's own client may open or close a connection meanwhile
+		connectAndSend(t, n.Port, "AUTH the-password\r\n").Read(make([]byte, 64))
+		return n.Info("clients")["connected_clients"]
+	})
 	for range 20 {
 		for _, name := range []string{"metrics", "bus", "Sentinel"} {
 			connectAndSend(t, ports[name], "")
