@@ -57,7 +57,7 @@ func Run(r *rig.Rig) {
 	r.Flags.IntVar(conns, "conns", 10, "connections that send GET")
 	r.Flags.DurationVar(length, "time", time.Second, "length of one measurement")
 	rounds := r.Flags.Int("rounds", 15, "rounds, of which the median is taken")
-	rows := r.Flags.String("rows", "No other|REWRITE|sync", "a regular expression for the rows; . selects all")
+	rows := r.Flags.String("rows", "without background|REWRITE|sync", "a regular expression for the rows; . selects all")
 	r.ProfileFlag("also show what the core does during Skein's slowest GETs, which slows all servers a little")
 	r.Parse("--keys=20000", "--rounds=1", "--time=300ms")
 	wanted := rig.Must(regexp.Compile(*rows))
