@@ -5,6 +5,7 @@
 package growth
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -19,7 +20,7 @@ import (
 // Run runs the benchmark, beside Valkey or else the last peer. It fails if there are marks.
 func Run(r *rig.Rig) {
 	only := r.Flags.String("only", "", "a regular expression for the families")
-	rounds := r.Flags.Int("rounds", 3, "rounds, of which the least time counts")
+	rounds := r.Flags.Int("rounds", 3, "rounds, of which the least time counts; four times as many before a mark")
 	allowed := r.Flags.Float64("allowed", 1.5, "growth, relative to the peer's, above which there is a mark")
 	r.Parse()
 	r.NeedPeer()
@@ -90,37 +91,63 @@ func (t times) beyond(peer times) (worst float64) {
 	return worst
 }
 
+// leastTimes returns the least times of some jobs at the sizes n, 10 n and 100 n. A shared machine can run at half
+// its speed for several rounds, so a result that would be marked is decided by four times as many.
+func leastTimes(rounds, n int, measure func(n int) ([]time.Duration, error), marked func([]times) bool) (least []times, err error) {
+	for round := range 4 * rounds {
+		if round == rounds && !marked(least) {
+			break
+		}
+		for step, size := range []int{n, 10 * n, 100 * n} {
+			took, err := measure(size)
+			if err != nil {
+				return nil, fmt.Errorf("of size %d: %w", size, err)
+			}
+			if least == nil {
+				least = make([]times, len(took))
+			}
+			for job, d := range took {
+				if round == 0 || d < least[job][step] {
+					least[job][step] = d
+				}
+			}
+		}
+	}
+	return least, nil
+}
+
+var errPeer = errors.New("the peer failed")
+
+// measureBoth returns the times of Skein and of the peer.
+func measureBoth(at [2][2]server, f *family, n int) ([]time.Duration, error) {
+	mode := 0
+	if f.cluster {
+		mode = 1
+	}
+	own, err := measure(at[0][mode], f, n)
+	if err != nil {
+		return nil, err
+	}
+	peer, err := measure(at[1][mode], f, n)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errPeer, err)
+	}
+	return []time.Duration{own, peer}, nil
+}
+
 func compare(at [2][2]server, pick *regexp.Regexp, rounds int, allowed float64) (marks int, err error) {
 	fmt.Printf("%-46s %8s  %27s  %27s  %6s\n", "ms of CPU at N, 10 N, 100 N", "N", "skein", "peer", "growth")
 	for _, f := range families {
 		if !pick.MatchString(f.name) {
 			continue
 		}
-		var t [2]times
-		lacks := ""
-		for r := 0; r < rounds && lacks == ""; r++ {
-			for step, n := 0, f.n; step < 3 && lacks == ""; step, n = step+1, n*10 {
-				for i := range at {
-					s := at[i][0]
-					if f.cluster {
-						s = at[i][1]
-					}
-					d, err := measure(s, &f, n)
-					if err != nil && i == 0 {
-						return marks, fmt.Errorf("%s of size %d: %w", f.name, n, err)
-					} else if err != nil {
-						lacks = fmt.Sprint("peer: ", err)
-						break
-					}
-					if r == 0 || d < t[i][step] {
-						t[i][step] = d
-					}
-				}
-			}
-		}
-		if lacks != "" {
-			fmt.Printf("%-46s %8d  %s\n", f.name, f.n, lacks)
+		t, err := leastTimes(rounds, f.n, func(n int) ([]time.Duration, error) { return measureBoth(at, &f, n) },
+			func(t []times) bool { return t[0].beyond(t[1]) > allowed })
+		if errors.Is(err, errPeer) {
+			fmt.Printf("%-46s %8d  %v\n", f.name, f.n, err)
 			continue
+		} else if err != nil {
+			return marks, fmt.Errorf("%s %w", f.name, err)
 		}
 		worst, mark := t[0].beyond(t[1]), ""
 		if worst > allowed {

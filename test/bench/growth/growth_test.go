@@ -32,6 +32,27 @@ func TestBeyond(t *testing.T) {
 	}
 }
 
+func TestOnlyLastingGrowthIsMarked(t *testing.T) {
+	marked := func(least []times) bool { return least[0].beyond(times{1e7, 1e8, 1e9}) > 1.5 }
+	for _, tt := range []struct {
+		slowRounds, wantRounds int
+		mark                   bool
+	}{{2, 3, false}, {3, 12, false}, {12, 12, true}} {
+		rounds := 0
+		least, err := leastTimes(3, 10, func(n int) ([]time.Duration, error) {
+			if n == 1000 {
+				if rounds++; rounds <= tt.slowRounds {
+					n *= 2
+				}
+			}
+			return []time.Duration{time.Duration(n) * time.Millisecond}, nil
+		}, marked)
+		if err != nil || rounds != tt.wantRounds || marked(least) != tt.mark {
+			t.Errorf("%+v: got %v, %v after %d rounds", tt, least, err, rounds)
+		}
+	}
+}
+
 func TestEveryCommandOfTheNewerTypesIsMeasured(t *testing.T) {
 	measured := map[string]bool{}
 	for _, sub := range subjects {

@@ -3,6 +3,7 @@ package growth
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -137,37 +138,37 @@ func (sub *subject) measure(s server, n int) (took []time.Duration, err error) {
 	return took, err
 }
 
+// growth returns how much more than expected each line costs at 100 N.
+func (sub *subject) growth(least []times) (all []float64) {
+	for i, t := range least {
+		growth := float64(t[2]) / float64(t[0]+noise)
+		if i >= len(lines(sub.constant)) {
+			growth /= 100
+		}
+		all = append(all, growth)
+	}
+	return all
+}
+
 func compareNewer(s server, pick *regexp.Regexp, rounds int) (marks int, err error) {
 	for _, sub := range subjects {
 		if !pick.MatchString(sub.name) {
 			continue
 		}
 		jobs := lines(sub.constant + ";" + sub.linear)
-		least := make([]times, len(jobs))
-		for r := range rounds {
-			for step, n := 0, sub.n; step < 3; step, n = step+1, n*10 {
-				took, err := sub.measure(s, n)
-				if err != nil {
-					return marks, fmt.Errorf("%s of size %d: %w", sub.name, n, err)
-				}
-				for i, d := range took {
-					if r == 0 || d < least[i][step] {
-						least[i][step] = d
-					}
-				}
-			}
+		least, err := leastTimes(rounds, sub.n, func(n int) ([]time.Duration, error) { return sub.measure(s, n) },
+			func(least []times) bool { return slices.Max(sub.growth(least)) > allowedGrowth })
+		if err != nil {
+			return marks, fmt.Errorf("%s %w", sub.name, err)
 		}
 		fmt.Printf("%s: ms of CPU at N = %d, 10 N and 100 N, and growth beyond the expected\n", sub.name, sub.n)
-		for i, t := range least {
-			growth, mark := float64(t[2])/float64(t[0]+noise), ""
-			if i >= len(lines(sub.constant)) {
-				growth /= 100
-			}
+		for i, growth := range sub.growth(least) {
+			mark := ""
 			if growth > allowedGrowth {
 				mark = " <--"
 				marks++
 			}
-			fmt.Printf("  %-54.54s %27s  %6.2f%s\n", jobs[i], t, growth, mark)
+			fmt.Printf("  %-54.54s %27s  %6.2f%s\n", jobs[i], least[i], growth, mark)
 		}
 	}
 	return marks, nil
