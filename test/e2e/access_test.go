@@ -461,10 +461,11 @@ func TestFewOpenFiles(t *testing.T) {
 	limited := proc.Skein(t).WithProcs(2)
 	limited.Path, limited.Args = "sh", append([]string{"-c", `ulimit -n 64; exec "$0" "$@"`, limited.Path}, limited.Args...)
 	n, ports := guardedPorts(t, limited, "--maxclients", "26", "--appendonly", "yes")
-	awaitText(t, "26", func() string { // the test's own client may open or close a connection meanwhile
-		connectAndSend(t, n.Port, "AUTH the-password\r\n").Read(make([]byte, 64))
-		return n.Info("clients")["connected_clients"]
-	})
+	const others = 2 // the test's client, and that of the metrics port, which connects just after the start
+	awaitText(t, strconv.Itoa(others), func() string { return n.Info("clients")["connected_clients"] })
+	for range 26 - others {
+		wantReply(t, connectAndSend(t, n.Port, "AUTH the-password\r\n"), "+OK\r\n")
+	}
 	for range 20 {
 		for _, name := range []string{"metrics", "bus", "Sentinel"} {
 			connectAndSend(t, ports[name], "")
