@@ -52,6 +52,18 @@ func TestSourceRefusesAnExport(t *testing.T) {
 	}, unsettled...))
 }
 
+// An export that has ended stays in the list while it cleans up.
+func TestOnlyARunningExportIsCancelled(t *testing.T) {
+	play(t, func(s *scene, change func()) string {
+		change()
+		return s.n.Client().Do("CLUSTER CANCELSLOTMIGRATIONS")
+	}, variants{
+		{"it runs", func(s *scene) { s.export(Snapshotting) }, "+OK"},
+		{"it has failed", func(s *scene) { s.export(Failed) }, "No migrations ongoing"},
+		{"there is none", (*scene).unchanged, "No migrations ongoing"},
+	})
+}
+
 func TestSourceRefusesATask(t *testing.T) {
 	var v visitor
 	play(t, func(s *scene, change func()) string {
