@@ -195,6 +195,24 @@ func (m *marathon) pass(withRestarts bool) {
 			time.Sleep(rest)
 		}
 	}
+	m.logMemory()
+}
+
+// logMemory prints sums over all nodes, which show whether memory levels off, and which part grows.
+func (m *marathon) logMemory() {
+	var private int64
+	for _, n := range m.nodes {
+		private += n.Anonymous()
+	}
+	line := fmt.Sprint("memory in MB: private ", private>>20)
+	for _, field := range []string{"used_memory", "allocator_resident", "mem_go_total", "mem_go_heap"} {
+		var sum int64
+		for _, n := range m.nodes {
+			sum += n.InfoInt("memory", field)
+		}
+		line += fmt.Sprint(", ", field, " ", sum>>20)
+	}
+	m.t.Log(line)
 }
 
 // run takes new instances of all workloads through an episode, and checks their data.
