@@ -24,6 +24,9 @@ func Run(r *rig.Rig) {
 	allowed := r.Flags.Float64("allowed", 1.5, "growth, relative to the peer's, above which there is a mark")
 	r.Parse()
 	r.NeedPeer()
+	if *rounds < 1 {
+		rig.Check(errors.New("--rounds must be at least 1"))
+	}
 	var at [2][2]server // Skein and the peer; standalone and in cluster mode
 	peer := r.Peers[len(r.Peers)-1]
 	if i := slices.IndexFunc(r.Peers, func(p rig.Program) bool { return strings.HasPrefix(p.Name, "Valkey") }); i >= 0 {
@@ -95,13 +98,16 @@ func (t times) beyond(peer times) (worst float64) {
 // its speed for several rounds, so a result that would be marked is decided by four times as many.
 func leastTimes(rounds, n int, measure func(n int) ([]time.Duration, error), marked func([]times) bool) (least []times, err error) {
 	for round := range 4 * rounds {
-		if round == rounds && !marked(least) {
-			break
+		if round == rounds {
+			if !marked(least) {
+				break
+			}
+			fmt.Printf("The next result had a mark after %d rounds, and is that of %d.\n", rounds, 4*rounds)
 		}
 		for step, size := range []int{n, 10 * n, 100 * n} {
 			took, err := measure(size)
 			if err != nil {
-				return nil, fmt.Errorf("of size %d: %w", size, err)
+				return least, fmt.Errorf("of size %d: %w", size, err)
 			}
 			if least == nil {
 				least = make([]times, len(took))
@@ -143,7 +149,7 @@ func compare(at [2][2]server, pick *regexp.Regexp, rounds int, allowed float64) 
 		}
 		t, err := leastTimes(rounds, f.n, func(n int) ([]time.Duration, error) { return measureBoth(at, &f, n) },
 			func(t []times) bool { return t[0].beyond(t[1]) > allowed })
-		if errors.Is(err, errPeer) {
+		if errors.Is(err, errPeer) && t == nil { // it lacks the command
 			fmt.Printf("%-46s %8d  %v\n", f.name, f.n, err)
 			continue
 		} else if err != nil {

@@ -35,13 +35,13 @@ func TestBeyond(t *testing.T) {
 func TestOnlyLastingGrowthIsMarked(t *testing.T) {
 	marked := func(least []times) bool { return least[0].beyond(times{1e7, 1e8, 1e9}) > 1.5 }
 	for _, tt := range []struct {
-		slowRounds, wantRounds int
-		mark                   bool
-	}{{2, 3, false}, {3, 12, false}, {12, 12, true}} {
+		fastRound, wantRounds int
+		mark                  bool
+	}{{2, 3, false}, {4, 12, false}, {13, 12, true}} {
 		rounds := 0
 		least, err := leastTimes(3, 10, func(n int) ([]time.Duration, error) {
 			if n == 1000 {
-				if rounds++; rounds <= tt.slowRounds {
+				if rounds++; rounds != tt.fastRound {
 					n *= 2
 				}
 			}
