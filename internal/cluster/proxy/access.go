@@ -18,9 +18,11 @@ const (
 	codeNoAuth = "NOAUTH"
 )
 
+func (c *call) linkRefused() bool { return c.state == unsent && errors.As(c.err, new(refusedError)) }
+
 // lockedOut settles a call that an owner keeps turning away because of the client's standing or the link's login.
 func (c *Client) lockedOut(one *call) bool {
-	refused := one.state == unsent && errors.As(one.err, new(refusedError))
+	refused := one.linkRefused()
 	switch code, _ := one.refusal(); {
 	case refused && c.dismissed.Load(): // its user has been deleted here too
 		one.state = unknown

@@ -166,6 +166,18 @@ func TestScanDoesNotSkipKeysThatHaveMovedAhead(t *testing.T) {
 	}
 }
 
+// A count of 0 would blame the replicas.
+func TestWaitReportsARefusedLink(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 1)
+	c, owner := dial(t, cluster.Owner("b").ProxyAddr()), dial(t, cluster.Owner("a").Addr())
+	c.want("SELECT 1; SET a 1", "OK; OK")
+	owner.want("ACL SETUSER default -select", "OK")
+	c.want("WAIT 1 0", "...The proxy port cannot use...NOPERM...")
+	owner.want("ACL SETUSER default +select", "OK")
+	c.want("WAIT 1 0", "1")
+}
+
 // A WAIT at a node that has become a replica says nothing about the client's writes.
 func TestFormerPrimaryConfirmsNoWrite(t *testing.T) {
 	t.Parallel()
