@@ -80,7 +80,7 @@ func (c *committer) run(stop, ctx context.Context) error {
 			c.take()
 		}
 		late := stopAt != 0 && r.time().Sub(stopAt) > farewell
-		last := !r.Follow || late || stopAt != 0 && c.b.To >= stopAt
+		last := !r.Follow || late || stopAt != 0 && c.reached(stopAt)
 		if !last && failures == 0 && !c.due(next) {
 			continue
 		}
@@ -106,6 +106,14 @@ func (c *committer) run(stop, ctx context.Context) error {
 			sleep(ctx, 100*time.Millisecond<<min(failures, 5))
 		}
 	}
+}
+
+// reached reports whether every slot can be restored to t or later. One that is being moved, or whose new
+// shard has no snapshot yet, lags behind the last restorable time.
+func (c *committer) reached(t archive.Time) bool {
+	lags := func(p archive.Part) bool { return p.At != 0 && p.At < t }
+	n := len(c.b.Layouts)
+	return c.b.To >= t && (n == 0 || !slices.ContainsFunc(c.b.Layouts[n-1].Parts, lags))
 }
 
 // busy reports whether there is more to commit than the passing of time.
