@@ -12,9 +12,10 @@ import (
 
 // A backup is "skein backup --follow", which runs beside the workloads.
 type backup struct {
-	d    *deployment
-	dir  string
-	stop func()
+	d     *deployment
+	dir   string
+	began time.Time
+	stop  func()
 }
 
 // startBackup returns nil for Redis, which counts a backup as a replica, and waits for it when it shuts down.
@@ -22,7 +23,7 @@ func startBackup(d *deployment) *backup {
 	if !d.program.Skein {
 		return nil
 	}
-	b := &backup{d: d, dir: d.t.TempDir()}
+	b := &backup{d: d, dir: d.t.TempDir(), began: time.Now()}
 	cmd := exec.Command(proc.Binary(d.t), b.overTLS("backup", "--follow", "--commit-interval=200ms", "redis://backup:secret@"+d.home().Addr(), b.dir)...)
 	cmd.Stdout = d.t.Output()
 	cmd.Stderr = cmd.Stdout
@@ -77,7 +78,8 @@ func (b *backup) check() *proc.Node {
 	b.await(time.Now()) // a poll that has ended after the last write may have begun before it
 	b.stop()
 	n := proc.StartNode(d.t, d.program, commonArgs...)
-	if out, err := proc.Run(d.t, patience, "", proc.Binary(d.t), b.overTLS("restore", "--yes", b.dir, "redis://"+n.Addr())...); err != nil {
+	limit := patience + time.Since(b.began)/10 // it replays all changes since the snapshots
+	if out, err := proc.Run(d.t, limit, "", proc.Binary(d.t), b.overTLS("restore", "--yes", b.dir, "redis://"+n.Addr())...); err != nil {
 		d.t.Fatalf("restore: %v\n%s", err, out)
 	}
 	checkCopy(d, "the backup", []*proc.Node{n}, func(string) int { return 0 })
