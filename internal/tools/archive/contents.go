@@ -73,15 +73,35 @@ func (a *Archive) List(ctx context.Context, only string) (c Contents, err error)
 	return c, ctx.Err()
 }
 
+// Supersede makes b count as newer than the backup id, whose end is ahead of b's clock.
+func (b *Backup) Supersede(id string, ahead time.Duration) {
+	if !slices.Contains(b.Supersedes, id) {
+		b.Supersedes = append(b.Supersedes, id)
+	}
+	if b.Ahead == nil {
+		b.Ahead = map[string]time.Duration{}
+	}
+	b.Ahead[id] = ahead
+}
+
+// outlasts reports whether b has continued beyond the end of a backup that supersedes it. Rebuilding
+// a manifest can move its end, which then proves nothing.
+func (b *Backup) outlasts(other *Backup) bool {
+	ahead, known := other.Ahead[b.ID]
+	return known && !b.Rebuilt && b.To.Add(-ahead) > other.To
+}
+
 // sortBackups sorts by the last restorable time, but puts a backup before those that supersede it.
 func sortBackups(backups []*Backup) {
-	ends := map[string]Time{}
+	ends, byID := map[string]Time{}, map[string]*Backup{}
 	for _, b := range backups {
-		ends[b.ID] = b.To
+		ends[b.ID], byID[b.ID] = b.To, b
 	}
 	for _, b := range backups {
 		for _, id := range b.Supersedes {
-			ends[id] = min(ends[id], b.From-1)
+			if other := byID[id]; other != nil && !other.outlasts(b) {
+				ends[id] = min(ends[id], b.From-1)
+			}
 		}
 	}
 	slices.SortFunc(backups, func(x, y *Backup) int { return cmp.Or(cmp.Compare(ends[x.ID], ends[y.ID]), cmp.Compare(x.To, y.To)) })

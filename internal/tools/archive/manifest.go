@@ -43,7 +43,10 @@ type Backup struct {
 	Settled int64 `json:"settled"`
 	// Supersedes names the backups that ended in the future when this one began, because a clock was wrong.
 	Supersedes []string `json:"supersedes,omitempty"`
-	Rebuilt    bool     `json:"rebuilt,omitempty"`
+	// Ahead says how far in the future each of those ended.
+	Ahead map[string]time.Duration `json:"ahead_ns,omitempty"`
+
+	Rebuilt bool `json:"rebuilt,omitempty"`
 	// MissingFiles is how many listed files the writer did not find when it last looked.
 	MissingFiles int `json:"missing_files,omitempty"`
 

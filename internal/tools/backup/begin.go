@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/tools/archive"
@@ -43,8 +42,8 @@ func (r *recorder) open(ctx context.Context) (*archive.Backup, error) {
 	b := r.archive.NewBackup(now)
 	var old *archive.Backup
 	for _, other := range contents.Backups {
-		if other.To.Sub(now) > maxStep {
-			b.Supersedes = append(b.Supersedes, other.ID)
+		if ahead := other.To.Sub(now); ahead > maxStep {
+			b.Supersede(other.ID, ahead)
 			r.notify("backup %s ends in the future, at %s. Check the clock of this machine", other.ID, other.To)
 		}
 		if r.Follow && other.Continuous && other.Cluster == r.cluster && r.archive.SameRecipients(other) {
@@ -53,7 +52,9 @@ func (r *recorder) open(ctx context.Context) (*archive.Backup, error) {
 	}
 	// A backup of format 1 is left as it is, so that the release which wrote it can still read it.
 	if old != nil && old.Seq > 0 && !old.Rebuilt && len(old.Damage) == 0 && old.Saved.Sub(now) <= maxStep {
-		old.Supersedes = append(old.Supersedes, slices.DeleteFunc(b.Supersedes, func(id string) bool { return slices.Contains(old.Supersedes, id) })...)
+		for _, id := range b.Supersedes {
+			old.Supersede(id, b.Ahead[id]+now.Sub(old.To)) // it must not lose its place before it has caught up
+		}
 		return old, r.takeOver(ctx, old)
 	}
 	b.Source, b.Cluster, b.Continuous = r.source, r.cluster, r.Follow

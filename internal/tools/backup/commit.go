@@ -93,6 +93,9 @@ func (c *committer) run(stop, ctx context.Context) error {
 		}
 		switch {
 		case err == nil && last && c.visible:
+			if late && !c.reached(min(stopAt, c.b.To)) {
+				r.notify("slots that were still being moved can be restored only to an earlier time, which a restore's plan names")
+			}
 			return nil
 		case err == nil, ctx.Err() != nil:
 			failures = 0

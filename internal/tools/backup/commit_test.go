@@ -328,6 +328,66 @@ func TestWhichBackupIsContinued(t *testing.T) {
 	}
 }
 
+// Nobody knows which of the two clocks is wrong.
+func TestBackupThatRunsLongerIsTheLatestWhenClocksDisagree(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		continued       time.Duration // the first backup, after the second began its one minute
+		rebuilt, latest bool
+	}{{0, false, false}, {50 * time.Second, false, false}, {70 * time.Second, false, true}, {70 * time.Second, true, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			dir := t.TempDir()
+			first, _ := newCommitter(t, archive.Folder(dir))
+			first.b.To, first.b.Saved = first.b.To.Add(time.Hour), first.b.To.Add(time.Hour)
+			check(t, first.save(t.Context()))
+
+			time.Sleep(time.Second)
+			begun, err := first.r.begin(t.Context())
+			check(t, err)
+			time.Sleep(time.Minute)
+			second, _ := newCommitter(t, archive.Folder(dir))
+			second.b.Supersedes, second.b.Ahead = begun.Supersedes, begun.Ahead
+			check(t, second.save(t.Context()))
+
+			first.b.To, first.b.Rebuilt = first.b.To.Add(tt.continued), tt.rebuilt
+			check(t, first.save(t.Context()))
+			if got := latest(t, dir).ID == first.b.ID; got != tt.latest {
+				t.Errorf("%+v: the first is the latest: %v", tt, got)
+			}
+		})
+	}
+}
+
+func TestContinuedBackupStaysTheLatestBesideOneFromTheFuture(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		future, _ := newCommitter(t, archive.Folder(dir))
+		future.b.To = future.b.To.Add(time.Hour)
+		check(t, future.save(t.Context()))
+		time.Sleep(time.Second)
+		c, _ := newCommitter(t, archive.Folder(dir))
+		c.b.Supersede(future.b.ID, time.Hour)
+		check(t, c.save(t.Context()))
+
+		time.Sleep(time.Minute)
+		b, err := c.r.begin(t.Context())
+		if check(t, err); b.ID != c.b.ID || latest(t, dir).ID != b.ID {
+			t.Errorf("%s is continued, and %s is the latest; want %s", b.ID, latest(t, dir).ID, c.b.ID)
+		}
+	})
+}
+
+func TestStopWaitsForSlotsThatLag(t *testing.T) {
+	for at, want := range map[archive.Time]bool{0: true, 4: false, 5: true} {
+		c := &committer{b: &archive.Backup{To: 9}}
+		c.addLayout(&span{parts: []archive.Part{{}, {At: at}}})
+		if got := c.reached(5); got != want {
+			t.Errorf("with slots at the time %d: %v", at, got)
+		}
+	}
+}
+
 func TestSecondProcessLeavesARunningBackupAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
