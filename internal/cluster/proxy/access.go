@@ -16,6 +16,8 @@ import (
 const (
 	errNoAuth  = "NOAUTH Authentication required."
 	codeNoAuth = "NOAUTH"
+
+	errCannotUse = "ERR The proxy port cannot use "
 )
 
 func (c *call) linkRefused() bool { return c.state == unsent && errors.As(c.err, new(refusedError)) }
@@ -29,7 +31,7 @@ func (c *Client) lockedOut(one *call) bool {
 	case c.troubled.IsZero() || time.Since(c.troubled) <= min(peers.AccessPatience, c.p.timeout()/2):
 		return false
 	case refused:
-		one.fail("ERR The proxy port cannot use " + one.why())
+		one.fail(errCannotUse + one.why())
 	case code == codeNoAuth:
 		one.fail(errNoAuth)
 	default:

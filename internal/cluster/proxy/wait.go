@@ -62,7 +62,6 @@ func (c *Client) wait(r request) reply {
 		return one
 	})
 	var failure reply
-	var refused *call
 	counts := make([][]int64, len(r.argv)-2) // one for each number that the command asks for
 	for i, one := range calls {
 		if one.link != nil {
@@ -73,7 +72,7 @@ func (c *Client) wait(r request) reply {
 		var got []reply
 		switch n := c.p.o.View().Node(w.at[i].node); {
 		case one.linkRefused() && peers.Reachable(n):
-			refused = one
+			failure = errorReply(errCannotUse + one.why())
 		case one.state == unsent && peers.Reachable(n), one.state == fresh && n != nil && !n.Slots.Empty(): // it may answer next time
 		case one.state != answered || one.link.peer.Load().runID != w.at[i].runID:
 			w.at[i].lost, w.counted = true, true
@@ -93,10 +92,6 @@ func (c *Client) wait(r request) reply {
 	switch {
 	case failure != nil:
 		return failure
-	case refused != nil && c.lockedOut(refused):
-		return refused.result()
-	case refused != nil && c.pause(): // a change of users may still be on its way
-		return c.wait(r)
 	case len(counts) == 1:
 		return intReply(slices.Min(counts[0]))
 	}
