@@ -102,7 +102,7 @@ func leastTimes(rounds, n int, measure func(n int) ([]time.Duration, error), mar
 			if !marked(least) {
 				break
 			}
-			fmt.Printf("The next result had a mark after %d rounds, and is that of %d.\n", rounds, 4*rounds)
+			fmt.Printf("The next result was over the limit after %d rounds, and is that of %d.\n", rounds, 4*rounds)
 		}
 		for step, size := range []int{n, 10 * n, 100 * n} {
 			took, err := measure(size)
