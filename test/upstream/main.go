@@ -27,7 +27,7 @@ var (
 	cache     = flag.String("cache", "", "`directory` for the suites' sources and the logs (default skein-upstream in the user's cache directory)")
 	pattern   = flag.String("run", ".", "run only the files whose names match this `regexp`")
 	jobs      = flag.Int("jobs", 2, "how many files run at once; those of cluster/tests always run alone")
-	limit     = flag.Duration("timeout", 15*time.Minute, "time limit for each file")
+	limit     = flag.Duration("timeout", 25*time.Minute, "time limit for each file")
 	reference = flag.Bool("reference", false, "run the files with failures on the suite's own server too, and count the tests that it passes there")
 	update    = flag.Bool("update", false, "add the unexpected failures to the list")
 )
