@@ -16,22 +16,18 @@ import (
 const (
 	errNoAuth  = "NOAUTH Authentication required."
 	codeNoAuth = "NOAUTH"
-
-	errCannotUse = "ERR The proxy port cannot use "
 )
-
-func (c *call) linkRefused() bool { return c.state == unsent && errors.As(c.err, new(refusedError)) }
 
 // lockedOut settles a call that an owner keeps turning away because of the client's standing or the link's login.
 func (c *Client) lockedOut(one *call) bool {
-	refused := one.linkRefused()
+	refused := one.state == unsent && errors.As(one.err, new(refusedError))
 	switch code, _ := one.refusal(); {
 	case refused && c.dismissed.Load(): // its user has been deleted here too
 		one.state = unknown
 	case c.troubled.IsZero() || time.Since(c.troubled) <= min(peers.AccessPatience, c.p.timeout()/2):
 		return false
 	case refused:
-		one.fail(errCannotUse + one.why())
+		one.fail("ERR The proxy port cannot use " + one.why())
 	case code == codeNoAuth:
 		one.fail(errNoAuth)
 	default:

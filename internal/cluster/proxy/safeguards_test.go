@@ -166,14 +166,14 @@ func TestScanDoesNotSkipKeysThatHaveMovedAhead(t *testing.T) {
 	}
 }
 
-// A count of 0 would blame the replicas.
-func TestWaitReportsARefusedLink(t *testing.T) {
+// Programs repeat WAIT until the count is high enough.
+func TestWaitCountsNoReplicaWhileItsLinkIsRefused(t *testing.T) {
 	t.Parallel()
 	cluster := skeintest.Cluster(t, 2, 1)
 	c, owner := dial(t, cluster.Owner("b").ProxyAddr()), dial(t, cluster.Owner("a").Addr())
 	c.want("SELECT 1; SET a 1", "OK; OK")
 	owner.want("ACL SETUSER default -select", "OK")
-	c.want("WAIT 1 0", "...The proxy port cannot use...NOPERM...")
+	c.want("WAIT 1 0", "0")
 	owner.want("ACL SETUSER default +select", "OK")
 	c.want("WAIT 1 0", "1")
 }

@@ -71,8 +71,6 @@ func (c *Client) wait(r request) reply {
 		}
 		var got []reply
 		switch n := c.p.o.View().Node(w.at[i].node); {
-		case one.linkRefused() && peers.Reachable(n):
-			failure = errorReply(errCannotUse + one.why())
 		case one.state == unsent && peers.Reachable(n), one.state == fresh && n != nil && !n.Slots.Empty(): // it may answer next time
 		case one.state != answered || one.link.peer.Load().runID != w.at[i].runID:
 			w.at[i].lost, w.counted = true, true
