@@ -67,13 +67,7 @@ func WithBackup(s Schedule) Schedule {
 	return s
 }
 
-func (r *run) login() tool.Login {
-	return tool.Login{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // as in tool.Dial
-		defer cancel()
-		return r.office.Dial(ctx, addr)
-	}}
-}
+func (r *run) login() tool.Login { return tool.Login{Dial: r.office.Dial} }
 
 // noteWriter puts the messages of a tool into the timeline.
 type noteWriter struct {

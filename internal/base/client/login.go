@@ -23,7 +23,9 @@ type Login struct {
 
 // Open connects to addr and logs in. The connection is closed when ctx ends.
 func (l Login) Open(ctx context.Context, addr string) (*Conn, error) {
-	conn, err := l.Dial(ctx, addr)
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := l.Dial(dialing, addr)
 	if err != nil {
 		return nil, err
 	}
