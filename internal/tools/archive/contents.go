@@ -84,11 +84,19 @@ func (b *Backup) Supersede(id string, ahead time.Duration) {
 	b.Ahead[id] = ahead
 }
 
-// outlasts reports whether b has continued beyond the end of a backup that supersedes it. Rebuilding
-// a manifest can move its end, which then proves nothing.
+// FurtherAlong reports whether b ends later than other in a replication stream that both have.
+func (b *Backup) FurtherAlong(other *Backup) bool {
+	return slices.ContainsFunc(b.Streams, func(s Stream) bool {
+		return slices.ContainsFunc(other.Streams, func(t Stream) bool { return s.ReplID == t.ReplID && s.Offset > t.Offset })
+	})
+}
+
+// outlasts reports whether b has continued beyond the end of a backup that supersedes it. The times favor b
+// by the age that its last commit had when the other began, so the offsets must not contradict them.
+// Rebuilding a manifest can move its end, which then proves nothing.
 func (b *Backup) outlasts(other *Backup) bool {
 	ahead, known := other.Ahead[b.ID]
-	return known && !b.Rebuilt && b.To.Add(-ahead) > other.To
+	return known && !b.Rebuilt && b.To.Add(-ahead) > other.To && !other.FurtherAlong(b)
 }
 
 // sortBackups sorts by the last restorable time, but puts a backup before those that supersede it.

@@ -43,7 +43,7 @@ type Backup struct {
 	Settled int64 `json:"settled"`
 	// Supersedes names the backups that ended in the future when this one began, because a clock was wrong.
 	Supersedes []string `json:"supersedes,omitempty"`
-	// Ahead says how far in the future each of those ended.
+	// Ahead says how much to subtract from the end of each of those to compare it with this backup's end.
 	Ahead map[string]time.Duration `json:"ahead_ns,omitempty"`
 
 	Rebuilt bool `json:"rebuilt,omitempty"`

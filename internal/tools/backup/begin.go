@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/tools/archive"
@@ -45,6 +46,9 @@ func (r *recorder) open(ctx context.Context) (*archive.Backup, error) {
 		if ahead := other.To.Sub(now); ahead > maxStep {
 			b.Supersede(other.ID, ahead)
 			r.notify("backup %s ends in the future, at %s. Check the clock of this machine", other.ID, other.To)
+			if old != nil && slices.Contains(old.Supersedes, other.ID) { // it has run longer, but cannot be continued with this clock
+				continue
+			}
 		}
 		if r.Follow && other.Continuous && other.Cluster == r.cluster && r.archive.SameRecipients(other) {
 			old = other
@@ -53,7 +57,8 @@ func (r *recorder) open(ctx context.Context) (*archive.Backup, error) {
 	// A backup of format 1 is left as it is, so that the release which wrote it can still read it.
 	if old != nil && old.Seq > 0 && !old.Rebuilt && len(old.Damage) == 0 && old.Saved.Sub(now) <= maxStep {
 		for _, id := range b.Supersedes {
-			old.Supersede(id, b.Ahead[id]+now.Sub(old.To)) // it must not lose its place before it has caught up
+			ahead := cmp.Or(old.Ahead[id], b.Ahead[id]+now.Sub(old.To)) // it must not lose its place before it has caught up
+			old.Supersede(id, max(ahead, b.Ahead[id]))
 		}
 		return old, r.takeOver(ctx, old)
 	}

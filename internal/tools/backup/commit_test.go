@@ -333,8 +333,16 @@ func TestBackupThatRunsLongerIsTheLatestWhenClocksDisagree(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		continued       time.Duration // the first backup, after the second began its one minute
+		missed          int64         // bytes of the replication stream that only the second has
 		rebuilt, latest bool
-	}{{0, false, false}, {50 * time.Second, false, false}, {70 * time.Second, false, true}, {70 * time.Second, true, false}} {
+	}{
+		{},
+		{continued: 50 * time.Second},
+		{continued: 70 * time.Second, latest: true},
+		{continued: time.Hour, latest: true}, // its clock jumped again
+		{continued: 70 * time.Second, rebuilt: true},
+		{continued: 70 * time.Second, missed: 1}, // the first was idle, or could not commit, when the second began
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()
 			first, _ := newCommitter(t, archive.Folder(dir))
@@ -347,12 +355,23 @@ func TestBackupThatRunsLongerIsTheLatestWhenClocksDisagree(t *testing.T) {
 			time.Sleep(time.Minute)
 			second, _ := newCommitter(t, archive.Folder(dir))
 			second.b.Supersedes, second.b.Ahead = begun.Supersedes, begun.Ahead
+			second.b.Streams[0].Offset += tt.missed
 			check(t, second.save(t.Context()))
 
 			first.b.To, first.b.Rebuilt = first.b.To.Add(tt.continued), tt.rebuilt
 			check(t, first.save(t.Context()))
 			if got := latest(t, dir).ID == first.b.ID; got != tt.latest {
 				t.Errorf("%+v: the first is the latest: %v", tt, got)
+			}
+
+			time.Sleep(time.Minute)
+			b, err := second.r.begin(t.Context())
+			if check(t, err); b.ID != second.b.ID || (latest(t, dir).ID == first.b.ID) != tt.latest {
+				t.Fatalf("%+v: a restart of %s writes to %s, and makes %s the latest", tt, second.b.ID, b.ID, latest(t, dir).ID)
+			}
+			b.To = second.r.now()
+			if check(t, second.r.archive.Save(t.Context(), b)); latest(t, dir).ID != b.ID {
+				t.Errorf("%+v: the second has caught up, and is not the latest", tt)
 			}
 		})
 	}
@@ -367,7 +386,7 @@ func TestContinuedBackupStaysTheLatestBesideOneFromTheFuture(t *testing.T) {
 		check(t, future.save(t.Context()))
 		time.Sleep(time.Second)
 		c, _ := newCommitter(t, archive.Folder(dir))
-		c.b.Supersede(future.b.ID, time.Hour)
+		c.b.Supersedes = []string{future.b.ID} // as 0.4.0 writes it
 		check(t, c.save(t.Context()))
 
 		time.Sleep(time.Minute)
@@ -385,6 +404,23 @@ func TestStopWaitsForSlotsThatLag(t *testing.T) {
 		if got := c.reached(5); got != want {
 			t.Errorf("with slots at the time %d: %v", at, got)
 		}
+	}
+}
+
+func TestStopWarnsOfSlotsThatStillLag(t *testing.T) {
+	t.Parallel()
+	for _, lagsAt := range []archive.Time{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			c, _ := newCommitter(t, archive.Folder(t.TempDir()))
+			commitCommands(t, c)
+			var out strings.Builder
+			c.r.out, c.r.IdleEvery, c.b.Layouts[0].Parts[0].At = terminal.NewProgress(&out), time.Hour, lagsAt
+			stopped, stop := context.WithCancel(t.Context())
+			stop()
+			if check(t, c.run(stopped, t.Context())); strings.Contains(out.String(), "still being moved") != (lagsAt != 0) {
+				t.Errorf("with slots at the time %d, it says %q", lagsAt, out.String())
+			}
+		})
 	}
 }
 

@@ -133,7 +133,7 @@ func (s *Source) describe(contents archive.Contents, b *archive.Backup) {
 		}
 	}
 	for _, other := range slices.Backward(contents.Backups) {
-		if b.Detached && isAhead(other, b) {
+		if b.Detached && other.FurtherAlong(b) {
 			s.Warnings = append(s.Warnings, "backup "+other.ID+" is further along in the replication stream than that replica was, and may have newer data; to use it, name its folder")
 			break
 		}
@@ -141,13 +141,6 @@ func (s *Source) describe(contents archive.Contents, b *archive.Backup) {
 	if last := contents.Backups[len(contents.Backups)-1]; last != b && last.MissingSlots != "" {
 		s.Warnings = append(s.Warnings, "the newer backup "+last.ID+" is partial, and is used only if you name its folder")
 	}
-}
-
-// isAhead reports whether x ends later than y in a replication stream that both have.
-func isAhead(x, y *archive.Backup) bool {
-	return slices.ContainsFunc(x.Streams, func(s archive.Stream) bool {
-		return slices.ContainsFunc(y.Streams, func(t archive.Stream) bool { return s.ReplID == t.ReplID && s.Offset > t.Offset })
-	})
 }
 
 // RevisionOf returns the archive.Snapshot.Revision of a server from its INFO.
