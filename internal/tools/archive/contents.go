@@ -92,7 +92,7 @@ func (b *Backup) FurtherAlong(other *Backup) bool {
 }
 
 // outlasts reports whether b has continued beyond the end of a backup that supersedes it. The times favor b
-// by the age that its last commit had when the other began, so the offsets must not contradict them.
+// if it could not commit when the other began, so the offsets must not contradict them.
 // Rebuilding a manifest can move its end, which then proves nothing.
 func (b *Backup) outlasts(other *Backup) bool {
 	ahead, known := other.Ahead[b.ID]

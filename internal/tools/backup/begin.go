@@ -43,8 +43,8 @@ func (r *recorder) open(ctx context.Context) (*archive.Backup, error) {
 	b := r.archive.NewBackup(now)
 	var old *archive.Backup
 	for _, other := range contents.Backups {
-		if ahead := other.To.Sub(now); ahead > maxStep {
-			b.Supersede(other.ID, ahead)
+		if other.To.Sub(now) > maxStep {
+			b.Supersede(other.ID, max(other.To, other.Next.Add(graceTime)).Sub(now)) // the latest time that its writer's clock can show
 			r.notify("backup %s ends in the future, at %s. Check the clock of this machine", other.ID, other.To)
 			if old != nil && slices.Contains(old.Supersedes, other.ID) { // it has run longer, but cannot be continued with this clock
 				continue

@@ -138,6 +138,11 @@ func (s *Source) describe(contents archive.Contents, b *archive.Backup) {
 			break
 		}
 	}
+	for _, other := range contents.Backups {
+		if slices.Contains(other.Supersedes, b.ID) && !b.FurtherAlong(other) || slices.Contains(b.Supersedes, other.ID) && other.FurtherAlong(b) {
+			s.Warnings = append(s.Warnings, "backup "+other.ID+" was made with a different clock, and may have newer data; to use it, name its folder")
+		}
+	}
 	if last := contents.Backups[len(contents.Backups)-1]; last != b && last.MissingSlots != "" {
 		s.Warnings = append(s.Warnings, "the newer backup "+last.ID+" is partial, and is used only if you name its folder")
 	}
