@@ -57,6 +57,13 @@ func (s *Server) RunTimers() {
 // Events returns the journal.
 func (s *Server) Events() *journal.Journal { return s.events }
 
+// WithDataLocked calls f under the global lock, as if it were a command on all keys.
+func (s *Server) WithDataLocked(f func()) {
+	s.store.LockGlobal()
+	defer s.store.UnlockGlobal()
+	f()
+}
+
 // Bus returns the node's part in the cluster, nil outside one.
 func (s *Server) Bus() *bus.Bus { return s.bus }
 

@@ -21,6 +21,7 @@ const syncTime = 500 * time.Microsecond
 type machineDisk struct {
 	files     *disktest.FS
 	delay     time.Duration // added to each fsync
+	onlyAOF   bool          // other files have no delay
 	slowest   time.Duration // the longest delay so far
 	failure   string        // a key of diskFailures; "" if the disk works
 	hasFailed bool          // at any time
@@ -159,8 +160,18 @@ func (p processFS) fs() *disktest.FS {
 	return p.files
 }
 
-func (p processFS) awaitSync() {
-	time.Sleep(syncTime + p.delay)
+// awaitSync takes the time of an fsync. A long one ends within a second of the disk's repair.
+func (p processFS) awaitSync(path string) {
+	left := syncTime
+	if !p.onlyAOF || strings.HasSuffix(path, ".aof") {
+		left += p.delay
+	}
+	for ; left > time.Second && p.delay > 0; left -= time.Second {
+		time.Sleep(time.Second)
+	}
+	if left <= time.Second {
+		time.Sleep(left)
+	}
 	p.proc.Wait()
 }
 
@@ -172,7 +183,7 @@ func (p processFS) ReadDir(path string) ([]string, error)        { return p.fs()
 func (p processFS) Stat(path string) (int64, error)              { return p.fs().Stat(path) }
 
 func (p processFS) SyncDir(path string) error {
-	p.awaitSync()
+	p.awaitSync(path)
 	return p.files.SyncDir(path)
 }
 
@@ -200,7 +211,7 @@ func (f processFile) Truncate(size int64) error {
 }
 
 func (f processFile) Sync() error {
-	f.fs.awaitSync()
+	f.fs.awaitSync(f.Name())
 	err := f.File.Sync()
 	f.fs.aofSyncFailed = f.fs.aofSyncFailed || err != nil && strings.Contains(f.Name(), ".incr")
 	return err

@@ -222,7 +222,7 @@ func parseFaults(t *testing.T, text string) (names []string) {
 		switch {
 		case word == "all":
 			names = Ingredients()
-		case word == AlwaysSafe || word == Small:
+		case word == AlwaysSafe || word == Small || word == OneMachine:
 			names = append(names, word)
 		case !slices.Contains(Ingredients(), name):
 			t.Fatalf("-faults %q: want all or some of %s", word, strings.Join(Ingredients(), ","))

@@ -93,6 +93,9 @@ type generator struct {
 // Generate returns the schedule of a seed, made of the named ingredients.
 func Generate(seed uint64, names []string) Schedule {
 	g := &generator{Schedule: Schedule{Seed: seed}, rnd: rand.New(rand.NewPCG(seed, 0))}
+	if slices.Contains(names, OneMachine) {
+		return g.oneMachine()
+	}
 	g.safe = slices.Contains(names, AlwaysSafe) || slices.Contains(names, safeWrites) && seed%4 == 0
 	g.small = slices.Contains(names, Small)
 	g.layOut()

@@ -70,7 +70,7 @@ func (r *run) noteFaults() {
 		r.cutAt = now
 	}
 	for _, n := range r.nodes {
-		if n.paused() {
+		if n.paused() || r.longCommands > 0 {
 			r.pauseAt = now
 		}
 		if n.disk.faulty() && !n.retired {

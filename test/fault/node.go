@@ -68,7 +68,9 @@ type process struct {
 	cfg        *config.Config
 	net        *memnet.Process
 	clock      *clock.Clock
-	release    func() // ends a pause; nil if the process is not paused
+	release    func()        // ends a pause; nil if the process is not paused
+	cpuWait    time.Duration // see slowCPU
+	throttled  bool          // the goroutine of slowCPU runs
 	startedAt  time.Duration
 	pausedAt   time.Duration
 	resumedAt  time.Duration
@@ -237,10 +239,14 @@ func (r *run) retire(n *node) {
 
 func (r *run) pause(n *node) {
 	if n.running() {
-		n.net.Pause()
-		n.release, n.pausedAt = n.clock.Hold(), r.now()
+		r.suspend(n)
 		r.stayWith(n)
 	}
+}
+
+func (r *run) suspend(n *node) {
+	n.net.Pause()
+	n.release, n.pausedAt = n.clock.Hold(), r.now()
 }
 
 func (r *run) resume(n *node) {

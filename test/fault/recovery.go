@@ -17,6 +17,7 @@ const convergeWithin = 80 * time.Second
 // recover ends all faults, and checks that the cluster serves, converges and has its data.
 func (r *run) recover() {
 	r.await(time.Minute, func() bool { return !r.wake.checking })
+	r.endPartialFaults()
 	r.note("", "> the faults end")
 	r.sample()
 	r.stepAt = r.now()
@@ -94,7 +95,7 @@ func (r *run) awaitService() {
 	problem := ""
 	serves := func() bool { r.supervise(); r.allowLonePrimaries(); problem = r.notServing(); return problem == "" }
 	for helps := 0; !r.await(bound, serves); helps++ {
-		if helps < len(r.Shards) && (r.helpCircle() || r.helpSafe() || r.help()) { // one shard may have kept another from recovering
+		if !r.NoExcuses && helps < len(r.Shards) && (r.helpCircle() || r.helpSafe() || r.help()) { // one shard may have kept another from recovering
 			r.helpedAt = r.now()
 			continue
 		}

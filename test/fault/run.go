@@ -83,7 +83,7 @@ type run struct {
 	Schedule
 	rnd    *rand.Rand
 	net    *memnet.Network
-	office *memnet.Process // of clients and the operator; no fault cuts it off
+	office *memnet.Process // of clients and the operator; only an unplugged host is cut off from it
 	nodes  []*node
 	byIP   map[string]*node
 	groups [groupCount]*group
@@ -102,6 +102,9 @@ type run struct {
 	cut      bool          // the network is partitioned
 	rotating bool          // a change of the cluster-secret has begun and not ended
 	lag      time.Duration
+	// outageFrom is when watchWrites last had a write acknowledged, or a fault began.
+	outageFrom time.Duration
+	partialFaults
 	history
 	safety
 	triggers
@@ -135,6 +138,9 @@ func Run(s Schedule, verbose bool, finish func(Result)) {
 	r.net.Tap = r.tap
 	go r.monitor()
 	r.startClients()
+	if s.NoExcuses {
+		go r.watchWrites()
+	}
 	for _, step := range s.Steps {
 		time.Sleep(step.At - r.now())
 		r.take(step)

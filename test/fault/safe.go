@@ -59,7 +59,7 @@ func (r *run) noteStep(step Step) {
 	case "truncate", "delete-files", "restore":
 		r.unclean, r.damagedAt = true, min(r.damagedAt, r.now())
 		if step.Verb != "truncate" && fileSet(step.Args[1]).has("nodes.conf") {
-			r.outside = r.outside || step.Verb == "restore"
+			r.outside = r.outside || step.Verb == "restore" && !r.NoExcuses
 			for _, n := range r.selected(step.Args[0]) {
 				delete(r.gapsSeen, n)
 			}
@@ -108,6 +108,9 @@ func (r *run) trackSafe() {
 func (r *run) judgeGap(n *node) {
 	r.note(n.name, "reports a gap")
 	r.lastGap[n.shard] = r.now()
+	if r.NoExcuses {
+		r.fail(checkReport, "%s reports a gap", n)
+	}
 	if !r.unclean && !r.tookOver {
 		r.fail(checkReport, "%s reports a gap, although no node has lost data", n)
 	}
@@ -132,7 +135,7 @@ func (r *run) auditSafe() {
 		return
 	}
 	for _, e := range r.events {
-		if at := e.at.Sub(r.origin); r.markLost && at > r.damagedAt && e.log != nil && strings.Contains(e.log.record.Message, unverifiedStart) {
+		if at := e.at.Sub(r.origin); r.markLost && !r.NoExcuses && at > r.damagedAt && e.log != nil && strings.Contains(e.log.record.Message, unverifiedStart) {
 			for _, g := range r.groups {
 				if n := r.node(e.node); n == nil || slices.Contains(g.shards, n.shard) {
 					g.reportedTo = max(g.reportedTo, at)
@@ -216,6 +219,9 @@ func (r *run) helpSafe() (helped bool) {
 		})
 		if len(asking) == 0 {
 			continue
+		}
+		if r.NoExcuses {
+			r.fail(checkServes, "%s waits for an operator", asking[0])
 		}
 		if !r.unclean {
 			r.fail(checkServes, "%s waits for an operator, although no node has lost data", asking[0])

@@ -17,6 +17,9 @@ type Schedule struct {
 	Config    []Setting  // lines of the nodes' configuration files
 	Clients   []string   // names of workloads
 	Databases []int      // that clients use; none means database 0
+	// NoExcuses allows no loss, no gap and no help from the operator, and limits each outage
+	// (watchWrites). It needs safe writes.
+	NoExcuses bool
 	// RecoverWithin bounds the time from the end of the faults until all slots are served.
 	// 0 means five node timeouts plus ten seconds.
 	RecoverWithin time.Duration
@@ -72,6 +75,9 @@ func (s Schedule) String() string {
 	if s.Voters {
 		fmt.Fprintln(&b, "voters auto")
 	}
+	if s.NoExcuses {
+		fmt.Fprintln(&b, "no-excuses")
+	}
 	for _, c := range s.Config {
 		fmt.Fprintln(&b, "config", c.Nodes, c.Name, c.Value)
 	}
@@ -118,6 +124,8 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		s.Witnesses = args
 	case keyword == "voters" && slices.Equal(args, []string{"auto"}):
 		s.Voters = true
+	case keyword == "no-excuses" && len(args) == 0:
+		s.NoExcuses = true
 	case keyword == "config" && len(args) > 2:
 		s.Config = append(s.Config, Setting{args[0], args[1], strings.Join(args[2:], " ")})
 	case keyword == "clients":
@@ -150,7 +158,7 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		}
 		s.Steps = append(s.Steps, step)
 	default:
-		return fmt.Errorf("want seed, shard, witness, voters, config, clients, databases, recover-within or at, with arguments")
+		return fmt.Errorf("want seed, shard, witness, voters, no-excuses, config, clients, databases, recover-within or at, with arguments")
 	}
 	return err
 }

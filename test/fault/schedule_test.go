@@ -17,6 +17,9 @@ func TestFaultSchedulesParse(t *testing.T) {
 		if seed%4 == 2 {
 			s = WithBackup(s)
 		}
+		if seed%8 == 3 {
+			s = Generate(seed, []string{OneMachine})
+		}
 		if parsed, err := Parse(s.String()); err != nil || parsed.String() != s.String() {
 			t.Fatalf("Parse of\n%s= %v\n%s", s, err, parsed)
 		}

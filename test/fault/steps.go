@@ -42,7 +42,14 @@ func init() {
 		"drift":     {"NODES PERCENT", each(func(_ *run, n *node, args []string) { n.drift = float64(number(args[0])) / 100 })},
 		"skew":      {"NODES DURATION", whileDown(func(_ *run, n *node, args []string) { n.skew += duration(args[0]) })},
 
-		"slow-disk":    {"NODES DURATION", each((*run).slowDisk)},
+		"block-port":    {"NODES PORT [out]", each((*run).blockPort)},
+		"flap":          {"NODES DOWN UP", each((*run).flap)},
+		"start-offline": {"NODES", whileDown((*run).startOffline)},
+		"slow-cpu":      {"NODES DURATION", each((*run).slowCPU)},
+		"long-command":  {"NODES DURATION", each((*run).longCommand)},
+
+		"slow-disk":    {"NODES DURATION [aof]", each((*run).slowDisk)},
+		"hang-disk":    {"NODES [aof]", each(func(r *run, n *node, args []string) { r.slowDisk(n, append([]string{"1h"}, args...)) })},
 		"fail-disk":    {"NODES full|fsync|read-only", each(func(_ *run, n *node, args []string) { n.disk.setFailure(args[0]) })},
 		"repair-disk":  {"NODES", each(func(_ *run, n *node, _ []string) { n.disk.delay = 0; n.disk.setFailure("") })},
 		"truncate":     {"NODES aof|rdb PERCENT", whileDown((*run).truncateFile)},
@@ -84,6 +91,9 @@ func (r *run) carryOut(step Step) {
 	r.noteStep(step)
 	verbs[step.Verb].do(r, step.Args)
 	r.noteFaults()
+	if step.beginsFault() {
+		r.outageFrom = r.now()
+	}
 	if step.Verb != "wait" {
 		r.stepAt = r.now()
 	}
@@ -171,6 +181,7 @@ func (r *run) partition(args []string, bothWays bool) {
 
 func (r *run) repair() {
 	r.cut = false
+	r.repairs++
 	r.net.Repair()
 }
 
@@ -184,7 +195,7 @@ func (r *run) delayInput(n *node, args []string) {
 }
 
 func (r *run) slowDisk(n *node, args []string) {
-	n.disk.delay = duration(args[0])
+	n.disk.delay, n.disk.onlyAOF = duration(args[0]), slices.Contains(args, "aof")
 	n.disk.slowest = max(n.disk.slowest, n.disk.delay)
 }
 

@@ -127,10 +127,16 @@ func (c *conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// receives reports whether packets from the peer get here.
+func (c *conn) receives() bool {
+	n, from, to := c.proc.host.net, c.peer.proc.host, c.proc.host
+	return n.passes(from, to) && !n.ports[portRoute{route{from, to}, c.local.Port()}] && !n.ports[portRoute{route{to, from}, c.peer.local.Port()}]
+}
+
 // receive queues a segment from the peer, which leaves after a delay.
 func (c *conn) receive(s segment, delay time.Duration) {
 	n, from, to := c.proc.host.net, c.peer.proc.host, c.proc.host
-	if !n.cut[route{from, to}] {
+	if c.receives() {
 		s.arrival = time.Now().Add(delay + n.latency(from, to))
 	}
 	c.inbox = append(c.inbox, s)
@@ -141,7 +147,7 @@ func (c *conn) receive(s segment, delay time.Duration) {
 
 // resetIfReachable lets the peer's host answer data for a closed connection with a reset.
 func (c *conn) resetIfReachable(delay time.Duration) {
-	if c.proc.host.reach(c.peer.local.Addr()) != nil {
+	if c.proc.host.reach(c.peer.local) != nil {
 		c.unanswered = false
 		c.receive(segment{end: syscall.ECONNRESET}, delay)
 	}

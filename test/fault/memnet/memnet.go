@@ -35,15 +35,22 @@ type Network struct {
 	rnd   *rand.Rand
 	hosts []*Host
 	cut   map[route]bool
+	ports map[portRoute]bool // that are cut
 	lag   map[route]time.Duration
 	conns []*conn // in order of creation, without those that are finished
 }
 
 type route struct{ from, to *Host }
 
+// portRoute stands for the connections that one host makes to a port of another.
+type portRoute struct {
+	route
+	port uint16
+}
+
 // New returns a network whose latencies are drawn from rnd.
 func New(rnd *rand.Rand) *Network {
-	return &Network{rnd: rnd, cut: map[route]bool{}, lag: map[route]time.Duration{}}
+	return &Network{rnd: rnd, cut: map[route]bool{}, ports: map[portRoute]bool{}, lag: map[route]time.Duration{}}
 }
 
 // Cut holds back everything that one host sends to another.
@@ -53,11 +60,27 @@ func (n *Network) Cut(from, to *Host) {
 	n.cut[route{from, to}] = true
 }
 
-// Repair ends all cuts.
+// CutPort holds back both directions of all connections from one host to a port of another.
+func (n *Network) CutPort(client, server *Host, port uint16) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.ports[portRoute{route{client, server}, port}] = true
+}
+
+// passes reports whether packets get from one host to another.
+func (n *Network) passes(from, to *Host) bool {
+	return from == to || !n.cut[route{from, to}] && !from.unplugged && !to.unplugged
+}
+
+// Repair ends all cuts, and plugs all hosts in.
 func (n *Network) Repair() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cut)
+	clear(n.ports)
+	for _, h := range n.hosts {
+		h.unplugged = false
+	}
 	for _, c := range n.conns {
 		c.releaseHeld()
 	}
@@ -79,6 +102,7 @@ type Host struct {
 	net       *Network
 	ip        netip.Addr
 	off       bool
+	unplugged bool
 	listeners map[uint16]*listener
 	lastPort  uint16
 }
@@ -97,6 +121,25 @@ func (h *Host) SetIP(ip netip.Addr) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	h.ip = ip
+}
+
+// Unplug cuts the host off from all others.
+func (h *Host) Unplug() {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	h.unplugged = true
+}
+
+// Plug undoes Unplug. Other cuts stay.
+func (h *Host) Plug() {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	h.unplugged = false
+	for _, c := range h.net.conns {
+		if c.receives() {
+			c.releaseHeld()
+		}
+	}
 }
 
 // PowerOff makes the host silent until the next Start. Call it before Kill, so that the peers
@@ -219,7 +262,7 @@ func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	n.mu.Unlock()
 	for began := time.Now(); time.Since(began) < synTimeout; {
 		p.lock()
-		wait, h := time.Second, p.host.reach(to.Addr())
+		wait, h := time.Second, p.host.reach(to)
 		if h != nil {
 			wait = n.latency(p.host, h) + n.latency(h, p.host)
 		}
@@ -231,7 +274,7 @@ func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
 			return fail(ctx.Err())
 		}
 		p.lock()
-		if h == nil || h != p.host.reach(to.Addr()) {
+		if h == nil || h != p.host.reach(to) {
 			n.mu.Unlock()
 			continue
 		}
@@ -248,10 +291,10 @@ func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return fail(syscall.ETIMEDOUT)
 }
 
-// reach returns the host at ip if packets pass in both directions, else nil.
-func (h *Host) reach(ip netip.Addr) *Host {
+// reach returns the host at addr if packets pass in both directions, else nil.
+func (h *Host) reach(addr netip.AddrPort) *Host {
 	for _, other := range h.net.hosts {
-		if other.ip == ip && !other.off && !h.net.cut[route{h, other}] && !h.net.cut[route{other, h}] {
+		if other.ip == addr.Addr() && !other.off && h.net.passes(h, other) && h.net.passes(other, h) && !h.net.ports[portRoute{route{h, other}, addr.Port()}] {
 			return other
 		}
 	}
