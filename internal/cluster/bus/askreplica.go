@@ -18,8 +18,9 @@ import (
 // errNotReplica says that the asked node is no longer a replica of this one.
 var errNotReplica = errors.New("bus: the node is not a replica of this one")
 
-// statusOf reads a replica's status and its run ID from INFO.
-func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaStatus, process string, err error) {
+// statusOf reads a replica's status from INFO.
+func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (found model.Probed, err error) {
+	s := &found.Status
 	f := map[string]string{}
 	err = b.withClient(ctx, n, func(c *client.Conn) error {
 		_, err := c.Call("PING") // this needs no right to INFO
@@ -36,13 +37,24 @@ func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaS
 		s.Leftover = (s.Loading || asLoaded) && f["master_sync_in_progress"] != "1" && hasSetting(c, "save", "") && hasSetting(c, "appendonly", "no")
 		return nil
 	})
+	found.Node, found.Process = n.ID, f["run_id"]
 	if s.Loading {
-		return s, f["run_id"], nil
+		b.readLoad(f, &found)
+		return found, nil
 	}
 	if err == nil {
-		err = b.readStatus(f, &s)
+		err = b.readStatus(f, s)
 	}
-	return s, f["run_id"], err
+	return found, err
+}
+
+// readLoad fills in what INFO says about a load. Only Skein knows the position of its files meanwhile.
+func (b *Bus) readLoad(f map[string]string, found *model.Probed) {
+	found.LoadedBytes, _ = strconv.ParseUint(f["loading_loaded_bytes"], 10, 63)
+	if changed, err := strconv.ParseUint(f["skein_loading_change_offset"], 10, 63); err == nil {
+		id := f["skein_loading_replid"]
+		found.Files = model.Position{ID: id, Offset: changed, Changed: changed, Generation: b.opt.Repl.Generation(id), HasKeys: true}
+	}
 }
 
 // ReplicaBuildsIndexes reports whether a connected replica of this node says that it is building search indexes.
@@ -62,7 +74,7 @@ func (b *Bus) ReplicaBuildsIndexes(ctx context.Context) (building bool) {
 	return building
 }
 
-// callsItselfPrimary reports whether a node confirms that it is a primary. INFO says that of every node that loads its files.
+// callsItselfPrimary reports whether a node confirms that it is a primary. The INFO of Redis says that of every node that loads its files.
 func callsItselfPrimary(c *client.Conn) bool {
 	reply, err := c.Call("CLUSTER", "NODES")
 	return err == nil && strings.Contains(reply.Text(), " myself,master")

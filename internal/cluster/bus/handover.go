@@ -31,6 +31,18 @@ func (b *Bus) Leads() bool {
 	return me.Flags.Has(model.FlagPrimary) && !me.Slots.Empty()
 }
 
+// AnsweringReplicas returns how many replicas of this node answer on the bus. Each may be elected in
+// its place, even without a replication link.
+func (b *Bus) AnsweringReplicas() (count int) {
+	v := b.view.Load()
+	for _, n := range v.Nodes {
+		if n.Answers && isLiveReplica(n, v.Myself().ID) {
+			count++
+		}
+	}
+	return count
+}
+
 // HandOver returns when a replica has taken over from this node, or at once if this is not a primary
 // with slots. If by names a replica, HandOver calls order to put the failover command into the
 // replication stream. Otherwise it connects to a replica that has reached offset in the stream with
@@ -81,7 +93,7 @@ func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *model.
 		}
 		asked++
 		go func() {
-			if s, _, err := b.statusOf(ctx, n); err != nil || s.ID != id || s.Offset < offset {
+			if found, err := b.statusOf(ctx, n); err != nil || found.Status.ID != id || found.Status.Offset < offset {
 				n = nil
 			}
 			answers <- n

@@ -67,9 +67,9 @@ func (b *Bus) askReplica(task model.Task, id model.NodeID, ask func(*model.NodeV
 
 // probe returns the result of a ProbeReplica, or nil if the replica cannot be reached.
 func (b *Bus) probe(n *model.NodeView) model.Input {
-	switch status, process, err := b.statusOf(context.Background(), n); {
+	switch found, err := b.statusOf(context.Background(), n); {
 	case err == nil:
-		return model.Probed{Node: n.ID, Status: status, Process: process}
+		return found
 	case client.HasCode(err, "LOADING"), nodelogin.Unauthorized(err) && b.handshakeHangs(n.ID):
 		return model.Probed{Node: n.ID, Status: model.ReplicaStatus{Loading: true}}
 	case nodelogin.Unauthorized(err):

@@ -85,6 +85,8 @@ type Local struct {
 	MissedWrites bool
 	// CatchingUp says that the replica has received writes during a full sync, and is still applying them.
 	CatchingUp bool
+	// Stopping says that the node is shutting down. It stands in no election.
+	Stopping bool
 	// Joined are replicas that have caught up, and whose confirmation clients wait for already.
 	// Failing are members of the in-sync set that have confirmed nothing for too long. Both
 	// are for safe writes, and as of the given Report.
@@ -132,6 +134,9 @@ type Probed struct {
 	Status  ReplicaStatus
 	Denied  bool
 	Process string // the replica's run ID; "" if unknown
+	// While the replica loads its files, Files is their position, if it can tell, and LoadedBytes its progress.
+	Files       Position
+	LoadedBytes uint64
 }
 
 func (Probed) input() {}

@@ -240,6 +240,10 @@ func (a *AOF) load(m *Manifest, end *point) (done func(), err error) {
 	defer func() { a.e.AddDirty(dirty - a.e.Dirty()) }() // loading is not a change
 	l := &loader{a: a, settings: a.o.Settings(), progress: progress.At, delay: rdb.Delay{PerKey: a.o.Data.LoadDelay}}
 	done = func() { progress.Done(l.rdb) }
+	if v := a.e.View(); v.Cluster && v.Replica {
+		stop := a.lookAhead(files)
+		defer stop()
+	}
 	for i, f := range files {
 		l.last = allEmpty(a.o.FS, a.dir, files[i+1:])
 		start := time.Now()

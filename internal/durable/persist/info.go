@@ -43,5 +43,9 @@ func (s *Saver) Collect(set *stats.Set) {
 		set.Gauge("loading_loaded_bytes", stats.Bytes(l.LoadedBytes), "Bytes loaded so far.")
 		set.Gauge("loading_loaded_perc", stats.Float(l.Percent, 2), "Progress of the load, in percent.")
 		set.Gauge("loading_eta_seconds", stats.Seconds(l.ETASeconds), "Estimated time until the load ends.")
+		if l.LastChange.ID != "" {
+			set.Text("skein_loading_replid", l.LastChange.ID)
+			set.Gauge("skein_loading_change_offset", stats.Int(l.LastChange.Offset), "Replication offset of the last change in the files that are being loaded.")
+		}
 	}
 }

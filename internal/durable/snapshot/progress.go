@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // Progress tracks the loading of an RDB file, an append-only file or a full sync, for INFO and
@@ -18,13 +19,14 @@ type Progress struct {
 	e   *engine.Engine
 	log *slog.Logger
 
-	mu      sync.Mutex
-	active  bool
-	start   time.Time
-	total   int64 // bytes, 0: unknown
-	loaded  int64
-	usedMem int64 // of the server that wrote the file, 0: unknown
-	logged  time.Time
+	mu         sync.Mutex
+	active     bool
+	start      time.Time
+	total      int64 // bytes, 0: unknown
+	loaded     int64
+	usedMem    int64 // of the server that wrote the file, 0: unknown
+	logged     time.Time
+	lastChange changelog.Point // see Status
 	// These are of the last RDB that was loaded.
 	keys, expired int
 	modules       int // pieces left out because only a module could read them
@@ -52,6 +54,7 @@ func (p *Progress) Track(total int64) rdb.Progress {
 	now := time.Now()
 	p.mu.Lock()
 	p.active, p.start, p.total, p.loaded, p.usedMem, p.logged = true, now, total, 0, 0, now
+	p.lastChange = changelog.Point{}
 	p.mu.Unlock()
 	return rdb.Progress{At: func(loaded int64, st *rdb.LoadStats) error {
 		if err := context.Cause(p.ctx); err != nil {
@@ -62,6 +65,9 @@ func (p *Progress) Track(total int64) rdb.Progress {
 		p.loaded = loaded
 		if st != nil {
 			p.usedMem = st.Info.UsedMemory
+			if at := st.Info.Repl; at != nil && at.Offset >= 0 && p.lastChange.ID == "" {
+				p.lastChange = changelog.Point{ID: at.ID, Offset: max(at.Offset-at.Quiet, 0)}
+			}
 		}
 		if now := time.Now(); now.Sub(p.logged) >= logEvery {
 			p.logged = now
@@ -81,6 +87,13 @@ func (p *Progress) Track(total int64) rdb.Progress {
 			p.keys, p.expired, p.modules = st.Keys, st.Expired, st.Modules+st.ModuleAux
 		}
 	}}
+}
+
+// SetLastChange sets Status.LastChange, for files that do not begin with it.
+func (p *Progress) SetLastChange(at changelog.Point) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lastChange = at
 }
 
 // progress returns how much is loaded, in percent, and how many seconds the rest will
@@ -110,6 +123,8 @@ type Status struct {
 	UsedMemory              int64 // of the server that wrote the file, 0: unknown
 	Percent                 float64
 	ETASeconds              int64
+	// LastChange is the place of the last write that the files are known to have; without an ID, none is known.
+	LastChange changelog.Point
 
 	// These describe the last RDB that was loaded.
 	Keys, Expired, ModuleDataSkipped int
@@ -121,7 +136,7 @@ func (p *Progress) Status() Status {
 	defer p.mu.Unlock()
 	// At startup the node counts as loading before its first file and after its last.
 	st := Status{Loading: p.active || p.e.Gate(engine.GateLoading), Start: p.start, TotalBytes: p.total, LoadedBytes: p.loaded,
-		UsedMemory: p.usedMem, Keys: p.keys, Expired: p.expired, ModuleDataSkipped: p.modules}
+		UsedMemory: p.usedMem, LastChange: p.lastChange, Keys: p.keys, Expired: p.expired, ModuleDataSkipped: p.modules}
 	st.Percent, st.ETASeconds = p.progress(time.Now())
 	return st
 }

@@ -86,7 +86,7 @@ func TestPrimaryDoesNotWaitForANewerReplicaThatHasFailed(t *testing.T) {
 	b.Replicate('r', 'a')
 	guard := newGuard(b, true)
 	guard.Start(model.Position{})
-	guard.record(b.Node('r'), &replicaAnswer{ReplicaStatus: model.ReplicaStatus{Position: model.Position{HasKeys: true}}, at: b.Env.Now.Mono}, "")
+	guard.record(b.Node('r'), &replicaAnswer{ReplicaStatus: model.ReplicaStatus{Position: model.Position{HasKeys: true}}, at: b.Env.Now.Mono}, model.Probed{})
 	for _, step := range []struct {
 		name   string
 		flag   model.Flags

@@ -13,7 +13,8 @@
 //     have restarted too. That is how a backup is restored, and a failover would undo it.
 //   - A replica that does not answer is given a few seconds, counted from when the primary can
 //     reach a majority. One that is ahead counts until the cluster agrees that it has failed.
-//   - A replica that is loading is awaited until a deadline (loading.go), and not at all after a clean shutdown.
+//   - A replica that loads newer files is awaited while it makes progress. Any other load is awaited until a
+//     deadline (loading.go), and not at all after a clean shutdown.
 //   - Without persistence, an empty primary ignores a snapshot that a replica has found at its start (cache.go).
 //
 // Positions travel over the bus. For a replica that does not answer there, such as

@@ -196,7 +196,7 @@ func (gd *Guard) logDoubt(r *node) {
 		gd.out.Log(model.LevelWarn, "A replica does not answer, so this primary serves the data that it has loaded"+drops, r)
 	case gd.ignoresLeftover(a):
 		gd.out.Log(model.LevelWarn, "A replica without persistence has started from an old snapshot, which this primary ignores. A Skein replica keeps the file", r)
-	case a.Loading && gd.env.Cfg.CompleteFiles && !a.load.promised:
+	case a.Loading && gd.env.Cfg.CompleteFiles && !a.load.promised && !a.load.newer:
 		gd.out.Log(model.LevelInfo, "This primary was shut down with all its data, so it does not wait for a replica that is still loading", r)
 	case a.Loading:
 		gd.out.Log(model.LevelWarn, "A replica has not finished loading in time, so this primary serves the data that it has loaded"+drops, r)
@@ -232,7 +232,7 @@ func (gd *Guard) askReplicas() {
 // answerOf returns what a replica last said, or nil if it has said nothing that still counts.
 func (gd *Guard) answerOf(r *node) *replicaAnswer {
 	a := gd.state.answers[r]
-	if a != nil && gd.env.Since(a.at) > MinReplicaWait && (a.Loading || r.IsFail() && a.Ahead(&gd.state.Own)) {
+	if a != nil && gd.env.Since(a.at) > MinReplicaWait && (a.Loading && !gd.loadsNewerFiles(a) || r.IsFail() && a.Ahead(&gd.state.Own)) {
 		return nil
 	}
 	return a
@@ -320,7 +320,7 @@ func (gd *Guard) TakeProbed(in model.Probed) {
 	if in.Denied {
 		in.Status.Position = model.Position{ID: rc.Own.ID, Offset: r.Offset, Changed: r.Offset, HasKeys: r.Offset > 0}
 	}
-	gd.record(r, &replicaAnswer{ReplicaStatus: in.Status, at: gd.env.Now.Mono}, in.Process)
+	gd.record(r, &replicaAnswer{ReplicaStatus: in.Status, at: gd.env.Now.Mono}, in)
 }
 
 // AnnounceFailure makes a replica that takes no orders from self stand for election, by announcing
@@ -360,6 +360,6 @@ func (gd *Guard) Progress() *Progress {
 // HearStatus stores the answer of a replica over the bus.
 func (gd *Guard) HearStatus(sender *node, msg *model.Message) {
 	if at, status, ok := model.ParseStatus(msg.Module.Payload); ok && gd.state != nil && msg.ReplicaOf == gd.self.ID {
-		gd.record(sender, &replicaAnswer{ReplicaStatus: status, at: gd.env.Now.Mono, overAt: at}, "")
+		gd.record(sender, &replicaAnswer{ReplicaStatus: status, at: gd.env.Now.Mono, overAt: at}, model.Probed{})
 	}
 }
