@@ -20,7 +20,7 @@ const layerFolders = `
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
 	search: search/*
-	durable: insync changelog snapshot persist aof aside repl ack
+	durable: role insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy unshard
 	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
@@ -71,6 +71,7 @@ const layers = `
 	# the cluster protocol is a pure machine and stands alone; so does its counterpart on the
 	# side of the data
 	insync:
+	role:
 	model: hashslot reasons
 	step: model
 	membership: model step
@@ -125,7 +126,7 @@ const layers = `
 	snapshot: changelog engine rdb store
 	persist: command config disk engine rdb snapshot stats store
 	aof: changelog command config disk engine clock persist rdb resp snapshot stats store
-	repl: client replclient changelog command engine insync clock rdb resp snapshot stats store
+	repl: client replclient changelog command engine insync clock rdb resp role snapshot stats store
 	aside: aof changelog config disk clock rdb snapshot stats store
 	ack: aof engine repl
 

@@ -125,6 +125,9 @@ const (
 	RestoresFunctions
 	// OnDatabase: has no keys, but the proxy port runs it where an unsharded database is.
 	OnDatabase
+	// SetsRole: may make the node a primary or a replica. It has Global too, and runs between two parts
+	// of the primary's stream (store.Store.Stream), as does a transaction that contains it.
+	SetsRole
 )
 
 // ChannelArgs says which arguments of a command are channels for which a user needs a right.

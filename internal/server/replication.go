@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/aside"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/role"
 )
 
 // newRepl makes the node's replication.
@@ -71,6 +72,8 @@ func (r replStorage) BeforeLoad(with repl.Replacement) {
 	r.s.aof.SwitchOff()
 }
 
+func (r replStorage) Promoted() { r.s.resumeAOF() }
+
 func (r replStorage) AfterLoad(ok bool) {
 	r.s.freeBuffers()
 	if ok {
@@ -82,28 +85,34 @@ func (r replStorage) AfterLoad(ok bool) {
 // roleObserver implements repl.RoleObserver.
 type roleObserver struct{ s *Server }
 
-func (o roleObserver) PrimaryChanged(host string, port int) { o.s.Config.SetPrimary(host, port) }
-
-func (o roleObserver) RoleChanged(replica bool) {
+func (o roleObserver) RoleChanged(st role.State) {
 	s := o.s
-	if s.bus == nil { // in a cluster the bus sets the role, together with the slots
-		v := *s.engine.View()
-		v.Replica = replica
-		s.engine.SetView(&v)
-	}
-	role := logfmt.Primary
-	if replica {
-		role = logfmt.Replica
+	s.Config.SetPrimary(st.Primary.Host, st.Primary.Port)
+	letter := logfmt.Primary
+	if st.Replica() {
+		letter = logfmt.Replica
 	}
 	if sink := logfmt.SinkOf(s.Log); sink != nil { // the log is not another program's
-		sink.SetRole(role)
+		sink.SetRole(letter)
 	}
-	if err := s.oom.Apply(s.Config, replica); err != nil {
+	if err := s.oom.Apply(s.Config, st.Replica()); err != nil {
 		s.Log.Warn("Cannot adjust the OOM score for the new role", "err", err)
 	}
-	if !replica {
-		s.resumeAOF() // a failed full sync has left it off
+}
+
+// startRole gives the node the role that its configuration or its nodes.conf names.
+func (s *Server) startRole() {
+	if s.bus == nil {
+		primary := s.Config.ReplicaOf.Get()
+		s.repl.StartAs(primary.Host != "", role.Address(primary))
+		return
 	}
+	v, settings := s.bus.View(), s.clusterSettings()
+	var primary role.Address
+	if p := v.Node(v.Myself().Primary); p != nil {
+		primary = role.Address{Host: p.Addr.IP, Port: int(settings.ReplPort(p.Addr))}
+	}
+	s.repl.StartAs(v.Myself().Flags.Has(model.FlagReplica), primary)
 }
 
 // newSpool returns a temporary file for the snapshot of a full sync.
@@ -182,6 +191,7 @@ func (c clusterRepl) SetEpoch(epoch uint64) { c.changes.SetEpoch(epoch) }
 func (c clusterRepl) EndRecovery()          { c.changes.EndRecovery() }
 func (c clusterRepl) LeaveHistory()         { c.changes.ChangeID() }
 func (c clusterRepl) Complete() bool        { return c.changes.Complete() }
+func (c clusterRepl) Stopping() bool        { return c.Role().Stopping }
 func (c clusterRepl) Distrust()             { c.changes.SetComplete(false) }
 func (c clusterRepl) Doubt()                { c.changes.MarkMissedWrites() }
 func (c clusterRepl) Origin() string        { return c.changes.Origin() }

@@ -295,6 +295,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.evict = s.memory.NewEvictor()
 	s.engine.Hooks = s.hooks()
 	s.followConfig()
+	s.startRole()
 	return s, nil
 }
 

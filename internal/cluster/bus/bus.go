@@ -89,6 +89,8 @@ type Replication interface {
 	MissedWrites() bool
 	// CatchingUp reports whether the writes from the time of a full sync are still being applied.
 	CatchingUp() bool
+	// Stopping reports whether a shutdown is under way.
+	Stopping() bool
 	// These methods serve safe writes. SetSafe sets the replicas that replies wait for. SafeReport returns
 	// those that have caught up or fallen behind. Silence stops or resumes this replica's confirmations.
 	SetSafe(insync.State)

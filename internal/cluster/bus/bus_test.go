@@ -83,6 +83,7 @@ func (f *fakeRepl) SetOrigin(string)         {}
 func (f *fakeRepl) Distrust()                { f.foreign.Store(true) }
 func (*fakeRepl) CatchingUp() bool           { return false }
 func (f *fakeRepl) MissedWrites() bool       { return false }
+func (f *fakeRepl) Stopping() bool           { return false }
 func (f *fakeRepl) SlotReplicas() int        { return int(f.replicas.Load()) }
 func (f *fakeRepl) SetSafe(insync.State)     {}
 func (f *fakeRepl) SetEpoch(uint64)          {}

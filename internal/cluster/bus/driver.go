@@ -255,7 +255,7 @@ func (b *Bus) local() model.Local {
 	l := model.Local{FollowID: followed, Unsynced: !b.opt.Repl.Complete(), ReplOffset: uint64(max(b.opt.Repl.Offset(), 0)), PrimaryLinkUp: up, PrimaryLinkAge: -1}
 	l.MissedWrites = b.opt.Repl.MissedWrites()
 	l.Position, l.Loading = b.opt.Repl.Position(), b.opt.Engine.Gate(engine.GateLoading|engine.GateAsyncLoading)
-	l.CatchingUp = b.opt.Repl.CatchingUp()
+	l.CatchingUp, l.Stopping = b.opt.Repl.CatchingUp(), b.opt.Repl.Stopping()
 	l.Loading = l.Loading || l.CatchingUp // its position is not final
 	if age >= 0 {
 		l.PrimaryLinkAge = model.Millis(age / time.Millisecond)

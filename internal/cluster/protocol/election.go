@@ -82,6 +82,10 @@ func (m *Machine) failoverStep() {
 		timeout, retry = m.env.VoteTimeout(model.MaxBackoffs)
 	}
 	age := m.env.Since(m.authTime)
+	if m.env.Local.Stopping {
+		m.stall("this replica is shutting down")
+		return
+	}
 	if m.env.Local.CatchingUp && !manual {
 		m.stall("applying the writes that arrived during the full sync")
 		return

@@ -304,6 +304,7 @@ func TestManualFailoverWinsInTime(t *testing.T) {
 			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
 			{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
 		}, func(s *model.Settings) { s.NodeTimeout, s.RetryWithinTimeout = 5000, false }) // votes may take 10 s
+		l.step(model.Local{ReplOffset: 100, PrimaryLinkUp: true})
 		l.admin(model.Failover{})
 		m := l.msg("a", model.TypePing)
 		m.MFlags |= model.MFlagPaused

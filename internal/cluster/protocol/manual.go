@@ -24,6 +24,7 @@ type manualFailover struct {
 	mfOffset   uint64       // replica side: the primary's offset while paused
 	mfUnasked  bool         // replica side: MFSTART is still to be sent
 	mfHasOffs  bool
+	mfHistory  string       // replica side: a replication ID whose offsets compare with mfOffset, by the word of the primary
 	mfForceAt  model.Millis // replica side: when it stops waiting for the primary (forceSafely); 0 = never
 	mfEpoch    uint64       // replica side: the primary serves nobody in the terms up to this one
 
@@ -117,9 +118,43 @@ func (m *Machine) manualStep() {
 	if m.mfEnd == 0 || m.mfCanStart || !m.mfHasOffs || m.env.Local.ReplOffset < m.mfOffset {
 		return
 	}
+	if !m.sharesHistory() {
+		m.links.Send(m.self.Primary.Out, m.links.PeerMessage(model.PeerAskStatus, nil))
+		return
+	}
 	m.mfCanStart = true
 	m.cancelElection()
 	m.out.Log(model.LevelInfo, "manual failover: all data received", m.self.Primary)
+}
+
+// sharesHistory reports whether self's offset counts the same writes as that of its primary. That is not so for
+// a former primary, for example, until its full sync is done. A header has only the offset, so a replica without a link
+// has to ask. Redis and Valkey do not answer.
+func (m *Machine) sharesHistory() bool {
+	local := &m.env.Local
+	return local.PrimaryLinkUp || m.safe.Shard.InSet() || m.mfHistory != "" && m.mfHistory == local.Position.ID
+}
+
+// tellHistory answers the replica for which self has paused its writes.
+func (m *Machine) tellHistory(l *link, sender *node) {
+	if sender == m.mfReplica && m.mfPaused {
+		status := m.env.OwnStatus()
+		status.Restarted = m.recovery.Active()
+		m.links.Send(l, m.links.PeerMessage(model.PeerStatus, model.AppendStatus(nil, m.env.Now.Mono, status)))
+	}
+}
+
+// hearHistory takes that answer. A restarted primary has a new history, but may have written nothing to it.
+func (m *Machine) hearHistory(sender *node, payload []byte) {
+	_, primary, ok := model.ParseStatus(payload)
+	if !ok || sender != m.self.Primary || !m.mfHasOffs {
+		return
+	}
+	own := m.env.OwnStatus().Position
+	unchanged := primary.Restarted || primary.PrevID == own.ID && primary.Offset == primary.Fork
+	if primary.ID == own.ID || unchanged && !primary.Ahead(&own) {
+		m.mfHistory = own.ID
+	}
 }
 
 // resetManualFailover ends a manual failover on either side.
@@ -134,7 +169,7 @@ func (m *Machine) resetManualFailover() {
 	m.mfReplica, m.mfLink = nil, nil
 	m.mfPaused, m.mfPromised = false, false
 	m.mfCanStart, m.mfUnasked, m.mfForceAt, m.mfSilentFrom = false, false, 0, 0
-	m.mfHasOffs, m.mfOffset, m.mfEpoch = false, 0, 0
+	m.mfHasOffs, m.mfOffset, m.mfEpoch, m.mfHistory = false, 0, 0, ""
 	m.out.ViewChanged = true
 }
 

@@ -17,8 +17,10 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *model.Message) {
 			status.Leftover = m.recovery.HasLeftover()
 			m.links.Send(l, m.links.PeerMessage(model.PeerStatus, model.AppendStatus(nil, m.env.Now.Mono, status)))
 		}
+		m.tellHistory(l, sender)
 	case model.PeerStatus:
 		m.recovery.HearStatus(sender, msg)
+		m.hearHistory(sender, b)
 	case model.PeerTakeOver:
 		if len(b) >= model.TimeLen && m.self.Primary == sender {
 			m.takeOver(model.ParseTime(b))

@@ -99,13 +99,13 @@ func (e *Engine) ScriptBusy() bool { return e.Watchdog != nil && e.Watchdog.Slow
 
 // excludesScripts reports whether the planned command needs the lock for undeclared keys.
 // Scripts that use such keys do. So do commands that must not start while such a script is
-// halfway: one that freezes its slots, one that subscribes, and a transaction that takes the global
+// halfway: one that freezes its slots, one that subscribes or sets the role, and a transaction that takes the global
 // lock, since it may contain CLIENT PAUSE.
 func (s *Session) excludesScripts(spec *command.Spec) bool {
 	if spec.Program != nil {
 		return s.ctx.Program != nil && s.ctx.Program.Undeclared
 	}
-	return spec.Flags&(command.Freezes|command.Subscribes) != 0 || spec == s.e.exec && (s.multi.global || s.multi.flags&command.Subscribes != 0)
+	return spec.Flags&(command.Freezes|command.Subscribes|command.SetsRole) != 0 || spec == s.e.exec && (s.multi.global || s.multi.flags&command.Subscribes != 0)
 }
 
 // staysInSlot reports whether the planned script needs only the lock of its declared keys' slot.

@@ -14,6 +14,7 @@ type held struct {
 	undeclared bool // it may take more locks: store.LockMore
 	confined   bool // a script that builds key names, but may not leave its slot
 	global     bool
+	stream     bool // store.Store.Stream; set only with undeclared
 	slot       uint16
 	loan       loan // what the handler has borrowed besides (borrow.go)
 	set        store.StripeSet
@@ -104,14 +105,22 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 				e.awaitPlainWaits(l, undeclared)
 			}
 		}
+		stream := l.global && s.setsRole(spec)
+		if stream {
+			st.Stream.Lock()
+			waited = true
+		}
 		if undeclared && !st.TryLockUndeclared() {
 			if waited = true; !st.LockUndeclaredUnless(giveUp) {
+				if stream {
+					st.Stream.Unlock()
+				}
 				l.kind = heldNone
 				l.unlock(st)
 				return true, false
 			}
 		}
-		l.undeclared = undeclared
+		l.undeclared, l.stream = undeclared, stream
 		if l.kind == heldNone && !undeclared && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec && s.multi.writes) {
 			l.keyless = e.keyless.enter()
 		}
@@ -128,6 +137,16 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 		return true, false
 	}
 	return true, true
+}
+
+// setsRole reports whether the planned command or transaction may change the node's role. The primary's
+// stream may not.
+func (s *Session) setsRole(spec *command.Spec) bool {
+	flags := spec.Flags
+	if spec == s.e.exec {
+		flags = s.multi.flags
+	}
+	return flags&command.SetsRole != 0 && s.special&specialPrimary == 0
 }
 
 // locksOnlyKeys reports whether the locks of its keys are all that a command needs.
@@ -159,6 +178,10 @@ func (l *held) unlock(st *store.Store) {
 	if l.undeclared {
 		l.undeclared = false
 		st.UnlockUndeclared()
+		if l.stream {
+			l.stream = false
+			st.Stream.Unlock()
+		}
 	}
 	if l.scripts != nil {
 		l.scripts.Add(-1)

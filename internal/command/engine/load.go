@@ -13,6 +13,11 @@ const errMisconfLoad = "MISCONF The data set is only partly loaded because DEBUG
 func (e *Engine) BeginLoad() {
 	e.Store.LockGlobal()
 	defer e.Store.UnlockGlobal()
+	e.BeginLoadLocked()
+}
+
+// BeginLoadLocked is BeginLoad for a caller that holds the global lock.
+func (e *Engine) BeginLoadLocked() {
 	e.SetGate(GateLoading, true)
 	e.Store.SetIncomplete(true)
 	if e.Indexer != nil {
@@ -25,6 +30,11 @@ func (e *Engine) BeginLoad() {
 func (e *Engine) EndLoad(complete bool) {
 	e.Store.LockGlobal()
 	defer e.Store.UnlockGlobal()
+	e.EndLoadLocked(complete)
+}
+
+// EndLoadLocked is EndLoad for a caller that holds the global lock.
+func (e *Engine) EndLoadLocked(complete bool) {
 	e.Store.SetIncomplete(!complete)
 	if e.Indexer != nil {
 		e.Indexer.SetLoading(false)

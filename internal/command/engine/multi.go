@@ -462,10 +462,10 @@ func (s *Session) runLater() {
 }
 
 // Later runs f when the running command holds no locks, and before its reply is sent: at once or, in a
-// transaction, after the last command. It is for administrative commands that wait for other clients'
+// transaction or a command with SetsRole, at the end. It is for administrative commands that wait for other clients'
 // commands to end.
 func (s *Session) Later(f func()) {
-	if s.multi.running {
+	if s.multi.running || s.held.stream {
 		s.multi.later = append(s.multi.later, f)
 		return
 	}
@@ -510,6 +510,15 @@ func (m *gathered) addEffects(db int, cmds []byte, n int) {
 	m.lastDB = db
 	m.effects = append(m.effects, cmds...)
 	m.neffects += n
+}
+
+// LogEarlierWrites appends what the running transaction has written so far to the log. It comes before a
+// command of the transaction ends the node's history.
+func (s *Session) LogEarlierWrites() {
+	if m := &s.multi; m.running && (m.neffects > 0 || m.file != nil) {
+		s.logTransaction()
+		m.effects, m.neffects = m.effects[:0], 0
+	}
 }
 
 func (s *Session) logTransaction() {

@@ -100,12 +100,19 @@ func (t *terms) unsafeToWrite() string {
 // settingGates are the gates that CONFIG SET opens and closes.
 const settingGates = GateReadOnly | GateStale | GateMisconf | GateMinReplicas | GateImport
 
-// runAdmin runs an administrative command of a transaction. Settings that it changes apply to the
-// commands after it.
+// roleGates are the gates that depend on the role.
+const roleGates = GateReplica | GateStale
+
+// runAdmin runs an administrative command of a transaction. The settings and the role that it changes
+// apply to the commands after it.
 func (s *Session) runAdmin(spec *command.Spec) {
 	before := s.e.presentTerms()
 	spec.Run(&s.ctx)
-	if t, after := &s.terms, s.e.presentTerms(); after.limits != before.limits {
+	t, after := &s.terms, s.e.presentTerms()
+	if spec.Flags&command.SetsRole != 0 && !t.view.Cluster {
+		t.view, t.gates = after.view, t.gates&^roleGates|after.gates&roleGates
+	}
+	if after.limits != before.limits {
 		changed := (before.gates ^ after.gates) & settingGates
 		t.limits, t.gates = after.limits, t.gates&^changed|after.gates&changed
 		if after.misconf != nil {

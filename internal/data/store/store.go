@@ -21,6 +21,7 @@
 package store
 
 import (
+	"sync"
 	"sync/atomic"
 	"unsafe"
 
@@ -65,11 +66,14 @@ type Store struct {
 	pinChanges atomic.Uint32
 	demands    atomic.Pointer[Demands]
 	undeclared lock // see LockUndeclared
-	wanted     wantedLock
-	snap       snapshotState
-	hidden     hiddenSlots
-	lazy       lazyFreer
-	access     accessSettings
+	// Stream is held while a replica applies a part of its primary's stream. Take it before all other
+	// locks of the store.
+	Stream sync.Mutex
+	wanted wantedLock
+	snap   snapshotState
+	hidden hiddenSlots
+	lazy   lazyFreer
+	access accessSettings
 
 	published  published
 	lazyDelete atomic.Bool

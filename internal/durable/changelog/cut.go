@@ -5,18 +5,18 @@ import "github.com/skeindb/skein/internal/data/rdb"
 // Cut calls fn while no data changes and the data corresponds exactly to the log's offset. Every
 // snapshot begins with it. The caller holds no slot locks, and fn must be quick.
 func (l *Log) Cut(fn func()) {
-	l.apply.Lock()
-	defer l.apply.Unlock()
+	l.LockApply()
+	defer l.UnlockApply()
 	l.e.Store.LockGlobal()
 	defer l.e.Store.UnlockGlobal()
 	fn()
 }
 
 // LockApply keeps Cut out while a replica's data is ahead of its log. Take it before slot locks.
-func (l *Log) LockApply() { l.apply.Lock() }
+func (l *Log) LockApply() { l.e.Store.Stream.Lock() }
 
 // UnlockApply undoes LockApply.
-func (l *Log) UnlockApply() { l.apply.Unlock() }
+func (l *Log) UnlockApply() { l.e.Store.Stream.Unlock() }
 
 // ReplInfo returns what a snapshot records about its position in the stream, or nil if it
 // has none. Call it only within Cut.

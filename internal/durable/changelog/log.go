@@ -19,10 +19,10 @@ type Log struct {
 	file     File   // may be nil
 	onSynced func() // may be nil
 
-	apply sync.Mutex   // see LockApply
 	quiet atomic.Int64 // see KeepAliveBytes
 
 	mu        sync.Mutex
+	history   uint64 // counts from 1, and rises whenever readers cannot go on; see Mark
 	id        string
 	id2       string
 	second    int64 // -1: id2 is none
@@ -77,7 +77,7 @@ func New(e *engine.Engine, cluster bool) *Log {
 }
 
 func newLog(now func() time.Time) *Log {
-	l := &Log{now: now, id2: noID, second: -1, db: -1, whole: true, synced: true}
+	l := &Log{now: now, history: 1, id2: noID, second: -1, db: -1, whole: true, synced: true}
 	l.id = l.nextID()
 	return l
 }
@@ -348,8 +348,9 @@ func (l *Log) Clear() {
 	l.moved()
 }
 
-// lose marks all readers as lost. The caller holds mu.
+// lose ends the history for all readers and marks. The caller holds mu.
 func (l *Log) lose() {
+	l.history++
 	for _, r := range l.readers {
 		r.lost = true
 	}

@@ -3,10 +3,11 @@ package changelog
 // Reader is one consumer's position in the stream. The backlog keeps the bytes that a Reader
 // has not read, up to the limit given to SetLimits.
 type Reader struct {
-	cur  Cursor
-	lost bool          // the bytes it needs are gone, or no longer ours
-	over bool          // ... because it lagged beyond the limit
-	wake chan struct{} // bound 1: keeps a wake-up that comes before anyone waits for it
+	start Mark
+	cur   Cursor
+	lost  bool          // the bytes it needs are gone, or no longer ours
+	over  bool          // ... because it lagged beyond the limit
+	wake  chan struct{} // bound 1: keeps a wake-up that comes before anyone waits for it
 }
 
 // Wake returns a channel that, after Next returned nil, signals that there are more bytes.
@@ -22,7 +23,7 @@ func (l *Log) Attach(pos int64) *Reader {
 
 // attach is Attach for a caller that holds mu.
 func (l *Log) attach(pos int64) *Reader {
-	r := &Reader{wake: make(chan struct{}, 1)}
+	r := &Reader{start: Mark{l.history, pos}, wake: make(chan struct{}, 1)}
 	l.back.Seek(&r.cur, pos)
 	l.readers = append(l.readers, r)
 	return r

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/role"
 )
 
 const (
@@ -19,6 +21,7 @@ const (
 	errOtherNode     = "WRONGNODE This is not the node that the replica follows. Its node ID is "
 	errOldReplica    = "ERR a full sync without the EOF capability needs a snapshot file, which this server cannot create"
 	errUnsharded     = "NOMASTERLINK This cluster has unsharded databases. Only current Skein cluster nodes and tools can replicate it" // after ERR, Redis would try SYNC
+	errStopping      = "ERR This replica is shutting down, so it cannot become a primary"
 	errPort          = "ERR Invalid master port"
 )
 
@@ -26,6 +29,7 @@ const (
 func (r *Repl) Specs() []*command.Spec {
 	const conn = command.Session
 	const admin = conn | command.Admin | command.NoScript
+	const setsRole = command.Admin | command.NoScript | command.Stale | command.Global | command.SetsRole | command.LocksLate
 	return []*command.Spec{
 		{Name: "psync", Group: command.Server, Since: "2.8.0", Arity: -3, Proxy: command.Replicates, Complexity: "O(N) with the bytes to send", Syntax: "replicationid offset",
 			Summary: "Starts or resumes replication on this connection; used between servers.", Flags: admin | command.NoAsyncLoading | command.NoMulti | command.AllowPaused | command.LocksLate, Run: r.psync},
@@ -34,9 +38,9 @@ func (r *Repl) Specs() []*command.Spec {
 		{Name: "replconf", Group: command.Server, Since: "3.0.0", Arity: -1, Proxy: command.Replicates, Complexity: "O(1)",
 			Summary: "Configures or acknowledges the replication stream; used between servers.", Flags: admin | command.Loading | command.Stale | command.AllowBusy | command.Internal | command.AllowPaused | command.FromReplica, Run: r.replconf},
 		{Name: "replicaof", Group: command.Server, Since: "5.0.0", Arity: 3, Proxy: command.ChangesRole, Complexity: "O(1)", Syntax: "<args: {host-port: host port} | {no-one: NO ONE}>",
-			Summary: "Makes the server a replica of another, or a primary.", Flags: admin | command.Stale | command.NoAsyncLoading | command.LocksLate, Run: r.replicaof},
+			Summary: "Makes the server a replica of another, or a primary.", Flags: setsRole | command.NoAsyncLoading, Run: r.replicaof},
 		{Name: "slaveof", Group: command.Server, Since: "1.0.0", Deprecated: "5.0.0 REPLICAOF", Arity: 3, Proxy: command.ChangesRole, Complexity: "O(1)", Syntax: "<args: {host-port: host port} | {no-one: NO ONE}>",
-			Summary: "Old name of REPLICAOF.", Flags: admin | command.Stale | command.NoAsyncLoading | command.LocksLate, Run: r.replicaof},
+			Summary: "Old name of REPLICAOF.", Flags: setsRole | command.NoAsyncLoading, Run: r.replicaof},
 		{Name: "role", Group: command.Server, Since: "2.8.12", Arity: 1, Complexity: "O(1)",
 			Summary: "Returns the server's replication role.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast,
 			Categories: []string{"admin", "dangerous"}, Run: r.roleCommand},
@@ -47,7 +51,7 @@ func (r *Repl) Specs() []*command.Spec {
 			Summary: "Waits until the connection's writes are on disk, here and at replicas.", Flags: conn | command.Blocking,
 			Categories: []string{"connection"}, Tips: []string{"request_policy:all_shards", "response_policy:agg_min"}, Run: r.waitaof},
 		{Name: "failover", Group: command.Server, Since: "6.2.0", Arity: -1, Proxy: command.ChangesRole, Complexity: "O(1)", Syntax: "[TO {target: host port [FORCE]}] [ABORT] [TIMEOUT milliseconds]",
-			Summary: "Hands the role of primary to a replica.", Flags: admin | command.Stale, Run: r.failoverCommand},
+			Summary: "Hands the role of primary to a replica.", Flags: setsRole, Run: r.failoverCommand},
 	}
 }
 
@@ -114,9 +118,10 @@ func (r *Repl) sync(c *command.Ctx) {
 // maySync reports whether replicas can be served. It refuses them while there is no data
 // set to send.
 func (r *Repl) maySync(c *command.Ctx) bool {
-	if f := r.follower.Load(); f != nil && f.linkState() != linkConnected {
+	st := r.Role()
+	if st.LinkDown() {
 		// This replica may have the last copy of its shard, and a cluster that is down refuses reads.
-		if f.linkState() != linkSync && r.wantsBackup(engine.SessionOf(c)) {
+		if !st.Phase.InFullSync() && r.wantsBackup(engine.SessionOf(c)) {
 			return true
 		}
 		c.Error(errNoPrimaryLink)
@@ -130,10 +135,7 @@ func (r *Repl) maySync(c *command.Ctx) bool {
 		c.Error(errNoPrimaryLink) // its data would replace what others have
 		return false
 	}
-	r.mu.Lock()
-	failing := r.failover.on()
-	r.mu.Unlock()
-	if failing {
+	if st.Failover != role.NoFailover {
 		c.Error(errFailingOver)
 		return false
 	}
@@ -341,9 +343,7 @@ func (r *Repl) filter(p *peer, words string) (errText string) {
 	return ""
 }
 
-// replicaof implements REPLICAOF host port and REPLICAOF NO ONE. In a transaction, as
-// Sentinel sends it, the role changes after the last command. The configuration and what
-// INFO shows change at once, so that a CONFIG REWRITE in the transaction saves it.
+// replicaof implements REPLICAOF host port and REPLICAOF NO ONE. It runs within a cut.
 func (r *Repl) replicaof(c *command.Ctx) {
 	s := engine.SessionOf(c)
 	if r.o.Cluster != nil {
@@ -354,21 +354,22 @@ func (r *Repl) replicaof(c *command.Ctx) {
 		c.Error("ERR REPLICAOF not allowed in the stream of the primary.")
 		return
 	}
-	r.mu.Lock()
-	failing := r.failover.on()
-	r.mu.Unlock()
-	if failing {
+	st := r.Role()
+	if st.Failover != role.NoFailover {
 		c.Error("ERR REPLICAOF not allowed while failing over.")
 		return
 	}
 	if command.Word(c.Arg(1), "no") && command.Word(c.Arg(2), "one") {
-		r.later(s, "", 0, func() {
-			if r.IsReplica() {
-				r.Promote()
-				r.log.KeepFork()
-				r.slog.Info("MASTER MODE enabled (user request from '" + s.Conn().RemoteAddr() + "')")
+		if st.Replica() {
+			finish, err := r.promoteInCut(role.Requested)
+			if err != nil {
+				c.Error(promotionRefusal(err))
+				return
 			}
-		})
+			r.log.KeepFork()
+			r.slog.Info("MASTER MODE enabled (user request from '" + s.Conn().RemoteAddr() + "')")
+			s.Later(finish)
+		}
 		c.OK()
 		return
 	}
@@ -381,44 +382,36 @@ func (r *Repl) replicaof(c *command.Ctx) {
 		c.Error(errPort)
 		return
 	}
-	host := string(c.Arg(1))
-	if f := r.follower.Load(); f != nil && f.host == host && f.port == int(port) {
+	primary := role.Address{Host: string(c.Arg(1)), Port: int(port)}
+	if st.Replica() && st.Primary == primary {
 		r.slog.Info("REPLICAOF would result into synchronization with the master we are already connected with. No operation performed.")
-		r.later(s, host, int(port), func() { r.Follow(host, int(port), FollowOptions{}) }) // a later command of the transaction may replace this
 		c.Simple("OK Already connected to specified master")
 		return
 	}
-	r.later(s, host, int(port), func() {
-		r.Follow(host, int(port), FollowOptions{after: r.beforeStops(s)})
-		r.slog.Info("REPLICAOF " + host + ":" + strconv.Itoa(int(port)) + " enabled (user request from '" + s.Conn().RemoteAddr() + "')")
-	})
+	if !st.Replica() {
+		s.LogEarlierWrites()
+	}
+	finish := r.followInCut(primary, FollowOptions{after: r.beforeStops(s)})
+	r.slog.Info("REPLICAOF " + primary.Host + ":" + strconv.Itoa(primary.Port) + " enabled (user request from '" + s.Conn().RemoteAddr() + "')")
+	s.Later(finish)
 	c.OK()
 }
 
-// later changes the role when the command, or its transaction, holds no locks any more.
-// What it will be is named and shown at once.
-func (r *Repl) later(s *engine.Session, host string, port int, change func()) {
-	r.named(host, port)
-	if f := r.follower.Load(); f != nil && f.host == host && f.port == port {
-		r.next.Store(nil)
-	} else if s.InTransaction() {
-		next := &follower{r: r, host: host, port: port, born: r.clock.Now()}
-		next.state.Store(int32(linkConnect))
-		r.next.Store(next)
+// promotionRefusal returns the reply of a replica that cannot be promoted now.
+func promotionRefusal(err error) string {
+	if errors.Is(err, role.ErrStopping) {
+		return errStopping
 	}
-	s.Later(func() {
-		r.next.Store(nil)
-		change()
-	})
+	return engine.ErrLoading
 }
 
 // roleCommand implements ROLE.
 func (r *Repl) roleCommand(c *command.Ctx) {
-	if f, st := r.shown(); f != nil {
+	if st := r.Status(); st.Replica {
 		c.Array(5)
 		c.BulkString("slave")
-		c.BulkString(f.host)
-		c.Int(int64(f.port))
+		c.BulkString(st.Host)
+		c.Int(int64(st.Port))
 		c.BulkString(st.Link)
 		if st.LinkUp {
 			c.Int(st.Offset)
@@ -434,7 +427,7 @@ func (r *Repl) roleCommand(c *command.Ctx) {
 	defer r.mu.Unlock()
 	mark, n := c.Defer(), 0
 	for _, p := range r.peers {
-		if p.state != peerOnline {
+		if !p.state.shownOnline() {
 			continue
 		}
 		ip, port := p.addrLocked()

@@ -41,15 +41,8 @@ func versionNumber(version string) int {
 
 // SlotReplicas returns how many of the online replicas execute CLUSTER SETSLOT
 // from the stream.
-func (r *Repl) SlotReplicas() (n int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, p := range r.peers {
-		if p.state == peerOnline && p.version >= takesSlots {
-			n++
-		}
-	}
-	return n
+func (r *Repl) SlotReplicas() int {
+	return r.countPeers(func(p *peer) bool { return p.isCopyLocked() && p.state.shownOnline() && p.version >= takesSlots })
 }
 
 // KnowImports reports whether all replicas know CLUSTER SYNCSLOTS.
@@ -84,7 +77,8 @@ func (r *Repl) ImportReplicas() (aware, unaware int) {
 // command again (Append).
 func (r *Repl) Confirm(s *engine.Session, cmd []byte, n int, timeoutMs int64, done func(ok bool, late func() bool)) {
 	cuts := r.cuts.Load()
-	w := &wait{s: s, target: r.log.AppendControl(cmd), want: n}
+	end := r.log.AppendControl(cmd)
+	w := &wait{s: s, target: r.log.End().At(end), want: n}
 	late := func() bool { return r.cuts.Load() != cuts }
 	deadline := int64(0)
 	if timeoutMs > 0 {
@@ -106,7 +100,7 @@ func (r *Repl) Append(cmd []byte) {
 // acknowledged the stream up to off. It returns false when the time is over or ctx is
 // done. It calls need repeatedly. Not under slot locks.
 func (r *Repl) Await(ctx context.Context, off int64, limit time.Duration, need func() int) bool {
-	w := &wait{await: make(chan struct{}, 1), target: off, want: need()}
+	w := &wait{await: make(chan struct{}, 1), target: r.log.End().At(off), want: need()}
 	if r.enough(w) {
 		return true
 	}
@@ -118,7 +112,7 @@ func (r *Repl) Await(ctx context.Context, off int64, limit time.Duration, need f
 		delete(r.waits, w)
 		r.mu.Unlock()
 	}()
-	r.askAcks(off)
+	r.askAcks(w.target)
 	end := r.clock.NewTimer(limit)
 	defer end.Stop()
 	again := r.clock.NewTicker(tickEvery)
@@ -138,16 +132,4 @@ func (r *Repl) Await(ctx context.Context, off int64, limit time.Duration, need f
 			return false
 		}
 	}
-}
-
-// Online returns how many replicas receive the stream.
-func (r *Repl) Online() (n int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, p := range r.peers {
-		if p.countsLocked() && p.psync {
-			n++
-		}
-	}
-	return n
 }

@@ -133,7 +133,7 @@ func TestFailuresPassedOver(t *testing.T) {
 func TestFullSyncBackoff(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, func(s *Settings) { s.SkipModules = true })
-	f := newFollower(n.repl, "127.0.0.1", 1, FollowOptions{})
+	f := n.repl.follower.Load()
 	step := n.repl.retry
 	for i, tt := range []struct{ up, want time.Duration }{
 		{0, step}, {0, 2 * step}, {0, 4 * step}, {time.Hour, step}, {step, 2 * step},

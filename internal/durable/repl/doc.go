@@ -7,12 +7,12 @@
 // primary.
 //
 // repl opens no sockets and writes no files. Connections come from Options.Dial and from
-// sessions that send PSYNC. REPLICAOF or package bus decides who is primary, and calls Follow
-// and Promote. What repl needs from the layers above it is in three interfaces: Cluster, Storage
+// sessions that send PSYNC. REPLICAOF or package bus decides who is primary, and package role
+// holds the result. What repl needs from the layers above it is in three interfaces: Cluster, Storage
 // and RoleObserver.
 //
-// Read repl.go, peer.go, transfer.go, follower.go, handshake.go, apply.go, diverged.go, then the
-// commands: commands.go, wait.go, failover.go, info.go. A full sync over two connections is in
+// Read repl.go, roles.go, peer.go, copies.go, transfer.go, follower.go, handshake.go, fullsync.go, apply.go,
+// diverged.go, then the commands: commands.go, wait.go, failover.go, info.go. A full sync over two connections is in
 // side.go, sidelink.go and ahead.go. Safe writes are in safe.go.
 //
 // # Goroutines and locks
@@ -21,11 +21,12 @@
 // replicas wait for them; one follows the primary, and another one acknowledges to it.
 // Commands run on the goroutines of their sessions. Take locks in this order:
 //
-//	Repl.role                 role changes, one at a time
 //	Repl.feed                 held while the stream or a full sync changes the data set,
 //	                          and by Suspend
-//	changelog.Log.LockApply   held while a part of the primary's stream is applied
+//	changelog.Log.LockApply   held while a part of the primary's stream is applied,
+//	                          and while a standalone node changes its role
 //	slot locks                of package store
+//	the lock of role.Node     held during a transition
 //	Repl.mu                   replicas and what they wait for
 //	the change log's own lock
 //

@@ -1,6 +1,8 @@
 package repl
 
 import (
+	"context"
+	"math"
 	"net"
 	"strconv"
 	"strings"
@@ -8,47 +10,29 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/role"
 )
 
-// failoverState is the state of FAILOVER: a primary pauses its writes and waits until a
-// replica has everything. Then it follows that replica, and tells it in PSYNC to take
-// over. Guarded by Repl.mu.
-//
-//	none -> waiting-for-sync -> failover-in-progress -> none
-type failoverState struct {
-	phase    failoverPhase
-	host     string // of the target; "" for the first replica that is ready
-	port     int
-	force    bool
-	need     int64     // offset of the last write, -1 until writes are paused
-	deadline time.Time // zero: none
+// In a FAILOVER, a primary pauses its writes and waits until a replica has everything. Then it
+// follows that replica, and tells it in PSYNC to take over. role.Failover has the steps.
+
+// failoverRequest holds the arguments of FAILOVER.
+type failoverRequest struct {
+	target  role.Address // without a host: the first replica that is ready
+	force   bool
+	timeout time.Duration // 0: none
 }
-
-type failoverPhase uint8
-
-const (
-	noFailover failoverPhase = iota
-	failoverWait
-	failoverGo
-)
-
-func (p failoverPhase) String() string {
-	return [...]string{"no-failover", "waiting-for-sync", "failover-in-progress"}[p]
-}
-
-func (f *failoverState) on() bool          { return f.phase != noFailover }
-func (f *failoverState) pausesPings() bool { return f.phase == failoverWait }
 
 // failoverPauseMs pauses writes until further notice.
 const failoverPauseMs = 1 << 52
 
-// failoverCommand implements FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms].
+// failoverCommand implements FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms]. It runs within a cut.
 func (r *Repl) failoverCommand(c *command.Ctx) {
 	if r.o.Cluster != nil {
 		c.Error("ERR FAILOVER not allowed in cluster mode.")
 		return
 	}
-	var next failoverState
+	var next failoverRequest
 	var abort bool
 	var timeoutMs int64
 	hasTimeout := false
@@ -65,14 +49,14 @@ func (r *Repl) failoverCommand(c *command.Ctx) {
 			}
 		case !abort && a.Is("abort"):
 			abort = true
-		case next.host == "" && a.Left() >= 3 && a.Is("to"):
-			next.host = string(a.Next())
+		case next.target.Host == "" && a.Left() >= 3 && a.Is("to"):
+			next.target.Host = string(a.Next())
 			port := a.Int()
 			if c.Failed {
 				return
 			}
-			next.port = int(port)
-		case next.host != "" && !next.force && a.Is("force"):
+			next.target.Port = int(port)
+		case next.target.Host != "" && !next.force && a.Is("force"):
 			next.force = true
 		default:
 			c.Error(command.ErrSyntax)
@@ -82,188 +66,184 @@ func (r *Repl) failoverCommand(c *command.Ctx) {
 	if c.Failed {
 		return
 	}
-	r.mu.Lock()
-	on := r.failover.on()
-	r.mu.Unlock()
-	if on {
-		if !abort {
-			c.Error("ERR FAILOVER already in progress.")
-			return
-		}
-		r.abortFailover("FAILOVER ABORT")
-		c.OK()
-		return
-	}
+	next.timeout = time.Duration(min(timeoutMs, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	s, st, named := engine.SessionOf(c), r.Role(), next.target.Host != ""
 	switch {
+	case s.IsPrimary():
+		c.Error("ERR FAILOVER not allowed in the stream of the primary.")
+	case st.Failover != role.NoFailover && abort:
+		finish := r.abortFailover("FAILOVER ABORT")
+		s.Later(finish)
+		c.OK()
+	case st.Failover != role.NoFailover:
+		c.Error("ERR FAILOVER already in progress.")
 	case abort:
 		c.Error("ERR No failover in progress.")
-		return
-	case r.IsReplica():
+	case st.Replica():
 		c.Error("ERR FAILOVER is not valid when server is a replica.")
-		return
-	}
-	r.mu.Lock()
-	n := len(r.peers)
-	state := peerNone
-	for _, p := range r.peers {
-		if ip, port := p.addrLocked(); ip == next.host && port == next.port {
-			state = p.state
-		}
-	}
-	r.mu.Unlock()
-	switch {
-	case n == 0:
+	case r.countPeers((*peer).canSucceedLocked) == 0:
 		c.Error("ERR FAILOVER requires connected replicas.")
-		return
-	case next.force && (!hasTimeout || next.host == ""):
+	case next.force && (!hasTimeout || !named):
 		c.Error("ERR FAILOVER with force option requires both a timeout and target HOST and IP.")
-		return
-	case next.host != "" && state == peerNone:
+	case named && r.countPeers(next.acceptsLocked) == 0:
 		c.Error("ERR FAILOVER target HOST and PORT is not a replica.")
-		return
-	case next.host != "" && state != peerOnline:
+	case named && r.countPeers(func(p *peer) bool { return next.acceptsLocked(p) && p.state.shownOnline() }) == 0:
 		c.Error("ERR FAILOVER target replica is not online.")
-		return
-	}
-	if hasTimeout {
-		next.deadline = r.clock.Now().Add(time.Duration(timeoutMs) * time.Millisecond)
-	}
-	next.phase, next.need = failoverWait, -1
-	r.mu.Lock()
-	r.failover = next
-	r.mu.Unlock()
-	r.slog.Info("FAILOVER requested", "target", next.target())
-	engine.SessionOf(c).Later(r.beginFailover) // a transaction holds locks that the pause would wait for
-	c.OK()
-}
-
-// beginFailover pauses writes and asks the replicas how far they are.
-func (r *Repl) beginFailover() {
-	r.e.Pause("failover", r.e.Now()+failoverPauseMs, false)
-	// A replica's answer to a GETACK does not count the GETACK itself, but the replica
-	// counts it right afterwards.
-	r.mu.Lock()
-	r.failover.need = r.log.Offset()
-	r.mu.Unlock()
-	r.checkFailover()
-	r.mu.Lock()
-	waits := r.failover.phase == failoverWait
-	r.mu.Unlock()
-	if waits { // a GETACK that the target has not read when it is promoted would cost a full sync
-		r.askAcks(r.log.Offset())
+	default:
+		r.slog.Info("FAILOVER requested", "target", targetName(next.target))
+		ctx, cancel := context.WithCancel(r.ctx)
+		r.cancelFailover = cancel
+		r.role.BeginFailover()
+		r.wg.Go(func() {
+			defer cancel()
+			r.runFailover(ctx, next)
+		})
+		c.OK()
 	}
 }
 
-func (f *failoverState) target() string {
-	if f.host == "" {
+// canSucceedLocked reports whether p is a server that this node could follow. The caller holds r.mu.
+func (p *peer) canSucceedLocked() bool { return p.isCopyLocked() && p.port != 0 }
+
+// acceptsLocked reports whether the request allows p as its target. The caller holds r.mu.
+func (f failoverRequest) acceptsLocked(p *peer) bool {
+	ip, port := p.addrLocked()
+	return p.canSucceedLocked() && (f.target.Host == "" || f.target == role.Address{Host: ip, Port: port})
+}
+
+func targetName(a role.Address) string {
+	if a.Host == "" {
 		return "any"
 	}
-	return net.JoinHostPort(f.host, strconv.Itoa(f.port))
+	return net.JoinHostPort(a.Host, strconv.Itoa(a.Port))
 }
 
-// checkFailover continues the failover once a replica has everything.
-func (r *Repl) checkFailover() { r.advanceFailover(false) }
-
-func (r *Repl) advanceFailover(force bool) {
-	r.mu.Lock()
-	f := &r.failover
-	if f.phase != failoverWait || f.need < 0 {
-		r.mu.Unlock()
-		return
+// runFailover waits until a replica has everything, or the time is over. ctx ends with the step
+// role.AwaitingTarget.
+func (r *Repl) runFailover(ctx context.Context, f failoverRequest) {
+	var deadline <-chan time.Time
+	if f.timeout > 0 {
+		t := r.clock.NewTimer(f.timeout)
+		defer t.Stop()
+		deadline = t.C
 	}
-	var host string
-	var port int
-	for _, p := range r.peers {
-		ip, n := p.addrLocked()
-		if f.host != "" && (ip != f.host || n != f.port) {
+	select {
+	case <-r.e.Running():
+	case <-ctx.Done():
+	}
+	for asked, late := false, false; ctx.Err() == nil; {
+		if _, ready := r.readyTarget(f); ready || late {
+			r.changeInCut(func() (finish func()) { return r.decideFailover(ctx, f, late) })
 			continue
 		}
-		if p.state == peerOnline && n != 0 && (force || p.ackOff.Load() >= f.need) {
-			host, port = ip, n
-			break
+		if !asked { // only if need be: a GETACK that the target has not read when it is promoted costs a full sync
+			asked = true
+			r.AskAcks()
+		}
+		select {
+		case <-r.acked:
+		case <-deadline:
+			late = true
+		case <-ctx.Done():
 		}
 	}
-	if force {
-		r.slog.Info("Failover to " + f.target() + " time out exceeded, failing over.")
-	}
-	if host == "" && force {
-		host, port = f.host, f.port
-	}
-	if host == "" {
-		r.mu.Unlock()
-		return
-	}
-	f.phase = failoverGo
-	r.mu.Unlock()
-	r.slog.Info("Failover target is ready, failing over", "target", net.JoinHostPort(host, strconv.Itoa(port)))
-	r.wg.Go(func() { r.Follow(host, port, FollowOptions{failover: true}) })
 }
 
-func (r *Repl) tickFailover(now time.Time) {
+// readyTarget returns a replica that the request allows and that has everything.
+func (r *Repl) readyTarget(f failoverRequest) (target role.Address, ok bool) {
 	r.mu.Lock()
-	f := r.failover
-	r.mu.Unlock()
-	if f.phase != failoverWait || f.deadline.IsZero() || now.Before(f.deadline) {
-		return
+	defer r.mu.Unlock()
+	needed, _ := r.neededLocked()
+	for _, p := range r.peers {
+		if f.acceptsLocked(p) && p.hasLocked(needed, inMemory) {
+			target.Host, target.Port = p.addrLocked()
+			return target, true
+		}
 	}
-	if f.force {
-		r.advanceFailover(true)
-		return
-	}
-	r.abortFailover("Replica never caught up before timeout")
+	return f.target, false
 }
 
-// abortFailover ends the failover; this node remains the primary.
-func (r *Repl) abortFailover(why string) {
-	r.mu.Lock()
-	was := r.failover.phase
-	r.failover = failoverState{}
-	r.mu.Unlock()
-	if was == noFailover {
-		return
+// decideFailover offers the role to the target, gives up, or does nothing yet. It runs within a cut.
+func (r *Repl) decideFailover(ctx context.Context, f failoverRequest, late bool) (finish func()) {
+	target, ready := r.readyTarget(f)
+	switch {
+	case ctx.Err() != nil, !ready && !late:
+		return nil
+	case ready:
+		r.slog.Info("Failover target is ready, failing over", "target", targetName(target))
+	case f.force:
+		r.slog.Info("Failover to " + targetName(target) + " time out exceeded, failing over.")
+	default:
+		return r.abortFailover("Replica never caught up before timeout")
 	}
+	r.cancelFailover()
+	return r.followInCut(target, FollowOptions{})
+}
+
+// abortFailover ends the failover; this node remains the primary. It runs within a cut. Call finish once
+// the locks are released.
+func (r *Repl) abortFailover(why string) (finish func()) {
 	r.slog.Info("Aborting failover", "reason", why)
-	if was == failoverGo {
-		r.Promote()
+	r.cancelFailover()
+	if r.Role().Failover == role.AwaitingTarget {
+		r.role.EndFailover()
+		return func() {}
 	}
-	r.e.Unpause("failover")
+	finish, err := r.promoteInCut(role.Settled)
+	if err != nil { // no load begins before the target has accepted
+		panic("repl: abort a failover: " + err.Error())
+	}
+	return finish
 }
 
-// failoverDone is called by the follower's goroutine when the target has accepted us.
-func (r *Repl) failoverDone(f *follower) {
-	if !f.handed {
-		return
+// failoverAccepted ends a failover, if there is one, when the primary has accepted PSYNC. It is called
+// through follower.ifCurrent.
+func (r *Repl) failoverAccepted() {
+	if r.Role().Failover == role.Offered {
+		r.slog.Info("Failover succeeded, the target is the primary now")
+		r.role.EndFailover()
 	}
-	f.handed = false
-	r.mu.Lock()
-	r.failover = failoverState{}
-	r.mu.Unlock()
-	r.slog.Info("Failover succeeded, the target is the primary now")
-	r.e.SetPrimary(f.host, f.port)
-	r.e.RecheckBlocked(true)
-	r.e.Unpause("failover")
 }
 
 // failoverRejected is called by the follower's goroutine when the target has refused. The
 // promotion will wait for that goroutine.
 func (r *Repl) failoverRejected(f *follower) {
-	f.handed = false
-	r.wg.Go(func() { r.abortFailover("Failover target rejected psync request") })
+	f.cancel()
+	r.wg.Go(func() {
+		r.changeInCut(func() (finish func()) {
+			if !f.current() {
+				return nil
+			}
+			return r.abortFailover("Failover target rejected psync request")
+		})
+	})
 }
 
 // takeOver answers the PSYNC of a primary that hands its role to us, and reports whether
 // we took the role.
 func (r *Repl) takeOver(c *command.Ctx) bool {
-	f := r.follower.Load()
-	if f == nil {
-		c.Error("ERR PSYNC FAILOVER can't be sent to a master.")
-		return false
-	}
-	if id, _, _, _ := r.log.State(); !strings.EqualFold(id, string(c.Arg(1))) {
-		c.Error("ERR PSYNC FAILOVER replid must match my replid.")
+	refusal := ""
+	r.changeInCut(func() (finish func()) {
+		switch id, _, _, _ := r.log.State(); {
+		case !r.IsReplica():
+			refusal = "ERR PSYNC FAILOVER can't be sent to a master."
+		case !strings.EqualFold(id, string(c.Arg(1))):
+			refusal = "ERR PSYNC FAILOVER replid must match my replid."
+		case r.o.Cluster != nil:
+			refusal = "ERR PSYNC FAILOVER not allowed in cluster mode."
+		default:
+			var err error
+			finish, err = r.promoteInCut(role.Requested)
+			if err != nil {
+				refusal = promotionRefusal(err)
+			}
+		}
+		return finish
+	})
+	if refusal != "" {
+		c.Error(refusal)
 		return false
 	}
 	r.slog.Info("Failover request received, taking over")
-	r.Promote()
 	return true
 }

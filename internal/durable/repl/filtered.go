@@ -36,7 +36,7 @@ func (r *Repl) sendFiltered(p *peer) {
 				return
 			}
 			rd = r.log.Attach(at.Offset)
-			p.ackOff.Store(at.Offset)
+			p.start = rd.Start()
 			p.sentAt.Set(r.clock.Now())
 			p.state, p.reader, p.fed, p.cutAt = peerSendBulk, rd, true, r.clock.Now()
 			joined = r.addLocked(p)
@@ -55,7 +55,6 @@ func (r *Repl) sendFiltered(p *peer) {
 			<-p.gone // the client has what it came for and hangs up
 			return
 		}
-		p.online()
 		select { // the mark must be the last thing that the client reads for now
 		case <-p.acked:
 			p.feed(rd)
@@ -83,5 +82,5 @@ func (p *peer) sendRest(functions [][]byte, at *rdb.ReplInfo) bool {
 		return false
 	}
 	b.WriteString(mark)
-	return p.write(b.Bytes()) == nil
+	return p.writeLast(b.Bytes()) == nil
 }

@@ -18,39 +18,22 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/role"
 )
-
-// linkState is the progress of the link to the primary.
-type linkState int32
-
-const (
-	linkNone linkState = iota
-	linkConnect
-	linkConnecting
-	linkHandshake
-	linkSync
-	linkConnected
-)
-
-// String returns the state as ROLE shows it.
-func (s linkState) String() string {
-	return [...]string{"none", "connect", "connecting", "handshake", "sync", "connected"}[s]
-}
 
 // follower keeps this node a replica of one primary. Its goroutine makes one link after
 // the other until end is called.
 type follower struct {
-	r     *Repl
-	host  string
-	port  int
-	born  time.Time
-	after <-chan struct{} // see FollowOptions
+	r       *Repl
+	primary role.Address
+	link    atomic.Uint64 // its role.Link; 0 until it has one
+	born    time.Time
+	after   <-chan struct{} // see FollowOptions
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	done   chan struct{} // closed when its goroutine has ended
 	full   bool          // ask for the whole data set; the follower's goroutine
-	handed bool          // the next PSYNC is a FAILOVER one; the follower's goroutine
 	wait   time.Duration // after the next refused snapshot; the follower's goroutine
 	until  time.Time     // no new link before this time; the follower's goroutine
 	skips  bool          // Settings.SkipModules when until was set; if it has changed, until no longer counts
@@ -58,7 +41,6 @@ type follower struct {
 	overflowFailed bool          // see offersOverflow; the follower's goroutine
 	resyncWait     time.Duration // see scheduleFullSync; the follower's goroutine
 
-	state     atomic.Int32
 	lastIO    clock.Stamp // of the last byte from the primary
 	downSince clock.Stamp // zero: never was up, or is up
 
@@ -69,27 +51,47 @@ type follower struct {
 	loadAt                          clock.Stamp // of the last progress in loading one
 }
 
-func newFollower(r *Repl, host string, port int, o FollowOptions) *follower {
-	f := &follower{r: r, host: host, port: port, full: o.Full, handed: o.failover, after: o.after, wait: refuseFirst, born: r.clock.Now()}
+func newFollower(r *Repl, primary role.Address, o FollowOptions) *follower {
+	f := &follower{r: r, primary: primary, full: o.Full, after: o.after, wait: refuseFirst, born: r.clock.Now(), done: make(chan struct{})}
 	f.ctx, f.cancel = context.WithCancel(r.ctx)
-	f.state.Store(int32(linkConnect))
 	return f
 }
 
-func (f *follower) linkState() linkState { return linkState(f.state.Load()) }
-
-func (f *follower) setState(s linkState) {
-	f.state.Store(int32(s))
-	set := f.r.o.Settings()
-	f.r.e.SetGate(engine.GateStale, s != linkConnected && !set.ServeStale)
+func (f *follower) start() {
+	go func() {
+		defer close(f.done)
+		f.run()
+	}()
 }
 
-func (f *follower) start() { f.wg.Go(f.run) }
-
-// end closes the link and waits until nothing more from the primary is being applied.
+// end closes the link and waits until the follower has been started and its goroutine has ended.
+// The caller holds no locks.
 func (f *follower) end() {
 	f.cancel()
-	f.wg.Wait()
+	<-f.done
+}
+
+// current reports whether the node still follows its primary through f.
+func (f *follower) current() bool {
+	link := role.Link(f.link.Load())
+	return link != 0 && link == f.r.Role().Link
+}
+
+// ifCurrent calls change unless f has been replaced, and reports whether it did. No change of role takes
+// effect meanwhile.
+func (f *follower) ifCurrent(change func()) bool {
+	f.r.log.LockApply()
+	defer f.r.log.UnlockApply()
+	if !f.current() {
+		return false
+	}
+	change()
+	return true
+}
+
+// enter moves the node to a phase. It does nothing if f has been replaced, which also ends f.ctx.
+func (f *follower) enter(phase role.Phase) error {
+	return f.r.role.Advance(role.Link(f.link.Load()), phase)
 }
 
 // retryEvery is the time between attempts to connect (replication protocol, REPLICAOF).
@@ -109,7 +111,7 @@ func (f *follower) run() {
 			continue
 		}
 		wasUp := f.once()
-		f.setState(linkConnect)
+		f.enter(role.Disconnected)
 		if f.r.ahead.catchingUp.Swap(false) {
 			f.overflowFailed = true
 		}
@@ -198,7 +200,7 @@ type LoggedIn struct{ io.ReadWriteCloser }
 func (f *follower) dial(s *Settings) (*link, error) {
 	ctx, cancel := context.WithTimeout(f.ctx, s.Timeout)
 	defer cancel()
-	conn, err := f.r.o.Dial(ctx, f.host, f.port)
+	conn, err := f.r.o.Dial(ctx, f.primary.Host, f.primary.Port)
 	if err != nil {
 		return nil, err
 	}
@@ -214,8 +216,8 @@ func (f *follower) dial(s *Settings) (*link, error) {
 func (f *follower) once() (wasUp bool) {
 	r := f.r
 	s := r.o.Settings()
-	f.setState(linkConnecting)
-	addr := net.JoinHostPort(f.host, strconv.Itoa(f.port))
+	f.enter(role.Connecting)
+	addr := net.JoinHostPort(f.primary.Host, strconv.Itoa(f.primary.Port))
 	l, err := f.dial(&s)
 	if err != nil {
 		if f.ctx.Err() == nil {
@@ -224,7 +226,7 @@ func (f *follower) once() (wasUp bool) {
 		return false
 	}
 	f.lastIO.Set(f.r.clock.Now())
-	f.setState(linkHandshake)
+	f.enter(role.Handshake)
 	unhook := context.AfterFunc(f.ctx, l.hangUp)
 	defer unhook()
 	l.helpers.Go(l.pulse)
@@ -245,7 +247,7 @@ func (f *follower) once() (wasUp bool) {
 	if err == nil {
 		wasUp = true
 		f.downSince.Clear()
-		f.setState(linkConnected)
+		f.enter(role.Streaming)
 		r.safe.live.Store(l)
 		defer r.safe.live.CompareAndSwap(l, nil)
 		l.ack(r.log.Offset())
@@ -323,12 +325,12 @@ func (l *link) pulse() {
 		// While we load a snapshot that has arrived completely, we do not read from the
 		// primary.
 		silent := min(now.Sub(f.lastIO.Time()), now.Sub(f.loadAt.Time())) > l.r.o.Settings().Timeout
-		st := f.linkState()
+		phase := l.r.Role().Phase
 		if silent {
-			switch st {
-			case linkConnected:
+			switch {
+			case phase == role.Streaming:
 				l.r.slog.Warn("MASTER timeout: no data nor PING received...")
-			case linkSync:
+			case phase.InFullSync():
 				l.r.slog.Warn("Timeout receiving bulk data from MASTER... If the problem persists try to set the 'repl-timeout' parameter in redis.conf to a larger value.")
 			default:
 				l.r.slog.Warn("Timeout connecting to the MASTER...")
@@ -341,9 +343,9 @@ func (l *link) pulse() {
 		}
 		last = now
 		switch {
-		case st == linkConnected:
+		case phase == role.Streaming:
 			l.ack(l.r.log.Offset())
-		case st == linkSync && l.r.e.Gate(engine.GateLoading):
+		case phase.InFullSync() && l.r.e.Gate(engine.GateLoading):
 			l.write([]byte("\n"))
 		case now.Sub(f.lastIO.Time()) > probeAfter:
 			l.write([]byte("\n"))
@@ -356,7 +358,7 @@ func (l *link) ack(off int64) {
 	durable, logged := l.r.log.Durable()
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
-	if l.r.safe.silent.Load() {
+	if l.r.safe.silent.Load() || !l.f.current() { // the offset may be one of a new history
 		return
 	}
 	b := replclient.AppendAck(l.word[:0], off)

@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/role"
 	"github.com/skeindb/skein/internal/types"
 )
 
@@ -78,11 +79,17 @@ func newLonely(f *testing.F) *lonely {
 		Dial:     func(context.Context, string, int) (io.ReadWriteCloser, error) { return fo.conn, nil },
 		NewSpool: func() (Spool, error) { return &bytesSpool{}, nil }})
 	fo.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), fo.r.Specs()))
-	fo.r.publishRole(true)
 	fo.r.log.Follow(1 << 20)
 	fo.r.log.UpdateEngine()
 	f.Cleanup(func() { fo.r.Close(); fo.e.Store.Close(); heap.Close() })
 	return fo
+}
+
+// follower returns a new follower of the node, for the test to run.
+func (fo *lonely) follower(o FollowOptions) *follower {
+	f := newFollower(fo.r, role.Address{Host: "127.0.0.1", Port: 1}, o)
+	f.link.Store(uint64(fo.r.role.Follow(f.primary)))
+	return f
 }
 
 // empty makes it a replica of no data at offset 100.
@@ -163,7 +170,7 @@ func FuzzStream(f *testing.F) {
 		for i, piece := range []func() int{func() int { return len(in) }, func() int { return rnd.IntN(20) }} {
 			fo.empty()
 			before := allocated()
-			fl := newFollower(fo.r, "127.0.0.1", 1, FollowOptions{})
+			fl := fo.follower(FollowOptions{})
 			l := &link{f: fl, r: fo.r, conn: &bytesConn{in, piece}, down: make(chan struct{})}
 			l.br = bufio.NewReaderSize(heard{l}, streamBuffer)
 			errs[i] = l.stream()
@@ -213,7 +220,7 @@ func FuzzSync(f *testing.F) {
 		fo.conn = &bytesConn{in, func() int { return 1<<16 - int(how)<<8 }}
 		fo.toDisk = how&1 != 0
 		before := allocated()
-		fl := newFollower(fo.r, "127.0.0.1", 1, FollowOptions{Full: how&2 != 0})
+		fl := fo.follower(FollowOptions{Full: how&2 != 0})
 		up := fl.once()
 		fo.settled(t, len(in), before)
 		_, off, _, whole := fo.r.log.State()

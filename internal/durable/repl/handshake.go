@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/durable/role"
 )
 
 // streamBuffer is how many bytes are read from a primary at once.
@@ -121,14 +122,15 @@ func (l *link) psync() (*replclient.Sync, error) {
 		l.r.slog.Info(fmt.Sprintf("Trying a partial resynchronization (request %s:%d).", id, off+1))
 	}
 	var options []string
-	if f.handed {
+	offers := l.r.Role().Failover == role.Offered
+	if offers {
 		options = []string{"FAILOVER"}
 	}
 	next, err := replclient.PSync(l, from, options...)
 	switch {
 	case client.HasCode(err, "NOMASTERLINK", "LOADING", "MASTERDOWN", "BUSY"):
 		return nil, fmt.Errorf("%w: Master is currently unable to PSYNC but should be in the future: -%s", errRefused, printable(err.Error()))
-	case f.handed && (client.Refused(err) || errors.Is(err, resp.ErrReply)):
+	case offers && (client.Refused(err) || errors.Is(err, resp.ErrReply)):
 		l.r.failoverRejected(f)
 		return nil, fmt.Errorf("%w: PSYNC FAILOVER answered -%s", errRefused, printable(err.Error()))
 	case client.Refused(err):
@@ -140,16 +142,23 @@ func (l *link) psync() (*replclient.Sync, error) {
 		l.r.slog.Info(fmt.Sprintf("Full resync from master: %s:%d", next.ID, next.Offset))
 	case next.Kind == replclient.Continue:
 		l.r.slog.Info("Successful partial resynchronization with master.")
-		if log.Rename(next.ID) {
-			l.r.slog.Info("Master replication ID changed to " + next.ID)
-			l.r.dropPeers()
+		current := f.ifCurrent(func() {
+			if log.Rename(next.ID) {
+				l.r.slog.Info("Master replication ID changed to " + next.ID)
+				l.r.dropPeers()
+			}
+			log.SetComplete(true)
+			l.r.failoverAccepted()
+		})
+		if !current {
+			return nil, errClosed
 		}
-		log.SetComplete(true)
-		l.r.failoverDone(f)
 		l.r.slog.Info("MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
 		return nil, nil
 	}
-	l.r.failoverDone(f)
+	if offers {
+		f.ifCurrent(l.r.failoverAccepted)
+	}
 	return &next, nil
 }
 

@@ -1,19 +1,19 @@
 package repl
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/durable/role"
 )
 
 // Collect implements stats.Source. It must run after the source of client connections, because
 // it adds to two of their totals.
 func (r *Repl) Collect(s *stats.Set) {
 	if s.Begin(stats.Persistence) {
-		if f, st := r.shown(); f != nil {
+		if st := r.Status(); st.Replica && r.Role().Phase != role.StartingReplica {
 			s.Gauge("skein_change_offset", stats.Int(st.Offset-r.log.KeepAliveBytes()), "Replication offset of the last change to the data.")
 		}
 	}
@@ -40,8 +40,8 @@ func (r *Repl) Collect(s *stats.Set) {
 func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 	safe := r.safe.state.Load()
 	recovering := r.log.InRecovery() || safe.On && safe.Behind // before the role, which changes when this ends
-	f, st := r.shown()
-	if f == nil {
+	st, f := r.Status(), r.follower.Load()
+	if !st.Replica {
 		s.Text("role", "master")
 		if recovering {
 			s.Text("master_recovering", "yes")
@@ -50,8 +50,8 @@ func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 	}
 	settings := r.o.Settings()
 	s.Text("role", "slave")
-	s.Text("master_host", f.host)
-	s.Text("master_port", strconv.Itoa(f.port))
+	s.Text("master_host", st.Host)
+	s.Text("master_port", strconv.Itoa(st.Port))
 	s.Gauge("master_link_status", stats.State(st.LinkUp, "up", "down"), "1 if the link to the primary is up.")
 	io := int64(-1)
 	if st.SinceIO >= 0 && st.LinkUp {
@@ -85,7 +85,7 @@ func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 		s.Gauge("master_link_down_since_seconds", stats.Seconds(down), "Time since the link went down, -1: it was never up.")
 	}
 	priority := settings.Priority
-	if !r.log.Complete() || r.log.MissedWrites() || r.CatchingUp() {
+	if state := r.Role(); state.Phase.Loads() || state.Stopping || !r.log.Complete() || r.log.MissedWrites() || r.CatchingUp() {
 		priority = 0 // so that Sentinel promotes others
 	}
 	s.Gauge("slave_priority", stats.Int(priority), "Priority for promotion by Sentinel, 0: never.")
@@ -107,7 +107,7 @@ func (r *Repl) collectReplicas(s *stats.Set, now time.Time) {
 	for i, p := range peers {
 		ip, port := p.addrLocked()
 		lag := int64(0)
-		if p.state == peerOnline {
+		if p.state.shownOnline() {
 			lag = max(int64(now.Sub(p.ackAt.Time())/time.Second), 0)
 		}
 		columns := []stats.Column{
@@ -125,7 +125,7 @@ func (r *Repl) collectReplicas(s *stats.Set, now time.Time) {
 	if r.e.Env.Valkey {
 		s.Gauge("replicas_waiting_psync", stats.Int(len(r.places)), "Replicas that get a snapshot and have not asked for the stream yet.")
 	}
-	s.Text("master_failover_state", fmt.Sprint(r.failover.phase))
+	s.Text("master_failover_state", r.Role().Failover.String())
 }
 
 // collectHistory adds the throttling of writers, the replication IDs and the backlog.

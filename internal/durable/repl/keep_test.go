@@ -13,6 +13,7 @@ type fullStorage struct{}
 func (fullStorage) KeepSnapshot(io.Reader) func(bool)          { return func(bool) {} }
 func (fullStorage) Protect(context.Context, Replacement) error { return errors.New("no room") }
 func (fullStorage) BeforeLoad(Replacement)                     {}
+func (fullStorage) Promoted()                                  {}
 func (fullStorage) AfterLoad(bool)                             {}
 
 func TestReplicaKeepsItsDataAndAsksAgain(t *testing.T) {

@@ -26,6 +26,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/role"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
@@ -284,14 +285,7 @@ func (fakeCluster) Message([]byte)    {}
 
 // primaryWatcher is a RoleObserver that passes on changes of the primary.
 type primaryWatcher struct {
-	e       *engine.Engine
 	changed func(host string, port int)
 }
 
-func (w primaryWatcher) PrimaryChanged(host string, port int) { w.changed(host, port) }
-
-func (w primaryWatcher) RoleChanged(replica bool) {
-	v := *w.e.View()
-	v.Replica = replica
-	w.e.SetView(&v)
-}
+func (w primaryWatcher) RoleChanged(s role.State) { w.changed(s.Primary.Host, s.Primary.Port) }

@@ -204,7 +204,7 @@ func (r *Repl) tickPace(s *Settings, now time.Time) {
 		r.made.note(off, now)
 		for _, p := range r.peers {
 			rate = min(rate, p.rateFor(s, now))
-			r.pacing = r.pacing || p.reader != nil && (p.state != peerOnline || p.loading || off-p.drain.last > paceFrom)
+			r.pacing = r.pacing || p.reader != nil && (p.state != peerOnline || off-p.drain.last > paceFrom)
 		}
 		if t := r.sending; t != nil {
 			rate = min(rate, t.rateFor(r.made.rate, now))
@@ -235,7 +235,7 @@ func (p *peer) rateFor(s *Settings, now time.Time) float64 {
 	if s.OutputPaced > 0 && (hard <= 0 || s.OutputPaced < hard) {
 		hard = s.OutputPaced
 	}
-	if p.state == peerOnline && !p.loading {
+	if p.state == peerOnline {
 		p.drain.note(pos, now)
 		if now.Sub(p.drain.moved) > paceAlive {
 			return unpaced
@@ -253,7 +253,7 @@ func (p *peer) rateFor(s *Settings, now time.Time) float64 {
 	heard := via.sentAt.Time()
 	elapsed := now.Sub(via.cutAt)
 	var left time.Duration
-	if via.loading { // loading probably takes half as long as receiving did
+	if via.delivered || via.state == peerLoading { // loading probably takes half as long as receiving did
 		if at := p.ackAt.Time(); via == p || at.After(heard) {
 			heard = at
 		}

@@ -25,7 +25,8 @@ const (
 	peerWaitEnd                    // the snapshot that it will get is being made
 	peerSendBulk                   // a finished snapshot is sent to it
 	peerBeside                     // gets the stream, and its snapshot on the side
-	peerOnline
+	peerLoading                    // has been sent its snapshot, and has not acknowledged it
+	peerOnline                     // has acknowledged the start of its stream
 )
 
 // peer is a replica of ours, from its first REPLCONF on. Once there is something to send,
@@ -39,7 +40,7 @@ type peer struct {
 	endOnce sync.Once
 	acked   chan struct{} // bound 1: an ACK has come, for a feed that waits for one
 
-	ackOff  atomic.Int64 // stream bytes that the replica has applied
+	ackOff  atomic.Int64 // the offset that the replica has acknowledged; see hasLocked
 	fackOff atomic.Int64 // ... and has on disk; -1: unknown
 	ackAt   clock.Stamp  // when that, or any sign of life, last arrived
 	sentAt  clock.Stamp  // of the last write that succeeded
@@ -62,13 +63,13 @@ type peer struct {
 	state         peerState
 	asked         time.Time         // when it asked for a full sync
 	reader        *changelog.Reader // its place in the stream; nil before it has one
+	start         changelog.Mark    // where reader began
 	fed           bool              // the feed owns reader
 	soft          time.Time         // since when it has lagged beyond the soft limit
 	nudged        time.Time         // the last newline
 	chunks        chan *piece
 	cutAt         time.Time // of its snapshot
 	onlineAt      time.Time
-	loading       bool  // it has its snapshot but has not acknowledged it
 	bulk          int64 // size of its snapshot, once that is known
 	drain         flow  // how fast it takes the stream
 
@@ -77,14 +78,12 @@ type peer struct {
 	way       sideWay // what it does; 0: it has one connection
 	overflows bool    // it can keep the stream on its disk, in Redis's way
 	isSide    bool
+	delivered bool  // a side has sent the whole snapshot
 	other     *peer // the side of a main connection, and the other way round
 	sideID    int64 // the session that it has named as its side
 
 	bulkSent atomic.Int64
 }
-
-// countsLocked reports whether p is an online copy of the data. The caller holds r.mu.
-func (p *peer) countsLocked() bool { return p.state == peerOnline && !p.observer }
 
 // Heard implements engine.ReplicaPeer: the replica has sent something. While it
 // loads, an empty line is its sign of life.
@@ -211,15 +210,19 @@ func (p *peer) serveContinue(rd *changelog.Reader, h *changelog.History) {
 	p.become()
 	now := p.r.clock.Now()
 	r.mu.Lock()
-	p.state, p.psync, p.reader, p.fed = peerOnline, true, rd, true
+	p.psync, p.reader, p.start, p.fed = true, rd, rd.Start(), true
 	hello := "+CONTINUE\r\n"
 	if p.psync2 {
 		hello = "+CONTINUE " + h.ID + "\r\n"
 	}
 	p.ackAt.Set(now)
-	if p.joinSideLocked() {
+	switch joined := p.joinSideLocked(); {
+	case joined:
 		p.state = peerBeside
-	} else {
+	case p.sideID != 0: // it asks for what follows a snapshot that it may not have loaded
+		p.state = peerLoading
+	default: // PSYNC itself says what it has
+		p.state = peerOnline
 		pos, _ := r.log.ReaderLag(rd)
 		p.ackOff.Store(pos)
 	}
@@ -304,30 +307,35 @@ func (p *peer) feed(rd *changelog.Reader) {
 
 // ack handles REPLCONF ACK on the session's goroutine.
 func (p *peer) ack(off, fack int64) {
-	if off > p.ackOff.Load() {
-		p.ackOff.Store(off)
-	}
-	if fack > p.fackOff.Load() {
-		p.fackOff.Store(fack)
-	}
 	p.ackAt.Set(p.r.clock.Now())
 	p.r.mu.Lock()
-	loaded := p.state == peerBeside
+	was := p.state
+	loaded := (was == peerBeside || was == peerLoading) && p.start.At(off).Covers(p.start)
 	if loaded {
 		p.state = peerOnline
 	}
-	p.loading = p.loading && off <= 0
+	if p.state == peerOnline { // an earlier offset would be one of its old data
+		p.ackOff.Store(max(p.ackOff.Load(), off))
+		p.fackOff.Store(max(p.fackOff.Load(), fack))
+	}
 	p.r.mu.Unlock()
 	if loaded {
 		p.cameOnline()
+	}
+	if loaded && was == peerBeside {
 		p.r.slog.Info("Synchronization with replica " + p.name() + " succeeded")
 	}
+	poke(p.acked)
+	poke(p.r.acked)
+	p.r.checkWaits()
+}
+
+// poke wakes the reader of a channel with room for one element.
+func poke(wake chan struct{}) {
 	select {
-	case p.acked <- struct{}{}:
+	case wake <- struct{}{}:
 	default:
 	}
-	p.r.checkWaits()
-	p.r.checkFailover()
 }
 
 var (
@@ -344,7 +352,7 @@ func (r *Repl) tickPeers(s *Settings, now time.Time) {
 	switch {
 	case !primary || len(r.peers) == 0:
 		r.lastPing = now // the first ping is due one period after the first replica came
-	case now.Sub(r.lastPing) >= s.PingPeriod && !r.failover.pausesPings() && !r.e.PausedFor("failover", "shutdown"):
+	case now.Sub(r.lastPing) >= s.PingPeriod && !r.e.PausedFor("failover", "shutdown"):
 		r.lastPing = now
 		r.Append(pingCommand)
 	}
@@ -374,7 +382,7 @@ func (r *Repl) tickPeers(s *Settings, now time.Time) {
 				r.slog.Warn("Disconnecting timedout replica (full sync): " + p.nameLocked())
 				continue
 			}
-		case peerOnline:
+		case peerLoading, peerOnline:
 			if p.psync && now.Sub(p.ackAt.Time()) > s.Timeout {
 				drop = append(drop, p)
 				r.slog.Warn("Disconnecting timedout replica (streaming sync): " + p.nameLocked())
@@ -394,7 +402,7 @@ func (r *Repl) tickPeers(s *Settings, now time.Time) {
 		hardLimit, softLimit := s.limits()
 		hard := lag > hardLimit && hardLimit > 0
 		soft := lag > softLimit && softLimit > 0
-		switch online := p.state == peerOnline && !p.loading; {
+		switch online := p.state == peerOnline; {
 		case !soft, !online: // until then it takes nothing of the stream
 			p.soft = time.Time{}
 			if online && lag < max(softLimit, s.BacklogSize)/8 {
@@ -414,13 +422,14 @@ func (r *Repl) tickPeers(s *Settings, now time.Time) {
 	}
 }
 
-// countGood closes or opens the gate of min-replicas-to-write.
+// countGood closes or opens the gate of min-replicas-to-write. As in Redis, that setting counts signs of life,
+// also those of a replica that loads its snapshot.
 func (r *Repl) countGood(s *Settings, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.goodReplica = 0
 	for _, p := range r.peers {
-		if p.countsLocked() && now.Sub(p.ackAt.Time()).Truncate(time.Second) <= s.MinReplicasMaxLag {
+		if p.isCopyLocked() && p.state.shownOnline() && now.Sub(p.ackAt.Time()).Truncate(time.Second) <= s.MinReplicasMaxLag {
 			r.goodReplica++
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"net"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/role"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
@@ -95,7 +95,7 @@ type Options struct {
 	Cluster Cluster
 	// Storage is nil if a full sync has no effect on the node's files.
 	Storage Storage
-	// Observer may be nil. A change of role then only changes the engine's View.Replica.
+	// Observer may be nil.
 	Observer RoleObserver
 
 	// Dial connects to a primary. It obeys ctx. Deadlines of the connection are not used:
@@ -136,6 +136,8 @@ type Storage interface {
 	BeforeLoad(with Replacement)
 	// AfterLoad is called when the load has ended. ok says that the data set is complete.
 	AfterLoad(ok bool)
+	// Promoted is called when the node has become a primary. A full sync may have left its files closed.
+	Promoted()
 }
 
 // Replacement describes the snapshot of a full sync.
@@ -146,13 +148,8 @@ type Replacement struct {
 
 // RoleObserver is told when the node's role or its primary changes.
 type RoleObserver interface {
-	// RoleChanged publishes the role, and must see to it that the engine's View shows it. It is
-	// called without locks, before a replica takes its first byte and after a promoted node has
-	// begun to log changes.
-	RoleChanged(replica bool)
-	// PrimaryChanged reports the address of the node that this one is to follow, "" for none.
-	// The caller may hold any locks but slot locks.
-	PrimaryChanged(host string, port int)
+	// RoleChanged may be called under slot locks, and must take none.
+	RoleChanged(role.State)
 }
 
 // Stats counts synchronisations since the start, or the last CONFIG RESETSTAT.
@@ -176,8 +173,7 @@ func (s *Stats) Reset() {
 // Those whose comments say so must not be called under slot locks.
 type Repl struct {
 	safe  safeWrites
-	born  time.Time                     // from which the tracker counts time
-	hold  atomic.Pointer[chan struct{}] // closed once the stream may continue; nil: it is not paused
+	born  time.Time // from which the tracker counts time
 	o     Options
 	e     *engine.Engine
 	data  *snapshot.Dataset
@@ -195,11 +191,12 @@ type Repl struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
-	role sync.Mutex // held during Follow and Promote
-	feed sync.Mutex // held while the primary changes the data set, by its stream or a full sync
+	role     *role.Node
+	follower atomic.Pointer[follower] // the latest one, which may have ended; never nil
+	feed     sync.Mutex               // held while the primary changes the data set, by its stream or a full sync
+	acked    chan struct{}            // bound 1: a replica has acknowledged something, for FAILOVER
 
-	follower atomic.Pointer[follower] // nil: primary
-	next     atomic.Pointer[follower] // what REPLICAOF in the running transaction will make of follower, not started; host "": a primary
+	cancelFailover context.CancelFunc // ends the wait for the target; used only within a cut
 
 	mu          sync.Mutex
 	closed      bool
@@ -210,9 +207,8 @@ type Repl struct {
 	syncing     bool          // the goroutine that makes snapshots runs
 	syncKick    chan struct{} // bound 1: something has changed for that goroutine
 	lastPing    time.Time
-	noPeers     time.Time // since when there are none
-	getackEnd   int64     // the last GETACK in the stream ends here
-	failover    failoverState
+	noPeers     time.Time      // since when there are none
+	getackEnd   changelog.Mark // the last GETACK in the stream ends here
 	goodReplica int
 	sending     *transfer // the snapshot that is being made; nil: none
 	made        flow      // how fast the stream grows
@@ -231,9 +227,13 @@ func New(o Options) *Repl {
 	}
 	now := e.Nodes.Now()
 	r := &Repl{o: o, e: e, data: o.Data, log: o.Data.Changes, slog: o.Log, clock: e.Nodes, waits: map[*wait]struct{}{}, places: map[int64]keptPlace{},
-		syncKick: make(chan struct{}, 1), lastPing: now, noPeers: now, retry: retryEvery, born: now}
+		syncKick: make(chan struct{}, 1), acked: make(chan struct{}, 1), lastPing: now, noPeers: now, retry: retryEvery, born: now}
 	r.safe.init()
 	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.role = role.New(r.publish)
+	none := newFollower(r, role.Address{}, FollowOptions{})
+	close(none.done)
+	r.follower.Store(none)
 	r.log.OnSynced(r.aofSynced)
 	r.Refresh()
 	return r
@@ -284,11 +284,7 @@ func (r *Repl) Close() {
 	r.mu.Unlock()
 	r.stop()
 	r.safe.roleChanged()
-	r.role.Lock()
-	if f := r.follower.Load(); f != nil {
-		f.end()
-	}
-	r.role.Unlock()
+	r.follower.Load().end()
 	for _, p := range r.allPeers() {
 		p.close()
 	}
@@ -300,22 +296,8 @@ func (r *Repl) Refresh() {
 	s := r.o.Settings()
 	r.log.SetLimits(s.BacklogSize, s.OutputHard)
 	r.e.SetGate(engine.GateReadOnly, s.ReadOnly)
-	f := r.follower.Load()
-	r.e.SetGate(engine.GateStale, f != nil && !s.ServeStale && f.linkState() != linkConnected)
+	r.role.Republish()
 	r.countGood(&s, r.clock.Now())
-}
-
-// HoldStream makes a replica stop taking its primary's stream, or continue. A node that
-// is shutting down stops the stream so that its own replicas can get what they lack.
-func (r *Repl) HoldStream(on bool) {
-	var gate *chan struct{}
-	if on {
-		c := make(chan struct{})
-		gate = &c
-	}
-	if old := r.hold.Swap(gate); old != nil {
-		close(*old)
-	}
 }
 
 // Suspend runs fn while nothing from a primary changes the data set. Unlike in a cut, fn may take
@@ -329,143 +311,6 @@ func (r *Repl) Suspend(fn func() error) error {
 // Offset returns the length of the history: what a primary has logged or a replica has
 // applied.
 func (r *Repl) Offset() int64 { return r.log.Offset() }
-
-// FollowOptions change how a primary is followed.
-type FollowOptions struct {
-	// Full asks for the whole data set, even where the stream could be continued.
-	Full bool
-
-	failover bool            // PSYNC tells the target to take over
-	after    <-chan struct{} // the first link waits for it; may be nil
-}
-
-// Follow makes this node a replica of the primary at host and port. It returns when the
-// node's clients have been told; the data arrives later. It does nothing if the node
-// follows that primary already. Not under slot locks.
-func (r *Repl) Follow(host string, port int, o FollowOptions) {
-	r.role.Lock()
-	defer r.role.Unlock()
-	r.followLocked(host, port, o)
-}
-
-func (r *Repl) followLocked(host string, port int, o FollowOptions) {
-	r.named(host, port)
-	old := r.follower.Load()
-	if old != nil {
-		if old.host == host && old.port == port && !o.Full {
-			return
-		}
-		old.end()
-	}
-	if o.Full {
-		r.log.SetComplete(false)
-	}
-	f := newFollower(r, host, port, o)
-	if old != nil && r.o.Cluster != nil && !o.Full {
-		// The shard is the same, so the data is as recent as it was. Elections go by that.
-		if at := old.downSince.Time(); !at.IsZero() {
-			f.downSince.Set(at)
-		}
-	}
-	r.follower.Store(f)
-	r.safe.silent.Store(false)
-	if old == nil {
-		r.safe.roleChanged()
-	}
-	if r.o.Cluster == nil && !o.failover { // until the target has taken over, it would redirect them to us
-		r.e.SetPrimary(host, port)
-	}
-	if old == nil {
-		r.publishRole(true)
-		// After this no client's write can start; those that were running are in the old
-		// log.
-		r.e.Store.LockGlobal()
-		r.log.Follow(r.o.Settings().BacklogSize)
-		r.log.UpdateEngine()
-		r.e.Store.UnlockGlobal()
-		r.e.RecheckBlocked(true)
-	}
-	r.Refresh()
-	r.slog.Info("Connecting to MASTER " + net.JoinHostPort(host, strconv.Itoa(port)))
-	f.start()
-}
-
-// Promote makes a replica a primary that continues its history under a new name. Data and
-// backlog stay. Replicas of this node are disconnected, since they must learn the new
-// name, and can then continue. Not under slot locks.
-func (r *Repl) Promote() {
-	r.role.Lock()
-	defer r.role.Unlock()
-	r.promoteLocked()
-}
-
-func (r *Repl) promoteLocked() {
-	if f := r.follower.Load(); f != nil {
-		f.end()
-	} else if !r.log.OfReplica() { // else a cluster replica has restarted and has no address of its primary
-		return
-	}
-	r.follower.Store(nil)
-	r.safe.roleChanged()
-	r.acceptFailedSync()
-	r.named("", 0)
-	r.e.SetPrimary("", 0)
-	s := r.o.Settings()
-	// In a cluster, clients of a replica write nothing. So nobody needs to be stopped,
-	// and a slow read does not hold up the promotion.
-	still := r.o.Cluster == nil || !s.ReadOnly
-	if still {
-		r.e.Store.LockGlobal()
-	}
-	r.log.SetKeepAliveBytes(0)
-	r.log.Fork(s.BacklogSize)
-	r.log.UpdateEngine()
-	if still {
-		r.e.Store.UnlockGlobal()
-	}
-	r.mu.Lock()
-	r.noPeers = r.clock.Now()
-	r.mu.Unlock()
-	r.dropPeers()
-	r.publishRole(false)
-	r.Refresh()
-	h := r.log.History()
-	r.slog.Info("Setting secondary replication ID to " + h.ID2 + ", valid up to offset: " + strconv.FormatInt(h.Second, 10) + ". New replication ID is " + h.ID)
-}
-
-// acceptFailedSync makes the empty data set that a failed full sync has left count as complete.
-// The node is about to take writes as a primary, and has to be able to save them.
-func (r *Repl) acceptFailedSync() {
-	if _, _, _, whole := r.log.State(); whole {
-		return
-	}
-	r.feed.Lock()
-	defer r.feed.Unlock()
-	if r.e.Store.Incomplete() {
-		r.slog.Warn("This replica is promoted after a failed full sync. Its empty data set will replace the files on disk.")
-		r.e.EndLoad(true)
-		if r.o.Storage != nil {
-			r.o.Storage.AfterLoad(true)
-		}
-	}
-}
-
-// named reports the node that this one is to follow.
-func (r *Repl) named(host string, port int) {
-	if r.o.Observer != nil {
-		r.o.Observer.PrimaryChanged(host, port)
-	}
-}
-
-func (r *Repl) publishRole(replica bool) {
-	if r.o.Observer != nil {
-		r.o.Observer.RoleChanged(replica)
-		return
-	}
-	v := *r.e.View()
-	v.Replica = replica
-	r.e.SetView(&v)
-}
 
 // Status is the state of a node's replication.
 type Status struct {
@@ -484,34 +329,20 @@ type Status struct {
 	LoadedKeys int
 }
 
-// shown returns the link to the primary that INFO and ROLE tell of, nil for none, and its
-// state. In a transaction that has changed the role, that is already the new one.
-func (r *Repl) shown() (*follower, Status) {
-	f := r.next.Load()
-	if f == nil {
-		f = r.follower.Load()
-	} else if f.host == "" {
-		f = nil
-	}
-	return f, r.statusOf(f)
-}
-
 // Status returns the present state.
-func (r *Repl) Status() Status { return r.statusOf(r.follower.Load()) }
-
-func (r *Repl) statusOf(f *follower) Status {
+func (r *Repl) Status() Status {
+	st, f := r.Role(), r.follower.Load()
 	s := Status{Offset: r.log.Offset(), SinceIO: -1}
-	if f == nil {
+	if !st.Replica() {
 		return s
 	}
-	now := r.clock.Now()
-	st := f.linkState()
+	now, phase := r.clock.Now(), st.Phase
 	if r.CatchingUp() {
-		st = linkSync
+		phase = role.Loaded
 	}
-	s.Replica, s.Host, s.Port, s.Link = true, f.host, f.port, st.String()
-	s.LinkUp, s.Sync = st == linkConnected, st == linkSync
-	if at := f.lastIO.Time(); !at.IsZero() && st >= linkSync {
+	s.Replica, s.Host, s.Port, s.Link = true, st.Primary.Host, st.Primary.Port, phase.LinkText()
+	s.LinkUp, s.Sync = phase == role.Streaming, phase.InFullSync()
+	if at := f.lastIO.Time(); !at.IsZero() && (s.LinkUp || s.Sync) {
 		s.SinceIO = now.Sub(at)
 	}
 	if !s.LinkUp {
@@ -525,72 +356,11 @@ func (r *Repl) statusOf(f *follower) Status {
 	return s
 }
 
-// Lag says how far a replica is behind.
-type Lag struct {
-	Name  string
-	Bytes int64
-	ACK   time.Duration // since its last sign of life
-}
-
-// neededLocked returns the offset at which a replica lacks nothing. Its answer to a
-// GETACK does not count the GETACK itself. The caller holds r.mu.
-func (r *Repl) neededLocked() int64 {
-	end := r.log.Offset()
-	if end == r.getackEnd {
-		end -= int64(len(getackCommand))
-	}
-	return end
-}
-
-// InSync returns how many of the online replicas have everything, how many there are in
-// total, and those that lag.
-func (r *Repl) InSync() (n, of int, lagging []Lag) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	end := r.neededLocked()
-	for _, p := range r.peers {
-		if !p.countsLocked() {
-			continue
-		}
-		of++
-		if at := p.ackOff.Load(); at >= end {
-			n++
-		} else {
-			lagging = append(lagging, Lag{p.nameLocked(), end - at, r.clock.Since(p.ackAt.Time())})
-		}
-	}
-	return n, of, lagging
-}
-
 // Place returns the name and the length of the history.
 func (r *Repl) Place() (id string, offset int64) {
 	h := r.log.History()
 	return h.ID, h.Next - 1
 }
-
-// Successor returns the node id of a replica that has everything and would obey an order
-// in the stream to take over. It returns "" if there is none, or if another replica would
-// not understand the order.
-func (r *Repl) Successor() (node string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	end := r.neededLocked()
-	for _, p := range r.peers {
-		if !p.countsLocked() {
-			continue
-		}
-		if p.version < takesOrders {
-			return ""
-		}
-		if p.ackOff.Load() >= end && p.nodeID != "" && r.mayLead(p.nodeID) {
-			node = p.nodeID
-		}
-	}
-	return node
-}
-
-// AskAcks makes the replicas report their progress at once rather than within a second.
-func (r *Repl) AskAcks() { r.askAcks(r.log.Offset()) }
 
 // Buffered returns how many bytes of the stream are kept, how many of these only for
 // replicas that lack them, and how many bytes of a snapshot wait to be sent.
@@ -602,9 +372,6 @@ func (r *Repl) Buffered() (total, forReplicas, unsent int64) {
 
 // Ahead returns the memory in which a replica keeps the stream until its snapshot is loaded.
 func (r *Repl) Ahead() int64 { return r.ahead.now.Load() }
-
-// IsReplica reports whether this node is a replica.
-func (r *Repl) IsReplica() bool { return r.follower.Load() != nil }
 
 // tick does the periodic work. During DEBUG SLEEP nobody gets a sign of life.
 func (r *Repl) tick(now time.Time) {
@@ -618,7 +385,6 @@ func (r *Repl) tick(now time.Time) {
 	r.tickPace(&s, now)
 	r.tickBacklog(&s, now)
 	r.checkWaits()
-	r.tickFailover(now)
 }
 
 // tickBacklog drops a backlog that no replica has needed for long.
@@ -634,14 +400,9 @@ func (r *Repl) tickBacklog(s *Settings, now time.Time) {
 	if !idle() {
 		return
 	}
-	r.role.Lock()
-	defer r.role.Unlock()
-	if r.IsReplica() {
-		return
-	}
 	r.e.Store.LockGlobal()
 	defer r.e.Store.UnlockGlobal()
-	if !idle() {
+	if r.IsReplica() || !idle() {
 		return
 	}
 	r.log.DropBacklog()

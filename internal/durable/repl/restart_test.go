@@ -258,10 +258,11 @@ func TestClusterRefusesRoleCommands(t *testing.T) {
 // The stream applies at the speed of a batch, without the Go heap.
 func BenchmarkApply(b *testing.B) {
 	n := newNode(b, nil)
-	n.repl.log.Follow(10 << 20)
+	n.links.cut(true)
+	n.repl.Follow("127.0.0.1", n.port, FollowOptions{})
 	s := n.e.OpenPrimary("test:1", func() {})
 	defer s.Close()
-	a := applier{l: &link{r: n.repl, session: s, f: new(follower)}}
+	a := applier{l: &link{r: n.repl, session: s, f: n.repl.follower.Load()}}
 	var stream []byte
 	const cmds = 100
 	for i := range cmds {

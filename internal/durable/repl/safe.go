@@ -296,15 +296,15 @@ func (r *Repl) Silence(yes bool) {
 // tickSafe looks after the replicas or, on a replica, after the link to the primary.
 func (r *Repl) tickSafe() {
 	w := &r.safe
-	f, state := r.follower.Load(), w.state.Load()
-	cutOff := f != nil && state.Holds() && f.linkState() != linkConnected && w.confirmed.Load() < r.loggedChange()
+	node, state := r.Role(), w.state.Load()
+	cutOff := node.LinkDown() && state.Holds() && w.confirmed.Load() < r.loggedChange()
 	r.e.SetGate(engine.GateUnconfirmed, cutOff)
 	if cutOff {
 		w.mu.Lock()
 		w.failWaits()
 		w.mu.Unlock()
 	}
-	if f != nil || !w.wasOn.Load() {
+	if node.Replica() || !w.wasOn.Load() {
 		return
 	}
 	if state.On {

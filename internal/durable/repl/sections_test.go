@@ -34,6 +34,7 @@ func (r *recorder) Message(arg []byte)                         { r.note("message
 func (r *recorder) Protect(context.Context, Replacement) error { return nil }
 
 func (r *recorder) BeforeLoad(Replacement) { r.note("before load") }
+func (r *recorder) Promoted()              {}
 func (r *recorder) AfterLoad(ok bool)      { r.note("after load %v", ok) }
 
 func (r *recorder) KeepSnapshot(io.Reader) func(bool) {

@@ -141,7 +141,7 @@ func (p *peer) cutLocked(rd *changelog.Reader) {
 	case main.ended():
 		r.log.Detach(rd)
 	default:
-		main.state, main.reader, main.fed = peerBeside, rd, true
+		main.state, main.reader, main.start, main.fed = peerBeside, rd, rd.Start(), true
 		r.wg.Go(func() {
 			defer main.close()
 			main.feed(rd)
@@ -160,7 +160,7 @@ func (t *transfer) serveSide(p *peer, at *rdb.ReplInfo) {
 		return
 	}
 	t.r.mu.Lock() // before the mark, at which the replica may hang up
-	p.loading, p.onlineAt = true, t.r.clock.Now()
+	p.delivered, p.onlineAt = true, t.r.clock.Now()
 	t.r.mu.Unlock()
 	p.write([]byte(t.mark)) // a replica that misses it ends both connections
 	t.r.reach(StopAfterCut)
@@ -187,7 +187,7 @@ func (r *Repl) dropPlaceLocked(id int64) {
 // orphanLocked returns the connection that is of no use now that p has ended, or nil. The caller
 // holds r.mu.
 func (p *peer) orphanLocked() *peer {
-	if p.isSide && p.loading {
+	if p.isSide && p.delivered {
 		return nil // its work is done
 	}
 	p.r.dropPlaceLocked(p.s.ID)
@@ -204,7 +204,7 @@ func (r *Repl) tickPlacesLocked(now time.Time) (drop []*peer) {
 		case over:
 			_, lag := r.log.ReaderLag(place.reader)
 			r.cutOffLocked(p, lag, now)
-		case p.loading && now.Sub(p.onlineAt) > grace:
+		case p.delivered && now.Sub(p.onlineAt) > grace:
 			r.slog.Warn(fmt.Sprintf("Replica main channel failed to establish PSYNC within the grace period (%v): %s", grace, p.nameLocked()))
 		case !lost:
 			continue

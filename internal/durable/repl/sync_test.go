@@ -350,7 +350,7 @@ func TestReplicaOfInTransaction(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
 	var named atomic.Value
-	a.repl.o.Observer = primaryWatcher{a.e, func(host string, port int) {
+	a.repl.o.Observer = primaryWatcher{func(host string, port int) {
 		if host != "" {
 			host = net.JoinHostPort(host, strconv.Itoa(port))
 		}

@@ -28,10 +28,11 @@ func TestTapGetsWholeTransactions(t *testing.T) {
 	stream := []string{"MULTI", "SET a 1", "SET b 1", "EXEC", "SET c 1"}
 	const exec = 3
 	n := newNode(t, nil)
-	n.repl.log.Follow(1 << 20)
+	n.links.cut(true)
+	n.repl.Follow("127.0.0.1", n.port, FollowOptions{})
 	for states := range 1 << len(stream) { // bit i: the tap is set during command i
 		session := n.e.OpenPrimary("test", func() {})
-		a := applier{l: &link{r: n.repl, f: &follower{}, session: session}, base: n.repl.Offset()}
+		a := applier{l: &link{r: n.repl, f: n.repl.follower.Load(), session: session}, base: n.repl.Offset()}
 		log := &tapLog{}
 		var buf []byte
 		for i, line := range stream {

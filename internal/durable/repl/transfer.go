@@ -109,10 +109,7 @@ func (r *Repl) requestFull(p *peer) {
 	if behind {
 		r.slog.Info("Current BGSAVE has socket target. Waiting for next BGSAVE for SYNC")
 	}
-	select {
-	case r.syncKick <- struct{}{}:
-	default:
-	}
+	poke(r.syncKick)
 }
 
 // makeSnapshots makes one snapshot after the other as long as replicas wait.
@@ -126,7 +123,7 @@ func (r *Repl) makeSnapshots() {
 		for _, p := range r.peers {
 			if p.state == peerWaitStart {
 				asked := p.asked
-				if p.observer { // no other replica is about to ask with it
+				if p.observer || r.Role().Stopping { // no other replica is about to ask with it, or there is no time for that
 					asked = asked.Add(-s.DisklessDelay)
 				}
 				if waiting++; waiting == 1 || asked.Before(first) {
@@ -239,12 +236,11 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 			}
 			p.state, p.cutAt = peerWaitEnd, r.clock.Now()
 			p.sentAt.Set(p.cutAt)
-			p.ackOff.Store(at.Offset)
 			rd := r.log.Attach(at.Offset)
 			if p.isSide {
 				p.cutLocked(rd)
 			} else {
-				p.reader = rd
+				p.reader, p.start = rd, rd.Start()
 			}
 			if p.eof && (p.isSide || s.Diskless || r.o.NewSpool == nil) {
 				p.chunks = make(chan *piece, chunkQueue)
@@ -343,10 +339,8 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 // a new replica's stream begins. Call it only within a cut. It fails on a replica that has lost
 // its link, or its place in the primary's history, since the request was accepted. A backup needs no link.
 func (r *Repl) beginStream(forBackup bool) (*rdb.ReplInfo, error) {
-	if f := r.follower.Load(); f != nil {
-		if state := f.linkState(); state == linkSync || state != linkConnected && !forBackup {
-			return nil, errNoPlace
-		}
+	if st := r.Role(); st.Phase.InFullSync() || st.LinkDown() && !forBackup {
+		return nil, errNoPlace
 	}
 	if r.e.Store.Incomplete() {
 		return nil, store.ErrIncomplete
@@ -494,7 +488,7 @@ func (t *transfer) serve(p *peer, rd *changelog.Reader, at *rdb.ReplInfo) {
 	}
 	var ok bool
 	if p.chunks != nil {
-		ok = t.sendChunks(p) && p.write([]byte(t.mark)) == nil
+		ok = t.sendChunks(p) && p.writeLast([]byte(t.mark)) == nil
 	} else {
 		ok = t.sendSized(p)
 	}
@@ -505,7 +499,6 @@ func (t *transfer) serve(p *peer, rd *changelog.Reader, at *rdb.ReplInfo) {
 		t.r.slog.Info("RDB transfer completed, rdb only replica will be closed", "replica", p.name())
 		return
 	}
-	p.online()
 	if p.chunks != nil {
 		// The mark must be the last thing that the replica reads for now.
 		select {
@@ -522,13 +515,21 @@ func fullResync(at *rdb.ReplInfo) []byte {
 	return fmt.Appendf(nil, "+FULLRESYNC %s %d\r\n", at.ID, at.Offset)
 }
 
-func (p *peer) online() {
-	now := p.r.clock.Now()
-	p.ackAt.Set(now)
-	p.r.mu.Lock()
-	p.state, p.onlineAt, p.loading = peerOnline, now, p.psync
-	p.r.mu.Unlock()
-	p.cameOnline()
+// writeLast sends the last bytes of a snapshot. The state changes first, since the acknowledgement may
+// arrive before the write returns.
+func (p *peer) writeLast(b []byte) error {
+	if !p.rdbOnly {
+		now := p.r.clock.Now()
+		p.ackAt.Set(now)
+		p.r.mu.Lock()
+		p.state, p.onlineAt = peerLoading, now
+		if !p.psync { // SYNC knows no offsets, so none is ever acknowledged
+			p.state = peerOnline
+		}
+		p.r.mu.Unlock()
+		p.cameOnline()
+	}
+	return p.write(b)
 }
 
 // write sends b and records the time.
@@ -583,7 +584,11 @@ func (t *transfer) sendSized(p *peer) bool {
 			t.r.slog.Warn("Read error sending the snapshot to a replica", "err", err)
 			return false
 		}
-		if n == 0 || p.write(buf[:n]) != nil {
+		write := p.write
+		if off+int64(n) == size {
+			write = p.writeLast
+		}
+		if n == 0 || write(buf[:n]) != nil {
 			return false
 		}
 		off += int64(n)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 const (
@@ -19,11 +20,11 @@ const (
 type wait struct {
 	s       *engine.Session
 	parking engine.Parking
-	await   chan struct{} // for Await, which listens here instead of a session; bound 1
-	target  int64         // offset after the client's last write
-	local   int           // WAITAOF: the own disk must have it too
-	want    int           // replicas
-	disk    bool          // count what replicas have on disk, not in memory
+	await   chan struct{}  // for Await, which listens here instead of a session; bound 1
+	target  changelog.Mark // after the client's last write
+	local   int            // WAITAOF: the own disk must have it too
+	want    int            // replicas
+	where   medium         // at the replicas
 
 	met atomic.Pointer[copies] // what the client was woken for
 }
@@ -49,7 +50,7 @@ func (r *Repl) wait(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	w := &wait{s: s, target: s.LogOffset, want: int(n)}
+	w := &wait{s: s, target: r.log.End().At(s.LogOffset), want: int(n)}
 	if got := r.count(w); got >= w.want || !c.MayBlock {
 		c.Int(int64(got))
 		return
@@ -82,7 +83,7 @@ func (r *Repl) waitaof(c *command.Ctx) {
 		c.Error(errWaitAOFLocal)
 		return
 	}
-	w := &wait{s: s, target: s.LogOffset, local: int(local), want: int(n), disk: true}
+	w := &wait{s: s, target: r.log.End().At(s.LogOffset), local: int(local), want: int(n), where: onDisk}
 	reply := func(got copies) {
 		c.Array(2)
 		c.Int(int64(got.local))
@@ -158,16 +159,20 @@ func (r *Repl) wakeIfMet(w *wait) {
 }
 
 // askAcks puts a GETACK into the stream, unless there is one after target already.
-func (r *Repl) askAcks(target int64) {
+func (r *Repl) askAcks(target changelog.Mark) {
 	if r.o.Cluster != nil && r.e.PausedFor("failover") {
 		return // the offset must not change; ACKs arrive every second anyway
 	}
+	if r.IsReplica() {
+		return // it only passes on the stream of its primary
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.getackEnd > target && r.getackEnd <= r.log.Offset() {
+	if r.getackEnd.Covers(target) && r.getackEnd != target {
 		return
 	}
-	r.getackEnd = r.log.AppendControl(getackCommand)
+	end := r.log.AppendControl(getackCommand)
+	r.getackEnd = r.log.End().At(end)
 }
 
 func (r *Repl) enough(w *wait) bool { return w.metBy(r.copies(w)) }
@@ -189,14 +194,7 @@ func (r *Repl) count(w *wait) (n int) {
 
 func (r *Repl) countLocked(w *wait) (n int) {
 	for _, p := range r.peers {
-		if !p.countsLocked() {
-			continue
-		}
-		at := p.ackOff.Load()
-		if w.disk {
-			at = p.fackOff.Load()
-		}
-		if at >= w.target {
+		if p.hasLocked(w.target, w.where) {
 			n++
 		}
 	}
@@ -205,7 +203,7 @@ func (r *Repl) countLocked(w *wait) (n int) {
 
 // localCount returns 1 if the own disk has what w waits for, else 0.
 func (r *Repl) localCount(w *wait) int {
-	if off, on := r.log.Durable(); on && off >= w.target {
+	if off, on := r.log.Durable(); on && r.log.End().At(off).Covers(w.target) {
 		return 1
 	}
 	return 0

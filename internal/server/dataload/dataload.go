@@ -44,8 +44,7 @@ type Options struct {
 // Load reads the node's data from disk, sets its position in the replication stream, and connects to
 // the primary that replicaof names. It returns the position for the cluster, without HasKeys.
 func Load(o Options) (model.Position, error) {
-	primary := o.Config.ReplicaOf.Get()
-	replica := o.Engine.View().Replica || primary.Host != ""
+	replica := o.Repl.IsReplica()
 	var at changelog.Position
 	var quiet int64
 	var gone changelog.Deletions
@@ -98,10 +97,7 @@ func Load(o Options) (model.Position, error) {
 	}
 	o.Aside.Loaded(log)
 	o.BeforeServing()
-	o.Engine.EndLoad(true)
-	if primary.Host != "" {
-		o.Repl.Follow(primary.Host, primary.Port, repl.FollowOptions{})
-	}
+	o.Repl.Open()
 	return found, nil
 }
 

@@ -29,16 +29,16 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	} else if ctx.Err() == nil && !willRefuse {
 		drain()
 	}
-	if c.o.Engine.Store.Incomplete() {
+	c.o.Engine.BeginPause("shutdown", 1<<62, false) // first: a load or a recovery may end at any moment
+	whole := c.o.Repl.BeginStop()
+	if !whole {
 		c.o.Log.Warn(notSaved)
 		return nil
 	}
 	if c.o.Engine.Gate(engine.GateRecovery) {
 		return nil // the data is as it was loaded, and a new file would hide its age
 	}
-	c.o.Engine.BeginPause("shutdown", 1<<62, false)
 	c.endScripts(c.o.Engine.Running())
-	c.o.Repl.HoldStream(true) // pauses what a primary writes here too
 	if !how.Now && timeout > 0 && !c.awaitReplicas(ctx, timeout) && ctx.Err() != nil {
 		return errAborted
 	}
@@ -51,7 +51,7 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	}
 	in, of, lagging := c.o.Repl.InSync()
 	for _, l := range lagging {
-		c.o.Log.Warn(fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=online.", l.Name, l.Bytes, int(l.ACK.Seconds())))
+		c.o.Log.Warn(fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=%s.", l.Name, l.Bytes, int(l.ACK.Seconds()), l.State))
 	}
 	if of > 0 {
 		c.o.Log.Info(fmt.Sprintf("%d of %d replicas are in sync when shutting down.", in, of))
@@ -105,11 +105,11 @@ func (c *Coordinator) pauseIfReplicasLag(ctx context.Context) bool {
 // ackPoll is how often a node that is shutting down checks replicas that lag behind.
 const ackPoll = 10 * time.Millisecond
 
-// awaitReplicas waits until the replicas have received everything, and reports whether they have.
+// awaitReplicas waits until the replicas have acknowledged everything, and reports whether they have.
 func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) bool {
 	late := time.After(timeout)
 	for told := false; ; told = true {
-		if in, of, _ := c.o.Repl.InSync(); in == of {
+		if c.replicasInSync() {
 			return true
 		}
 		if !told {
@@ -124,6 +124,16 @@ func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) 
 		case <-time.After(ackPoll):
 		}
 	}
+}
+
+// replicasInSync reports whether the connected replicas have everything, and no running replica of the
+// shard is still to connect.
+func (c *Coordinator) replicasInSync() bool {
+	in, of, _ := c.o.Repl.InSync()
+	if c.o.Bus != nil && c.o.Bus.Leads() {
+		of = max(of, c.o.Bus.AnsweringReplicas())
+	}
+	return in == of
 }
 
 // leaveCluster carries out the FAILOVER and SAFE options of SHUTDOWN.
@@ -183,7 +193,7 @@ func (c *Coordinator) saveForExit(how admin.Shutdown) error {
 		c.o.Saver.Stop() // a background save would be in the way
 		c.o.Log.Info("Saving the final RDB snapshot before exiting.")
 		if err := c.o.Saver.SaveNow(shuttingDown); errors.Is(err, store.ErrIncomplete) {
-			c.o.Log.Warn(notSaved) // a full sync has begun to load meanwhile
+			c.o.Log.Warn(notSaved) // DEBUG RELOAD has begun meanwhile
 		} else if err != nil {
 			c.o.Log.Warn("Error trying to save the DB, can't exit.", "err", err)
 			if !how.Force {

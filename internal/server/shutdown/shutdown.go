@@ -115,7 +115,7 @@ func (c *Coordinator) Begin(how admin.Shutdown, failed func()) (again bool) {
 				c.o.Log.Warn(err.Error())
 			}
 			resume()
-			c.o.Repl.HoldStream(false)
+			c.o.Repl.CancelStop()
 			c.o.Engine.Unpause("shutdown")
 			c.mu.Lock()
 			tell := c.failed
@@ -200,11 +200,12 @@ func (c *Coordinator) Collect(set *stats.Set) {
 func (c *Coordinator) Finish() (onDisk bool, unsaved error) {
 	c.o.Saver.Stop()
 	c.o.Engine.BeginPause("shutdown", math.MaxInt64, false) // writes acknowledged from here on would not be saved
+	whole := c.o.Repl.BeginStop()
 	c.awaitCommands(c.o.Engine.Running())
 	c.o.Repl.Silence(true) // of what a primary still sends, too
-	if !c.ordered() && !c.o.Engine.Store.Incomplete() && !c.o.Engine.Gate(engine.GateRecovery) && len(c.o.Config.Save.Get()) > 0 {
+	if !c.ordered() && whole && !c.o.Engine.Gate(engine.GateRecovery) && len(c.o.Config.Save.Get()) > 0 {
 		if unsaved = c.o.Saver.SaveNow(shuttingDown); errors.Is(unsaved, store.ErrIncomplete) {
-			unsaved = nil // a full sync has just begun to load
+			unsaved = nil // DEBUG RELOAD has just begun
 		} else if unsaved != nil {
 			c.o.Log.Warn("Error trying to save the DB at exit", "err", unsaved)
 		}
