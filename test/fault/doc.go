@@ -19,6 +19,7 @@
 //	sharing.go   shared users and functions
 //	safe.go      rules of safe writes     observers.go what clients see of them
 //	linear.go    linearizability          backup.go    backups and restores
+//	hold.go      phases that take time    crossing.go  each event in each phase
 //	proxy.go     clients of the proxy port
 //	slow.go      scripts that take time
 //

@@ -168,7 +168,7 @@ func TestFaultScenarios(t *testing.T) {
 			case result.Check != "":
 				t.Errorf("%s: %s\n%s", result.Check, result.Message, result.Timeline)
 			case result.Unfired > 0:
-				t.Errorf("%d steps wait for a point that no move has reached\n%s", result.Unfired, result.Timeline)
+				t.Errorf("%d steps wait for a point or a phase that was not reached\n%s", result.Unfired, result.Timeline)
 			case *logFlag:
 				t.Log("\n" + result.Timeline)
 			}

@@ -44,8 +44,10 @@ func (r *run) judgeFailover(g *group, old, n *node) {
 	switch {
 	case r.judgeMembers(g, n):
 	case promoted && r.ordered(n) && !r.forcedToLead(n) && g.contestedAt == never && r.promptSince(n.order.at-time.Second) &&
-		old.up() && old.opened && old.openedAt < n.order.at:
+		old.servedSince(n.order.at):
 		g.forbid(has, r.now(), "%s took over from %s in a graceful failover, which must lose nothing", n, old)
+	case promoted && !r.forcedToLead(n) && g.contestedAt == never && r.awaitedAtStop(old, n):
+		g.forbid(has, r.now(), "%s took over after the shutdown of %s, which had to wait for it", n, old)
 	case promoted && r.handedOver(old, n) && !r.forcedToLead(n) && g.contestedAt == never && old.suspectedAt < n.takeoverRequest.at &&
 		r.lag == 0 && max(r.cutAt+time.Second, r.pauseAt) < n.takeoverRequest.at:
 		g.forbid(has, r.now(), "%s could not serve and handed over to %s, which must lose nothing", old, n)
@@ -56,6 +58,30 @@ func (r *run) judgeFailover(g *group, old, n *node) {
 	default:
 		g.allowLoss(n, n.process, has, r.now())
 	}
+}
+
+// cleanStop describes the SHUTDOWN of a node's last process.
+type cleanStop struct {
+	askedAt  time.Duration
+	done     bool          // the process had served, and has exited
+	openedAt time.Duration // since when it had served
+}
+
+func (n *node) noteCleanStop() { n.stop.done, n.stop.openedAt = n.opened, n.openedAt }
+
+// servedSince reports whether n has served from before t on, until now or until it was shut down after t.
+// Only a crash interrupts a planned step.
+func (n *node) servedSince(t time.Duration) bool {
+	if n.process == nil {
+		return n.stop.done && n.stop.openedAt < t && n.stop.askedAt >= t
+	}
+	return n.opened && n.openedAt < t
+}
+
+// awaitedAtStop reports whether old was shut down while its replica n was running and known to it.
+func (r *run) awaitedAtStop(old, n *node) bool {
+	since := old.stop.askedAt - time.Second
+	return old.stop.done && old.servedSince(since) && n.servedSince(since) && r.promptSince(since) && r.layoutAt < since
 }
 
 // judgeRestart is called when a primary begins to serve what it has loaded.

@@ -56,6 +56,8 @@ type node struct {
 	moved    bool  // its address has changed
 	replaces *node // the node that ran on this machine until its nodes.conf was deleted
 	startErr error
+	hold     *hold // the last one; may be nil
+	stop     cleanStop
 
 	*process // nil while the node is down
 	observed
@@ -166,6 +168,7 @@ func (r *run) start(n *node) {
 	p.clock.Move(n.skew)
 	n.process, n.restart, n.startErr = p, false, nil
 	n.state, n.unapplied, n.lacksWrite = server.State{}, 0, false
+	n.stop = cleanStop{}
 	n.load()
 	env := server.Env{
 		Clock: p.clock, FS: processFS{n.disk, p.net}, BootID: "boot-" + strconv.Itoa(n.boots), Guest: true,
@@ -176,8 +179,10 @@ func (r *run) start(n *node) {
 		s, err := server.NewIn(env, cfg, slog.New(&logHandler{r: r, n: n, p: p}))
 		if p.net.Wait(); err == nil {
 			p.server = s
-			r.identify(n, s.State().View.Myself().ID)
-			err = s.Run(context.Background(), func() {})
+			if bus := s.Bus(); bus != nil {
+				r.identify(n, bus.View().Myself().ID)
+			}
+			err = s.Run(context.Background(), n.ready)
 		}
 		p.net.Wait()
 		r.exited(n, err)
@@ -203,6 +208,7 @@ func (r *run) exited(n *node, err error) {
 		}
 	} else {
 		r.note(n.name, "has shut down")
+		n.noteCleanStop()
 		r.shutDown(n)
 	}
 	n.net.Kill()

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -82,6 +83,7 @@ func (r *run) shutdown(n *node, args []string) {
 			replica.order = order{orderGraceful, r.now(), time.Duration(n.cfg.ShutdownTimeout.Get()) * time.Second}
 		}
 	}
+	n.stop.askedAt = cmp.Or(n.stop.askedAt, r.now())
 	n.noSave = slices.Contains(args, "nosave")
 	go func() {
 		if c, err := r.connect(n); err == nil {

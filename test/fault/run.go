@@ -35,7 +35,7 @@ type Result struct {
 	Timeline string // if a check failed or the log was asked for
 	Writes   int    // acknowledged
 	Lost     int    // acknowledged writes that were lost where the documentation allows it
-	// Unfired counts the steps "on" whose point no move has reached.
+	// Unfired counts the steps "on" whose point no move has reached, and the holds whose phase never came.
 	Unfired int
 	// Trace is a hash of all events and their times. Equal traces mean equal runs.
 	Trace uint64
@@ -134,6 +134,9 @@ func Run(s Schedule, verbose bool, finish func(Result)) {
 		history: newHistory(), published: map[string]bool{}, stepAt: longAgo, layoutAt: longAgo, helpedAt: longAgo}
 	r.verbose = verbose
 	r.office = r.net.AddHost(netip.MustParseAddr("10.9.9.9")).Start()
+	if s.Crossing != nil {
+		r.cross()
+	}
 	r.form()
 	r.net.Tap = r.tap
 	go r.monitor()

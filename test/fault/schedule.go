@@ -24,6 +24,8 @@ type Schedule struct {
 	// 0 means five node timeouts plus ten seconds.
 	RecoverWithin time.Duration
 	Steps         []Step // ordered by time
+	// Crossing, if set, takes the place of the clients and the steps.
+	Crossing Crossing
 }
 
 // Setting is a configuration line for some nodes.
@@ -90,6 +92,9 @@ func (s Schedule) String() string {
 	if s.RecoverWithin != 0 {
 		fmt.Fprintln(&b, "recover-within", s.RecoverWithin)
 	}
+	if s.Crossing != nil {
+		fmt.Fprintln(&b, "crossing", strings.Join(s.Crossing, " "))
+	}
 	for _, step := range s.Steps {
 		fmt.Fprintln(&b, "at", step.At, step)
 	}
@@ -128,6 +133,8 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		s.NoExcuses = true
 	case keyword == "config" && len(args) > 2:
 		s.Config = append(s.Config, Setting{args[0], args[1], strings.Join(args[2:], " ")})
+	case keyword == "crossing" && len(args) > 3:
+		s.Crossing = args
 	case keyword == "clients":
 		for _, name := range args {
 			if workloads[name] == nil {

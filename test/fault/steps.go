@@ -57,6 +57,7 @@ func init() {
 		"backup":       {"NODES", each((*run).backUp)},
 		"restore":      {"NODES FILES", whileDown((*run).restore)},
 
+		"hold":            {"NODES PHASE DURATION", each((*run).holdStep)},
 		"shutdown":        {"NODES [failover|nosave]", each((*run).shutdown)},
 		"restart":         {"NODES [failover|nosave]", each(func(r *run, n *node, args []string) { r.shutdown(n, args); n.restart = n.up() })},
 		"rolling-restart": {"NODES [failover]", queued((*run).restartInTurn)},

@@ -107,6 +107,7 @@ func (h *logHandler) Handle(_ context.Context, record slog.Record) error {
 		h.r.noteHandOver(h.n, record)
 		h.r.notePassedOrder(h.n, record)
 		h.r.noteFullSync(h.p, record)
+		h.r.holdAt(h.n, record)
 	}
 	return nil
 }
