@@ -178,6 +178,9 @@ type Spec struct {
 	Subs       []*Spec // subcommands of a container; Run then runs the bare name and may be nil
 	Run        func(*Ctx)
 
+	// Harmless, if set, reports whether the ACL rule -@dangerous leaves this call of a dangerous command allowed.
+	Harmless func(argv [][]byte) bool
+
 	// ExtraKeys visits keys that Keys cannot describe (SORT ... STORE).
 	ExtraKeys func(argv [][]byte, visit func(arg int, f KeyFlags))
 	// FindKeys, if set, visits the keys instead of Keys, which would name an argument that

@@ -31,7 +31,8 @@ func TestSearchAnswersAsRedisDoes(t *testing.T) {
 		"FT.AGGREGATE h * FILTER @brand=='Acme'", "[1 [brand Acme]]", "FT.AGGREGATE h * GROUPBY 1 @brand FILTER @brand=='Acme'", "[1 [brand Acme]]",
 		"HSET 4 brand abc n 1", "2", "FT.AGGREGATE h * GROUPBY 1 @brand SORTBY 1 @brand", "[2 [brand abc] [brand Acme]]",
 		"FT.SEARCH h * SORTBY brand WITHSORTKEYS NOCONTENT", "[3 4 $abc 1 $acme 2 $acme]",
-		"ACL SETUSER default -@dangerous -@admin", "OK", "FT._LIST", "]", "FT.TAGVALS h brand", "[abc acme]", "FT.DROPINDEX h DD", "NOPERM", "FT.DROP h", "NOPERM", "_FT._DROPIFX h", "NOPERM")
+		"ACL SETUSER default -@dangerous -@admin", "OK", "FT._LIST", "]", "FT.TAGVALS h brand", "[abc acme]", "FT.DROPINDEX h DD", "NOPERM", "FT.DROP h", "NOPERM", "_FT._DROPIFX h", "NOPERM",
+		"FT.CREATE own SCHEMA t TAG", "OK", "FT.DROPINDEX own", "OK", "FT.CREATE own SCHEMA t TAG", "OK", "FT.DROP own KEEPDOCS", "OK")
 }
 
 func TestSearchGroupsBesideAShardOfTheLastRelease(t *testing.T) {

@@ -19,6 +19,7 @@ type Rights struct {
 	allCommands bool
 	allowed     []uint64         // by command.Spec.ID
 	firstArgs   map[int][]string // commands that are allowed only with these first arguments
+	harmless    []int            // commands that only -@dangerous forbids, and that have harmless forms
 	rules       []string         // rules about commands since the last @all, as ACL shows them
 	keys        []keyPattern     // one of "*" to read and write: all keys
 	channels    []string         // one of "*": all channels
@@ -82,6 +83,7 @@ func (r *Rights) clone() *Rights {
 	c := *r
 	c.allowed, c.rules, c.keys, c.channels = slices.Clone(r.allowed), slices.Clone(r.rules), slices.Clone(r.keys), slices.Clone(r.channels)
 	c.dbs = slices.Clone(r.dbs)
+	c.harmless = slices.Clone(r.harmless)
 	c.firstArgs = make(map[int][]string, len(r.firstArgs))
 	for id, args := range r.firstArgs {
 		c.firstArgs[id] = slices.Clone(args)
@@ -144,6 +146,7 @@ func (r *Rights) apply(rule string) error {
 
 func (r *Rights) setAll(on bool) {
 	r.allCommands, r.rules, r.firstArgs = on, nil, map[int][]string{}
+	r.harmless = nil
 	r.allowed = make([]uint64, len(r.table.All())/64+1)
 	if on {
 		for i := range r.allowed {
@@ -169,6 +172,7 @@ func (r *Rights) letOne(s *command.Spec, on bool) {
 		r.allowed[s.ID>>6] &^= 1 << (s.ID & 63)
 	}
 	delete(r.firstArgs, s.ID)
+	r.harmless = slices.DeleteFunc(r.harmless, func(id int) bool { return id == s.ID })
 }
 
 // applyCommand applies what follows + or - in a rule: @category, command,
@@ -179,8 +183,13 @@ func (r *Rights) applyCommand(on bool, name string) error {
 			return errCommand
 		}
 		for _, s := range r.table.All() {
-			if slices.Contains(s.ACLCategories(), cat) {
-				r.letOne(s, on)
+			if !slices.Contains(s.ACLCategories(), cat) {
+				continue
+			}
+			spared := !on && cat == "dangerous" && s.Harmless != nil && r.grantsApartFromDangerous(s)
+			r.letOne(s, on)
+			if spared {
+				r.harmless = append(r.harmless, s.ID)
 			}
 		}
 		r.note(on, name)
@@ -216,6 +225,19 @@ func (r *Rights) applyCommand(on bool, name string) error {
 	}
 	r.note(on, name)
 	return nil
+}
+
+// grantsApartFromDangerous reports whether the rules so far allow a command, if those about @dangerous are left out.
+// The next such rule replaces them in the user's text, which must give the same rights when it is read again.
+func (r *Rights) grantsApartFromDangerous(s *command.Spec) bool {
+	granted := r.allCommands
+	for _, rule := range r.rules {
+		cat, isCategory := strings.CutPrefix(rule[1:], "@")
+		if rule[1:] == s.Full || isCategory && cat != "dangerous" && slices.Contains(s.ACLCategories(), cat) {
+			granted = rule[0] == '+'
+		}
+	}
+	return granted
 }
 
 // setDBs replaces the allowed databases with those in list.
@@ -322,7 +344,7 @@ func (r *Rights) check(c *engine.Call) (lack, arg int) {
 			return noDatabase, arg
 		}
 	}
-	if !r.mayRun(s, argv) {
+	if !r.mayRun(s, argv) && !(slices.Contains(r.harmless, s.ID) && s.Harmless(argv)) {
 		return noCommand, 0
 	}
 	if !r.allKeys() {

@@ -119,9 +119,11 @@ func (s *Search) Specs() []*command.Spec {
 			flags |= command.Internal
 		}
 		spec := newSpec(cmd.Name, cmd.Arity, flags, func(c *command.Ctx) error { return s.define(c, &cmd) }, cmd.Syntax, cmd.Summary)
-		if specs = append(specs, spec); cmd.Dangerous {
+		if cmd.KeepsDocuments != nil {
 			spec.Categories = append(spec.Categories, "dangerous")
+			spec.Harmless = cmd.KeepsDocuments
 		}
+		specs = append(specs, spec)
 	}
 	return append(specs, unsupported("ft.profile", command.ReadOnly), unsupported("ft.spellcheck", command.ReadOnly),
 		unsupported("ft.dictadd", command.Write), unsupported("ft.dictdel", command.Write), unsupported("ft.dictdump", command.ReadOnly))

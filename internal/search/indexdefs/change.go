@@ -27,10 +27,11 @@ func Conflict(err error) bool {
 
 // A Command changes definitions.
 type Command struct {
-	Name      string
-	Arity     int  // as in COMMAND INFO
-	Deletes   bool // it needs no memory
-	Dangerous bool // it can delete documents
+	Name    string
+	Arity   int  // as in COMMAND INFO
+	Deletes bool // it needs no memory
+	// KeepsDocuments is set if the command can delete documents. It reports whether a call does not.
+	KeepsDocuments func(argv [][]byte) bool
 	// Replayed marks the forms that Redis sends to replicas, for which a Conflict is no error.
 	Replayed        bool
 	Syntax, Summary string
@@ -52,8 +53,8 @@ func Commands() []Command {
 		{Name: "ft.create", Arity: -5, plan: (*planner).create, Summary: "Creates a search index.",
 			Syntax: "index [ON <type: HASH | JSON>] [PREFIX count:integer prefix...] [option...] SCHEMA field..."},
 		{Name: "ft.alter", Arity: -6, plan: (*planner).alter, Syntax: "index SCHEMA ADD field...", Summary: "Adds fields to an index."},
-		{Name: "ft.dropindex", Arity: -2, Deletes: true, Dangerous: true, plan: (*planner).dropIndex, Syntax: "index [DD]", Summary: "Deletes an index, and with DD its documents."},
-		{Name: "ft.drop", Arity: -2, Deletes: true, Dangerous: true, plan: (*planner).drop, Syntax: "index [KEEPDOCS]", Summary: "Deletes an index, and without KEEPDOCS its documents."},
+		{Name: "ft.dropindex", Arity: -2, Deletes: true, KeepsDocuments: keepsUnlessAsked, plan: (*planner).dropIndex, Syntax: "index [DD]", Summary: "Deletes an index, and with DD its documents."},
+		{Name: "ft.drop", Arity: -2, Deletes: true, KeepsDocuments: asksToKeep, plan: (*planner).drop, Syntax: "index [KEEPDOCS]", Summary: "Deletes an index, and without KEEPDOCS its documents."},
 		{Name: "ft.aliasadd", Arity: 3, plan: (*planner).addAlias, Syntax: "alias index", Summary: "Gives an index another name."},
 		{Name: "ft.aliasdel", Arity: 2, Deletes: true, plan: (*planner).deleteAlias, Syntax: "alias", Summary: "Deletes an alias."},
 		{Name: "ft.aliasupdate", Arity: 3, plan: (*planner).updateAlias, Syntax: "alias index", Summary: "Adds an alias, or moves it to another index."},
@@ -173,6 +174,14 @@ func (p *planner) alter() error {
 	def.SkipInitialScan = false
 	p.edit(r).Def = def
 	return check(def)
+}
+
+func asksToKeep(argv [][]byte) bool {
+	return len(argv) == 3 && slices.Contains([]string{"KEEPDOCS", "_FORCEKEEPDOCS"}, strings.ToUpper(string(argv[2])))
+}
+
+func keepsUnlessAsked(argv [][]byte) bool {
+	return len(argv) == 2 || len(argv) == 3 && len(argv[2]) == 0 || asksToKeep(argv)
 }
 
 func (p *planner) dropIndex() error { return p.dropWith(false) }
