@@ -32,7 +32,7 @@ const wallReadings = `
 	the date functions of FT.AGGREGATE: search.*.timeOf search.*.secondsOf
 	when files changed: tlsconf.fileStates aside.Keeper.stampOf
 	which of two histories is later: changelog.generationTime
-	which of two nodes changed something later: definitions.Catalog.Changed
+	which of two nodes changed something later: definitions.Catalog.nowMs clusteradmin.setting.since
 `
 
 func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {

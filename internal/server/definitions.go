@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -44,7 +45,7 @@ func (s *Server) startCatalog() {
 	kinds.Register(kinds.Node{Context: s.ctx, Catalog: s.catalog, Config: c, Log: s.Log, Engine: s.engine, ACL: s.acl,
 		Functions: &s.functions, Search: s.search, View: s.bus.View, Configured: s.configured})
 	s.catalog.Start()
-	s.engine.SetGate(engine.GateCatchUp, len(s.bus.View().Nodes) > 1 && (len(s.catalog.Table()) > 0 || c.ClusterACLSync.Get() || s.hasProxyPort()))
+	s.engine.SetGate(engine.GateCatchUp, len(s.bus.View().Nodes) > 1 && (len(s.catalog.Table()) > 0 || s.catalog.Damaged() || c.ClusterACLSync.Get() || s.hasProxyPort()))
 }
 
 func (s *Server) runCatalog(ctx context.Context) {
@@ -53,6 +54,7 @@ func (s *Server) runCatalog(ctx context.Context) {
 		s.engine.CaughtUp()
 	}
 	s.catalog.Run(ctx)
+	s.catalog.Compact()
 }
 
 func (s *Server) exchangeDefinitions(ctx context.Context, n *model.NodeView, q definitions.Message) (a definitions.Message, err error) {
@@ -89,4 +91,17 @@ func (f besideNodesConf) Write(suffix, text string) error {
 		return disk.AtomicWrite(f.fs, f.path+suffix, []byte(text), true)
 	}
 	return config.ReplaceSecret(f.path+suffix, []byte(text))
+}
+
+func (f besideNodesConf) Append(suffix, text string) error {
+	fs := f.fs
+	if fs == nil {
+		fs = disk.OS{}
+	}
+	file, err := fs.OpenFile(f.path+suffix, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write([]byte(text))
+	return errors.Join(err, file.Sync(), file.Close())
 }

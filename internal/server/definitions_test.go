@@ -24,7 +24,7 @@ import (
 func quotaKind() *definitions.Kind {
 	var mu sync.Mutex
 	quotas := map[string]string{}
-	return &definitions.Kind{Name: "quota",
+	return &definitions.Kind{Name: "quota", Replicated: true,
 		Scope: func(name string) definitions.Scope {
 			if name == "token" {
 				return definitions.Shared | definitions.Secret

@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The ACL file is read and written here, next to the configuration file, so that it is
@@ -14,6 +15,21 @@ import (
 func (c *Config) ReadACLFile() ([]byte, error) {
 	text, err := os.ReadFile(c.Path(c.ACLFile.Get()))
 	return cleanText(text), err
+}
+
+// FileStamp changes when a file does. It is zero if the file is missing.
+type FileStamp struct {
+	size     int64
+	modified time.Time
+}
+
+// ACLFileStamp returns the stamp of the ACL file.
+func (c *Config) ACLFileStamp() FileStamp {
+	info, err := os.Stat(c.Path(c.ACLFile.Get()))
+	if err != nil {
+		return FileStamp{}
+	}
+	return FileStamp{info.Size(), info.ModTime()}
 }
 
 // WriteACLFile replaces the ACL file. The new file is durable when WriteACLFile returns.

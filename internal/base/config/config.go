@@ -8,7 +8,7 @@
 // judge alone (a command to rename, an ACL user) are checked by Loader's functions. Error
 // texts are Redis's, byte for byte, because tools and tests match them.
 //
-// Read config.go, kinds.go, words.go, table.go, then load.go, set.go, rewrite.go. Any
+// Read config.go, kinds.go, words.go, table.go, then load.go, set.go, rewrite.go, startup.go. Any
 // goroutine may read the fields of Config with Get, which costs an atomic load, also on
 // the hot path. Only Assign, Set and Loader, which take a lock, and SetPrimary change
 // them.
@@ -287,6 +287,8 @@ type Config struct {
 	// <name> <rules>". If it is nil, the file's own lines stay. Set it before the server
 	// runs.
 	UserLines func() []string
+	// UsersWritten, if set, gets the user lines that the next start will read, after CONFIG REWRITE.
+	UsersWritten func(lines [][]string)
 
 	mu     sync.Mutex // serialises Assign, Set and Rewrite, and guards hooks
 	table  []*Directive
@@ -296,6 +298,7 @@ type Config struct {
 	loginRequired func() bool // nil until WatchGuards
 
 	included map[*Directive]bool // set in a file that the configuration file includes
+	startup  startup
 }
 
 // Rename is one rename-command line. If To is empty, the command is removed.
@@ -387,5 +390,9 @@ func (c *Config) Assign(name string, args ...string) error {
 	if d == nil {
 		return errBadDirective
 	}
-	return c.assign(d, args)
+	err := c.assign(d, args)
+	if err == nil {
+		c.startup.noteAssigned(d)
+	}
+	return err
 }

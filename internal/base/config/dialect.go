@@ -40,10 +40,10 @@ func (c *Config) CalledAs(program string) {
 }
 
 // followDialect gives the dialect's defaults to the directives that were not given.
-func (c *Config) followDialect(given map[*Directive]bool) {
+func (c *Config) followDialect(given map[*Directive]int) {
 	if c.Valkey() {
 		for _, d := range compat.ValkeyDefaults {
-			c.setDefault(d.Directive, d.Value, !given[c.byName[d.Directive]])
+			c.setDefault(d.Directive, d.Value, given[c.byName[d.Directive]] == 0)
 		}
 	}
 }

@@ -151,15 +151,18 @@ func (l Loader) Load(c *Config, cl CommandLine, stdin io.Reader) error {
 			return fmt.Errorf("config: read standard input: %w", err)
 		}
 		all = append(append(all, '\n'), cleanText(text)...)
+		c.startup.stdin = text
 	}
 	if cl.Options != "" {
 		all = append(append(all, '\n'), cl.Options...)
 	}
-	r := reader{Loader: l, c: c, seen: make(map[*Directive]bool)}
+	r := reader{Loader: l, c: c, seen: make(map[*Directive]int)}
 	if err := r.read(all, 0); err != nil {
 		return err
 	}
 	c.followDialect(r.seen)
+	c.startup.commandLine = cl
+	c.startup.noteRead(r.seen)
 	if c.ClusterEnabled.Get() && c.ReplicaOf.Get().Host != "" {
 		return &LoadError{Reason: errors.New("replicaof directive not allowed in cluster mode")}
 	}
@@ -173,7 +176,7 @@ func (l Loader) Load(c *Config, cl CommandLine, stdin io.Reader) error {
 type reader struct {
 	Loader
 	c    *Config
-	seen map[*Directive]bool // given in this load; needed for directives whose lines add up
+	seen map[*Directive]int // how often each directive is given
 }
 
 func (r *reader) read(text []byte, depth int) error {
@@ -208,10 +211,10 @@ func (r *reader) directive(args []string, depth int) error {
 		if err := r.c.assign(d, values); err != nil {
 			return err
 		}
-		if d.Name == "save" && r.seen[d] && len(r.c.Save.Get()) > 0 { // lines add up, save "" starts again
+		if d.Name == "save" && r.seen[d] > 0 && len(r.c.Save.Get()) > 0 { // lines add up, save "" starts again
 			r.c.Save.set(append(slices.Clip(old.([]SavePoint)), r.c.Save.Get()...))
 		}
-		r.seen[d] = true
+		r.seen[d]++
 		if depth > 0 {
 			r.c.included[d] = true
 		}

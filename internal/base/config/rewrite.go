@@ -36,6 +36,7 @@ func (c *Config) Rewrite() error {
 	if err := replaceFile(c.File, c.rewritten(old)); err != nil {
 		return fmt.Errorf("ERR Rewriting config file: %s", Strerror(err))
 	}
+	c.readBack()
 	return nil
 }
 

@@ -5,34 +5,24 @@
 // there is no leader, and a node that is down or cannot apply a change keeps it from no other. Nodes exchange them over their
 // client ports, because the bus may trust whoever connects. A node whose catalog is empty sends nothing.
 //
-// Read table.go, kind.go, catalog.go (the node's table, and the rule for joiners), change.go (changes made here), apply.go
-// (changes made elsewhere), configured.go (the catalog beside configuration files), exchange.go, spread.go (when
-// nodes exchange), commands.go. Package kinds
-// has the kinds, and package legacy the exchanges and files of older releases.
+// Read table.go, kind.go, catalog.go (the node's table, and the rule for joiners), change.go (changes made here),
+// configured.go (the rule for settings and users), replicated.go (libraries), exchange.go, survey.go (what is in force),
+// spread.go (when nodes exchange), save.go and file.go, then commands.go and operator.go. Package kinds has the kinds,
+// and package legacy the exchanges and files of releases up to 0.4.0.
 //
 // Catalog.mu is held while definitions are applied, so it comes before all other locks, but never while waiting for a node.
 package definitions
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"log/slog"
-	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
-
-// Files reads and replaces the files beside nodes.conf, by their suffix.
-type Files interface {
-	Read(suffix string) (string, error)
-	Write(suffix, text string) error
-}
 
 // Options are what a Catalog needs from its node.
 type Options struct {
@@ -42,30 +32,39 @@ type Options struct {
 	View     func() *model.View
 	Syncs    func() bool // cluster-acl-sync
 	Exchange func(context.Context, *model.NodeView, Message) (Message, error)
-	Saved    func(Table) error // is called after the file has been written
+	Saved    func(Table) error // is called after a snapshot has been written
 }
 
 // Catalog is a node's part. The caller of a method holds no locks, unless its comment allows that.
 type Catalog struct {
-	o     Options
-	kinds []*Kind
-	table atomic.Pointer[Table] // without Data; changes under mu
-	wake  chan struct{}
+	o       Options
+	kinds   []*Kind
+	entries store // without Data; changes under mu
+	wake    chan struct{}
+	damaged bool
 
 	standing atomic.Uint32
 	wasAlone atomic.Bool
 	unsaved  atomic.Bool
+	recheck  atomic.Bool // the next update looks at all Replicated and unfollowed entries
 	edits    edits
 	contacts contacts
 
 	mu       sync.Mutex
-	unshared Table // changes that spread if cluster-acl-sync is switched on
-	tried    map[key]attempt
-	own      configured
-	dirty    bool // the file is out of date
-}
+	synced   bool  // cluster-acl-sync at the last update
+	unshared store // changes that spread if cluster-acl-sync is switched on
+	local    store // when this process has changed a name for itself alone
 
-type key struct{ kind, name string }
+	tried      map[key]attempt // of Replicated kinds
+	choices    map[key]choice  // of kinds with a Config
+	unapplied  map[key]attempt // choices that are not in force yet
+	unfollowed map[key]bool    // entries that wait for cluster-acl-sync
+	taken      Entries         // until Start: see takenKind
+
+	file          file
+	unwritten     Table // rows that the file lacks
+	needsSnapshot bool  // appending them would not be enough
+}
 
 // Standing is a node's relation to its cluster's catalog.
 type Standing = uint32
@@ -77,32 +76,23 @@ const (
 	Member
 )
 
-const (
-	fileSuffix    = ".definitions"
-	formerSuffix  = ".definitions.former"  // what the node has given up
-	deletedSuffix = ".definitions.deleted" // followed by a checksum: the text that has lost a conflict
-	fileHeader    = "definitions 1\n"
-)
-
 // New returns a catalog with the table that the last process saved, merged with inherited.
 func New(o Options, inherited Table) *Catalog {
-	c := &Catalog{o: o, wake: make(chan struct{}, 1), tried: map[key]attempt{}, kinds: []*Kind{{Name: editedKind, Right: []string{"acl", "sync"}}}}
+	c := &Catalog{
+		o:          o,
+		kinds:      []*Kind{{Name: editedKind, Right: []string{"acl", "sync"}}},
+		wake:       make(chan struct{}, 1),
+		tried:      map[key]attempt{},
+		choices:    map[key]choice{},
+		unapplied:  map[key]attempt{},
+		unfollowed: map[key]bool{},
+		file:       file{files: o.Files},
+		unwritten:  Table{},
+	}
 	c.contacts.byNode = map[model.NodeID]*contact{}
-	var stored Table
-	text, err := o.Files.Read(fileSuffix)
-	if err == nil {
-		if stored, err = Parse(strings.TrimPrefix(text, fileHeader)); err != nil {
-			err = errors.Join(err, o.Files.Write(formerSuffix, text))
-		}
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		o.Log.Warn("Cannot read the file of definitions. They will be fetched from the other nodes", "suffix", fileSuffix, "err", err)
-	}
-	c.own = configured{texts: map[string]map[string]string{}, taken: Entries{}}
-	maps.Copy(c.own.taken, stored[takenKind])
-	delete(stored, takenKind)
-	c.table.Store(&stored)
-	c.enter(inherited)
+	c.edits.byCommand = map[any][]key{}
+	c.load()
+	c.enter(inherited, nil)
 	return c
 }
 
@@ -117,8 +107,20 @@ func (c *Catalog) Kind(name string) *Kind {
 	return nil
 }
 
-// Table returns the entries of all kinds without Data. It takes no lock.
-func (c *Catalog) Table() Table { return *c.table.Load() }
+// Table returns a copy of the entries of the named kinds, or of all, except for Data. The caller may hold any lock.
+func (c *Catalog) Table(kinds ...string) Table { return c.entries.table(kinds...) }
+
+// Has reports whether a name has an entry. The caller may hold any lock.
+func (c *Catalog) Has(kind, name string) bool {
+	_, known := c.entries.get(key{kind, name})
+	return known
+}
+
+// Shares reports whether a name has been set for the cluster, and not given back to the files. The caller may hold any lock.
+func (c *Catalog) Shares(kind, name string) bool {
+	e, known := c.entries.get(key{kind, name})
+	return known && !e.isReset()
+}
 
 // Standing returns the node's standing. It takes no lock.
 func (c *Catalog) Standing() Standing {
@@ -137,12 +139,14 @@ func (c *Catalog) Start() {
 	default:
 		c.standing.Store(Starting)
 	}
-	for _, k := range c.kinds {
-		if k.Present != nil && !k.Replicated {
-			c.own.texts[k.Name], _ = k.Present()
+	c.update(func() {
+		for _, k := range c.kinds {
+			if k.Config != nil {
+				c.startKind(k)
+			}
 		}
-	}
-	c.Merge(nil)
+		c.taken = nil
+	})
 }
 
 func isPrimary(n *model.NodeView) bool { return !n.Flags.Has(model.FlagReplica) && !n.Witness }
@@ -156,6 +160,7 @@ func (c *Catalog) Observe(v *model.View) {
 	if len(v.Nodes) == 1 && v.Mine.Empty() {
 		c.wasAlone.Store(true)
 	}
+	c.recheck.Store(true)
 	c.Wake()
 }
 
@@ -170,19 +175,22 @@ func (c *Catalog) Wake() {
 // refresh records the changes made here, and applies the rule for joiners: a node takes the catalog of the cluster that it
 // joins, and changes nothing in it. What it has under other names stays with it. The caller holds mu.
 func (c *Catalog) refresh() {
-	if c.record(); c.wasAlone.Swap(false) {
+	c.record()
+	wasAlone := c.wasAlone.Swap(false)
+	if wasAlone {
 		c.standing.Store(Outside)
 	}
 	switch v := c.o.View(); {
 	case c.standing.Load() != Outside:
 	case knowsOwner(v):
 		if former := c.Table(); len(former) > 0 {
+			err := c.o.Files.Write(formerSuffix, format1Header+former.String())
 			c.o.Log.Warn("This node takes the definitions of the cluster that it joins. Its own are set aside beside nodes.conf",
-				"suffix", formerSuffix, "err", c.o.Files.Write(formerSuffix, fileHeader+former.String()))
-			c.table.Store(&Table{})
-			c.dirty = true
+				"suffix", formerSuffix, "err", err)
+			c.entries.drop()
+			c.needsSnapshot = true
 		}
-		c.unshared = nil
+		c.unshared.drop()
 		c.edits.news.Store(nil)
 		c.standing.Store(Joining)
 	case v.Mine.Len() > model.SlotCount/2:
@@ -196,37 +204,43 @@ func (c *Catalog) update(change func()) error {
 	defer c.mu.Unlock()
 	c.refresh()
 	change()
-	if c.apply(); !c.dirty {
-		return nil
-	}
-	err := c.o.Files.Write(fileSuffix, fileHeader+c.Table().String()+Table{takenKind: c.own.taken}.String())
-	if err = errors.Join(err, c.o.Saved(c.Table())); !c.unsaved.Swap(err != nil) && err != nil {
-		c.o.Log.Warn("Cannot save the file of definitions", "err", err)
-	}
-	c.dirty = err != nil
-	return err
+	c.apply()
+	return c.save()
 }
 
-// Merge enters entries that have their versions. The error says that the table could not be saved.
-func (c *Catalog) Merge(t Table) error { return c.update(func() { c.enter(t) }) }
+// settle records, applies and saves what is pending. If the table cannot be saved, the next update tries again.
+func (c *Catalog) settle() { c.update(func() {}) }
 
-// Saved reports whether the last attempt to save the table has succeeded. It takes no lock.
-func (c *Catalog) Saved() bool { return !c.unsaved.Load() }
+// Merge enters entries that have their versions. The error says that the table could not be saved.
+func (c *Catalog) Merge(t Table) error { return c.update(func() { c.enter(t, nil) }) }
 
 // Forget removes a kind's entries from this node alone.
 func (c *Catalog) Forget(kind string) {
 	c.update(func() {
-		rest := c.Table().Only(func(k string) bool { return k != kind })
-		c.table.Store(&rest)
-		c.dirty = true
+		c.entries.drop(kind)
+		c.needsSnapshot = true
 	})
 }
 
 // enter merges entries into the table. The caller holds mu.
-func (c *Catalog) enter(t Table) {
-	if news := c.Table().Lacks(t); len(news) > 0 {
-		merged := c.Table().Merge(news)
-		c.table.Store(&merged)
-		c.dirty = true
+func (c *Catalog) enter(t Table, votes Votes) {
+	news := Table{}
+	for at, e := range t.all() {
+		newer := c.entries.put(at, e)
+		if newer {
+			news.Put(at.kind, at.name, e)
+			c.unwritten.Put(at.kind, at.name, e)
+		}
+		if k := c.Kind(at.kind); k != nil && k.Replicated { // the sender may be repeating what this node has put off
+			c.recheck.Store(true)
+		}
+	}
+	for at, e := range news.all() {
+		switch k := c.Kind(at.kind); {
+		case k == nil || k.Apply == nil:
+			c.needsSnapshot = true // its user may rely on Options.Saved
+		case k.Config != nil:
+			c.take(k, at.name, e, votes.on(at, e))
+		}
 	}
 }

@@ -38,8 +38,9 @@ func TestChangeAtAnOrdinaryPortStaysThere(t *testing.T) {
 		b.set(OrdinaryPort, "alice", "own")
 		b.set(OrdinaryPort, "x", "own")
 		w.endWith("[alice:all] [x:all]", "[alice:own] [x:own]")
-		b.restart() // as in Redis, a library outlasts that, and a user does not
-		w.endWith("[alice:all] [x:all]", "[alice:all] [x:own]")
+		b.set(OrdinaryPort, "bob", "own")
+		b.restart() // as in Redis, a user that was never stored does not outlast that
+		w.endWith("[alice:all] [x:all]", "[alice:own] [x:own]")
 	})
 }
 
@@ -61,7 +62,7 @@ func TestLaterOfConfigurationAndCatalogWins(t *testing.T) {
 		}
 		restartWith(a, "first")
 		a.set(ProxyPort, "alice", "second")
-		a.Rewritten("user")
+		a.rewrite()
 		a.set(ProxyPort, "alice", "third")
 		restartWith(a, "second") // the node has written that itself
 		w.endWith("[alice:third] []")
@@ -78,7 +79,7 @@ func TestLaterOfConfigurationAndCatalogWins(t *testing.T) {
 		a.restart()
 		w.endWith("[alice:fourth] []")
 		a.set(OrdinaryPort, "alice", "edited")
-		a.Rewritten("user")
+		a.rewrite()
 		a.restart()
 		w.endWith("[alice:edited] []", "[alice:fourth] []")
 	})
@@ -92,7 +93,7 @@ func TestJoinerKeepsAPasswordThatWasRotatedAtOrdinaryPorts(t *testing.T) {
 		a.set(ProxyPort, "alice", "old")
 		for _, n := range []*node{b, a} {
 			n.set(OrdinaryPort, "alice", "new")
-			n.Rewritten("user")
+			n.rewrite()
 			time.Sleep(2 * round)
 		}
 		w.do(func() { joiner.alone, b.away = false, true }) // it hears from a, whose latest news is the old password
@@ -196,7 +197,7 @@ func TestFileOfFormat1(t *testing.T) {
 		b.Write(fileSuffix, "damaged")
 		b.restart()
 		a.restart()
-		if w.endWith("[alice:on] []"); !strings.Contains(a.files[fileSuffix], "later kind") || b.files[formerSuffix] != "damaged" {
+		if w.endWith("[alice:on] []"); !strings.Contains(a.files[fileSuffix], "later kind") || b.files[damagedSuffix] != "damaged" {
 			t.Errorf("the files are %q and %q", a.files, b.files)
 		}
 	})
@@ -235,5 +236,34 @@ func TestConflictDeletesNoLibraryWithoutACopy(t *testing.T) {
 		if text, _ := a.Read(deletedSuffix + "." + Sum("f()")[:12]); text != "f()" {
 			t.Errorf("the copy is %q", text)
 		}
+	})
+}
+
+func TestLibraryThatAnOlderPrimaryHasChangedStaysChanged(t *testing.T) {
+	inWorld(t, 2, false, func(w *world, a, b *node) {
+		for _, name := range []string{"x", "y", "z"} {
+			a.set(ProxyPort, name, "old")
+		}
+		w.do(func() { b.replica, b.olderPrimary = true, true })
+		b.set(Replication, "x", "new")
+		b.set(Replication, "y", "")
+		w.do(func() { b.libs["z"] = "new" }) // by a full sync
+		time.Sleep(2 * round)
+		w.do(func() { b.replica, b.olderPrimary = false, false })
+		w.endWith("[] [x:old y:old z:old]", "[] [x:new z:new]")
+	})
+}
+
+// Release 0.5.0 leaves a mark when one node's files override an entry. It must not outvote the nodes that follow the entry.
+func TestNewNodeTakesWhatMostNodesHaveAfterAnUpgrade(t *testing.T) {
+	inWorld(t, 4, false, func(w *world, a, b *node) {
+		a.set(ProxyPort, "alice", "on")
+		b.set(OrdinaryPort, "alice", "")
+		count := a.Table()["user"]["alice"].Count
+		a.Merge(Table{editedKind: {Sum(fmt.Sprintln("user alice", count, "")): {Count: count, Gone: true}}})
+		time.Sleep(5 * round)
+		w.do(func() { clear(w.nodes[3].files) })
+		w.nodes[3].restart()
+		w.endWith("[alice:on] []", "[] []", "[alice:on] []")
 	})
 }

@@ -17,8 +17,9 @@ const (
 
 // edits are the changes made here.
 type edits struct {
-	mu      sync.Mutex // a leaf
-	pending []edit     // not in the table yet
+	mu        sync.Mutex    // a leaf
+	pending   []edit        // not in the table yet
+	byCommand map[any][]key // what each running command at the proxy port has changed
 
 	news      atomic.Pointer[Table] // the last ones that have entered the table
 	unflushed atomic.Uint64         // counts changes of Replicated kinds
@@ -38,7 +39,7 @@ const adoptedCount = 1
 // Changed says that a definition has just been changed here, to the Text of e, or is Gone. The caller may hold any lock.
 func (c *Catalog) Changed(kind, name string, e Entry, origin Origin) {
 	k := c.Kind(kind)
-	e.Count = uint64(max(c.o.Clock.Now().UnixMilli(), 0))
+	e.Count = c.nowMs()
 	c.edits.mu.Lock()
 	c.edits.pending = append(c.edits.pending, edit{e, k, name, origin})
 	c.edits.mu.Unlock()
@@ -50,6 +51,41 @@ func (c *Catalog) Changed(kind, name string, e Entry, origin Origin) {
 	}
 }
 
+func (c *Catalog) nowMs() uint64 { return uint64(max(c.o.Clock.Now().UnixMilli(), 0)) }
+
+// collect calls run, and returns what noteFor was given for that command meanwhile.
+func (es *edits) collect(command any, run func()) []key {
+	es.mu.Lock()
+	es.byCommand[command] = nil
+	es.mu.Unlock()
+	run()
+	es.mu.Lock()
+	defer es.mu.Unlock()
+	changed := es.byCommand[command]
+	delete(es.byCommand, command)
+	return changed
+}
+
+func (es *edits) noteFor(command any, at key) {
+	es.mu.Lock()
+	defer es.mu.Unlock()
+	if changed, collecting := es.byCommand[command]; collecting {
+		es.byCommand[command] = append(changed, at)
+	}
+}
+
+// newsOf returns the entries of names that have just been changed here.
+func (c *Catalog) newsOf(changed []key) Table {
+	c.settle()
+	news := Table{}
+	for _, at := range changed {
+		if e, known := c.entries.get(at); known {
+			news.Put(at.kind, at.name, e)
+		}
+	}
+	return news
+}
+
 // Pending reports whether a change is not in the table yet, so that Kind.Apply could undo it. The caller may hold any lock.
 func (c *Catalog) Pending() bool {
 	c.edits.mu.Lock()
@@ -57,49 +93,81 @@ func (c *Catalog) Pending() bool {
 	return len(c.edits.pending) > 0
 }
 
-// record enters the changes made here that concern other nodes. The caller holds mu.
+// record enters the changes made here in their order. The caller holds mu.
 func (c *Catalog) record() {
 	c.edits.mu.Lock()
 	pending := c.edits.pending
 	c.edits.pending = nil
 	c.edits.mu.Unlock()
-	news, syncs := Table{}, c.o.Syncs()
-	if syncs {
-		news, c.unshared = c.Table().Lacks(c.unshared), nil
+	if syncs := c.o.Syncs(); syncs != c.synced {
+		c.synced = syncs
+		c.recheck.Store(true)
+		c.publish(c.Table().Lacks(c.unshared.table()))
+		c.unshared.drop()
 	}
+	if len(pending) == 0 {
+		return
+	}
+	news := Table{}
 	for _, ch := range pending {
-		k, e, scope := ch.kind, ch.Entry, ch.kind.Scope(ch.name)
-		old, known := news[k.Name][ch.name]
-		if !known {
-			old, known = c.Table()[k.Name][ch.name]
+		e, forOthers := c.recordOne(ch)
+		if forOthers {
+			c.enter(Table{ch.kind.Name: {ch.name: e}}, nil)
+			news.Put(ch.kind.Name, ch.name, e)
 		}
-		e.Count, e.Node = max(e.Count, old.Count+1, c.unshared[k.Name][ch.name].Count+1, adoptedCount+1), c.o.View().Myself().ID.String()
-		if old.ForAll() || ch.origin == ProxyPort && scope&Shared != 0 {
-			e.Node += forAll
-		}
-		switch {
-		case ch.origin == Replication:
-			if e.Count = adoptedCount; syncs && !known { // the primary may die before it has told anybody
-				news.Put(k.Name, ch.name, e)
-			}
-		case ch.origin == ProxyPort && scope&Shared != 0, syncs && scope&Synced != 0:
-			news.Put(k.Name, ch.name, e)
-		case scope&Synced != 0:
-			if k.Replicated && old.ForAll() && !k.Released(old) && e.Text != old.Text { // the catalog would undo a write
-				news.Put(k.Name, ch.name, Entry{Count: e.Count, Node: e.Node})
-			}
-			c.unshared = c.unshared.Merge(Table{k.Name: {ch.name: e}})
+		if ch.kind.Replicated { // a change may have removed the reason for a failure
+			maps.DeleteFunc(c.tried, func(_ key, a attempt) bool { return a.err != nil })
+			c.recheck.Store(true)
 		}
 	}
-	if c.publish(news); len(pending) > 0 { // a change may have removed the reason for a failure
-		maps.DeleteFunc(c.tried, func(_ key, a attempt) bool { return a.err != nil })
+	c.publish(news)
+	for at, a := range c.unapplied { // likewise
+		a.retry = backoff{}
+		c.unapplied[at] = a
 	}
+}
+
+// recordOne returns the entry for a change, if it concerns other nodes. Otherwise it records the change for this node.
+func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
+	k, scope := ch.kind, ch.kind.Scope(ch.name)
+	at := key{k.Name, ch.name}
+	old, known := c.entries.get(at)
+	proxied := ch.origin == ProxyPort && scope&Shared != 0
+	e = ch.Entry
+	e.Count = c.nextCount(at, e.Count)
+	e.Node = c.o.View().Myself().ID.String()
+	if proxied || old.ForAll() {
+		e.Node += forAll
+	}
+	switch {
+	case ch.origin == Replication: // the primary may die before it has told anybody
+		e.Count = adoptedCount
+		return e, c.synced && !known && !e.Gone
+	case proxied, c.synced && scope&Synced != 0:
+		return e, true
+	case scope&Synced != 0:
+		c.unshared.put(at, e)
+	}
+	if k.Config != nil {
+		c.local.put(at, Entry{Count: ch.Count, Gone: ch.Gone})
+		c.changeHere(k, ch.name, ch.Entry)
+		return e, false
+	}
+	undoesWrite := old.ForAll() && !k.Released(old) && e.Text != old.Text
+	return Entry{Count: e.Count, Node: e.Node}, undoesWrite
+}
+
+// nextCount returns the Count for a change made at atMs. The caller holds mu.
+func (c *Catalog) nextCount(at key, atMs uint64) uint64 {
+	old, _ := c.entries.get(at)
+	unshared, _ := c.unshared.get(at)
+	return max(atMs, old.Count+1, unshared.Count+1, adoptedCount+1)
 }
 
 // publish enters entries that all other nodes must be told. The caller holds mu.
 func (c *Catalog) publish(news Table) {
 	if len(news) > 0 {
-		c.enter(news)
+		c.enter(news, nil)
 		c.edits.news.Store(&news)
 	}
 }
@@ -111,7 +179,7 @@ func (c *Catalog) ShareAll() {
 			c.Changed(k.Name, name, Entry{Text: text}, OrdinaryPort)
 		}
 	})
-	c.Merge(nil)
+	c.settle()
 }
 
 func (c *Catalog) eachPresent(visit func(k *Kind, name, text string, ready bool)) {

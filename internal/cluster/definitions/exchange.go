@@ -13,40 +13,59 @@ import (
 type Message struct {
 	Sums    map[string]string // by kind; an answer names those that differ
 	Entries Table
+	// Votes are those on the Entries of a second question. An answer has the node's own, for the kinds that
+	// differ or, if the question WantsVotes, for all that it names.
+	Votes      Votes
+	WantsVotes bool
 
 	Standing Standing // of the node that answers
 	Refusal  string   // why it has not applied some of the news; also set with an error, if the node is up
 }
 
-// entries returns this node's entries of the kinds that which selects.
-func (c *Catalog) entries(which func(*Kind, Entries) bool) Table {
-	t := Table{}
+// sums returns the checksums of the kinds that which selects. n is the number of a kind's entries.
+func (c *Catalog) sums(which func(k *Kind, n int) bool) map[string]string {
+	sums := map[string]string{}
 	for _, k := range c.kinds {
-		es := c.Table()[k.Name]
-		if k.Data != nil {
-			es = k.Data.Entries()
-		}
-		if which(k, es) {
-			t[k.Name] = es
+		switch {
+		case !which(k, c.size(k)):
+		case k.Data != nil:
+			sums[k.Name] = k.Data.Entries().sum()
+		default:
+			sums[k.Name], _ = c.entries.sum(k.Name)
 		}
 	}
-	return t
+	return sums
 }
 
-func stored(k *Kind, _ Entries) bool { return k.Data == nil }
+func (c *Catalog) size(k *Kind) int {
+	if k.Data != nil {
+		return len(k.Data.Entries())
+	}
+	_, n := c.entries.sum(k.Name)
+	return n
+}
+
+func (c *Catalog) entriesOf(k *Kind) Entries {
+	if k.Data != nil {
+		return k.Data.Entries()
+	}
+	return c.Table(k.Name)[k.Name]
+}
 
 // receive merges another node's entries. The error is that of a Data kind, which keeps nothing for later.
-func (c *Catalog) receive(t Table) (err error) {
+func (c *Catalog) receive(t Table, votes Votes) (err error) {
 	rest := Table{}
 	for _, k := range c.kinds {
-		if len(t[k.Name]) > 0 && k.Data == nil {
+		switch {
+		case len(t[k.Name]) == 0:
+		case k.Data == nil:
 			rest[k.Name] = t[k.Name]
-		} else if len(t[k.Name]) > 0 {
+		default:
 			err = errors.Join(err, k.Data.Merge(t[k.Name]))
 		}
 	}
 	if len(rest) > 0 {
-		c.Merge(rest)
+		c.update(func() { c.enter(rest, votes) })
 	}
 	return err
 }
@@ -54,82 +73,108 @@ func (c *Catalog) receive(t Table) (err error) {
 // Answer answers a question.
 func (c *Catalog) Answer(q Message) (Message, error) {
 	if c.Standing() == Outside {
-		c.Merge(nil)
+		c.settle()
 	}
 	if c.Standing() == Outside { // what it took now, it would set aside when it joins
 		return Message{}, nil
 	}
 	news := q.Entries.Only(func(kind string) bool { return q.Sums[kind] != "" })
-	err := c.receive(news)
-	a := Message{Sums: map[string]string{}, Standing: c.Standing()}
-	a.Entries = c.entries(func(k *Kind, es Entries) bool {
-		if theirs, asked := q.Sums[k.Name]; asked && theirs != es.sum() {
-			a.Sums[k.Name] = es.sum()
+	err := c.receive(news, q.Votes)
+	a := Message{Sums: map[string]string{}, Entries: Table{}, Standing: c.Standing()}
+	voted := map[string]string{}
+	for kind, sum := range c.sums(func(k *Kind, _ int) bool { return q.Sums[k.Name] != "" }) {
+		k, differs := c.Kind(kind), sum != q.Sums[kind]
+		if differs {
+			a.Sums[kind] = sum
+			a.Entries[kind] = c.entriesOf(k)
 		}
-		return a.Sums[k.Name] != ""
-	})
+		if k.Config != nil && (differs || q.WantsVotes) {
+			voted[kind] = sum
+		}
+	}
+	if len(voted) > 0 {
+		a.Votes = c.replacements(voted)
+	}
 	if len(news) > 0 {
 		a.Refusal = c.refusal(news)
 	}
 	return a, err
 }
 
-// result is that of an exchange. Its Entries are those of the other node that count.
+// result is that of an exchange. Its Entries are the other node's of the Data kinds, if they count.
 type result struct {
 	Message
 	err error
 }
 
-// exchange makes this node's and n's entries equal, for the kinds in mine.
-func (c *Catalog) exchange(ctx context.Context, n *model.NodeView, mine, news Table) (r result) {
-	q, joining, primary := Message{Sums: map[string]string{}}, c.Standing() <= Joining, isPrimary(c.o.View().Myself())
-	for kind, es := range mine {
-		q.Sums[kind] = es.sum()
+// exchange makes this node's and n's entries equal, for the kinds that which selects. n takes news without a survey.
+func (c *Catalog) exchange(ctx context.Context, n *model.NodeView, which func(k *Kind, n int) bool, news Table) (r result) {
+	me, joining := c.o.View().Myself(), c.Standing() <= Joining
+	q := Message{Sums: c.sums(func(k *Kind, n int) bool { return k.Data == nil && which(k, n) })}
+	mine := Table{}
+	for _, k := range c.kinds {
+		if k.Data != nil && which(k, c.size(k)) {
+			mine[k.Name] = k.Data.Entries()
+			q.Sums[k.Name] = mine[k.Name].sum()
+		}
 	}
 	q.Entries = news.Only(func(kind string) bool { return q.Sums[kind] != "" })
-	if len(q.Entries) > 0 && len(mine[editedKind]) > 0 { // a new node must know them before it applies an entry
-		q.Entries[editedKind] = mine[editedKind]
-	}
-	if r.Message, r.err = c.o.Exchange(ctx, n, q); r.err != nil {
+	r.Message, r.err = c.o.Exchange(ctx, n, q)
+	if r.err != nil {
 		return r
 	}
-	// Among slot owners that have all just met, the lowest ID stands for the cluster.
-	me := c.o.View().Myself()
-	leads := !n.Slots.Empty() && (r.Standing > Joining || r.Standing == Joining && !me.Slots.Empty() && n.ID.String() < me.ID.String())
-	theirs, learnt, lacking := Table{}, Table{}, Table{}
-	for kind, es := range mine {
+	theirData, learnt, lacking := Table{}, Table{}, Table{}
+	for kind := range q.Sums {
+		k := c.Kind(kind)
 		_, differs := r.Sums[kind]
+		theirs := mine[kind]
 		if differs {
-			es = r.Entries[kind]
+			theirs = r.Entries[kind]
 		}
-		data := c.Kind(kind).Data
-		if data == nil || r.Standing > Joining {
-			theirs[kind] = es
+		if k.Data != nil && r.Standing > Joining {
+			theirData[kind] = theirs
 		}
 		switch {
-		case data != nil && primary && joining && leads:
-			r.err = errors.Join(r.err, c.join(data, es))
-		case differs && (data == nil || primary && !joining):
-			learnt[kind] = theirs[kind]
-			maps.Copy(lacking, Table{kind: es}.Lacks(Table{kind: mine[kind]}))
+		case k.Data != nil && isPrimary(me) && joining && c.standsForCluster(n, r.Standing):
+			r.err = errors.Join(r.err, c.join(k.Data, theirs))
+			continue
+		case differs && k.Data == nil:
+			mine[kind] = c.entriesOf(k)
+			learnt[kind] = theirs
+		case differs && isPrimary(me) && !joining:
+			learnt[kind] = theirData[kind]
+		default:
+			continue
 		}
+		maps.Copy(lacking, Table{kind: theirs}.Lacks(Table{kind: mine[kind]}))
 	}
-	if c.receive(mine.Lacks(learnt)); len(lacking) > 0 { // if this node may not write now, a later exchange makes up for it
-		q.Entries = lacking
+	learnt = mine.Lacks(learnt)
+	votes := c.survey(ctx, learnt.Merge(lacking), n, r.Message)
+	c.receive(learnt, votes) // if this node may not write now, a later exchange makes up for it
+	if len(lacking) > 0 {
+		q.Entries, q.Votes = lacking, votes
 		_, r.err = c.o.Exchange(ctx, n, q)
 	}
-	r.Entries = theirs
+	r.Entries = theirData
 	return r
+}
+
+// standsForCluster reports whether a joining node takes n's entries. Among slot owners that have all just met, the lowest ID does.
+func (c *Catalog) standsForCluster(n *model.NodeView, standing Standing) bool {
+	me := c.o.View().Myself()
+	return !n.Slots.Empty() && (standing > Joining || standing == Joining && !me.Slots.Empty() && n.ID.String() < me.ID.String())
 }
 
 func (c *Catalog) join(data Data, cluster Entries) (err error) {
 	c.update(func() {
-		if c.Standing() == Joining {
-			if err = data.Join(cluster); err == nil {
-				c.standing.Store(Member)
-				c.edits.news.Store(&Table{}) // all nodes are due
-				c.Wake()
-			}
+		if c.Standing() != Joining {
+			return
+		}
+		err = data.Join(cluster)
+		if err == nil {
+			c.standing.Store(Member)
+			c.edits.news.Store(&Table{}) // all nodes are due
+			c.Wake()
 		}
 	})
 	return err

@@ -15,21 +15,88 @@ type Kind struct {
 	Apply func(name string, e Entry) (text string, err error)
 	// Scope says what may be done with a definition.
 	Scope func(name string) Scope
-	// Replicated says that the definitions are also in the data files and the replication stream. Others come from
-	// the node's configuration.
+	// Replicated says that the definitions are also in the data files and the replication stream.
 	Replicated bool
+	// Config is set instead if they come from the node's configuration.
+	Config Config
 
 	Data Data
 }
 
+// Value is the state of a definition on one node.
+type Value struct {
+	Text string
+	Gone bool // it does not exist
+}
+
+func (v Value) entry() Entry { return Entry{Text: v.Text, Gone: v.Gone} }
+
+// Configured is what a node's files said about a name when the node last read or wrote them.
+type Configured struct {
+	Value        // what the node would start with
+	Lines string // a fingerprint of the lines for that name; "" if there is none
+}
+
+// Config connects a kind to the node's files. These include its command line and environment.
+type Config interface {
+	// Current returns the value that is in force on this node.
+	Current(name string) Value
+	Configured(name string) Configured
+	// Names returns the names in the files. It may leave out those that Kind.Present has.
+	Names() []string
+	// NoteIfInFiles counts the lines for a name as read, if the files on disk now say v.
+	NoteIfInFiles(name string, v Value)
+	// AfterEdit returns what replaces a stored value when the lines are no longer linesBefore.
+	AfterEdit(name string, stored Value, linesBefore string) Value
+	// Canonical returns the same text for all spellings of a value.
+	Canonical(text string) string
+	// Protects reports whether v is a password that the node must not lose by accident.
+	Protects(name string, v Value) bool
+	// Show returns a text without its secrets.
+	Show(name, text string) string
+	Twin(name string) (Twin, bool)
+}
+
+// Twin is another name for the same thing.
+type Twin struct {
+	Kind, Name string
+	Follow     func(text string) string // if set, returns the twin's text after the first name has been set to text
+}
+
+func (k *Kind) current(name string) Value {
+	if k.Config != nil {
+		return k.Config.Current(name)
+	}
+	texts, _ := k.Present()
+	text, has := texts[name]
+	return Value{text, !has}
+}
+
+func (k *Kind) same(a, b Value) bool {
+	return a == b || a.Gone == b.Gone && k.Config.Canonical(a.Text) == k.Config.Canonical(b.Text)
+}
+
+// unprotects reports whether a change would remove a password.
+func (k *Kind) unprotects(name string, from, to Value) bool {
+	return k.Config.Protects(name, from) && !k.Config.Protects(name, to)
+}
+
+func (k *Kind) show(name string, v Value) string {
+	if v.Gone {
+		return "(none)"
+	}
+	return k.Config.Show(name, v.Text)
+}
+
 // Scope is a set of flags.
-type Scope uint8
+type Scope uint16
 
 const (
 	Shared   Scope = 1 << iota // a change at the proxy port is for all nodes
 	Synced                     // so is any other, with cluster-acl-sync
 	Compared                   // skein status reports nodes that differ in it
-	Unset                      // it has its default on this node
+	Unset                      // it has its default on this node, and no line in the files
+	PerNode                    // it is not Shared, but a client may change it
 
 	// Backup, restore and import carry each Shared definition that is in the catalog, with these exceptions.
 

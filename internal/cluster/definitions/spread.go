@@ -46,7 +46,8 @@ func (c *Catalog) Spread(ctx context.Context, which func(model.NodeID) bool) {
 func (c *Catalog) Confirm(ctx context.Context, news Table) error {
 	return c.withOthers(ctx, func(ctx context.Context, n *model.NodeView) (err error) {
 		for retry := (backoff{}); peers.Reachable(n) && (err == nil || n.Answers); n = c.o.View().Node(n.ID) {
-			if r := c.tell(ctx, n, news); r.Refusal != "" {
+			r := c.tell(ctx, n, news)
+			if r.Refusal != "" {
 				err = fmt.Errorf("node %s has not confirmed it: %s", n.ID, r.Refusal)
 			} else if r.err == nil || err == nil { // a later error, such as a timeout, does not undo a refusal
 				return nil
@@ -63,7 +64,8 @@ func (c *Catalog) Confirm(ctx context.Context, news Table) error {
 }
 
 func (c *Catalog) withOthers(ctx context.Context, ask func(context.Context, *model.NodeView) error) error {
-	if c.Merge(nil); c.Standing() == Outside {
+	c.settle()
+	if c.Standing() == Outside {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -90,28 +92,31 @@ func (c *Catalog) Flush(ctx context.Context) {
 // has slots, and is not known to have failed, may have others.
 func (c *Catalog) Agree(ctx context.Context, kind string) (Entries, error) {
 	if c.Standing() == Outside {
-		c.Merge(nil)
+		c.settle()
 	}
 	v, all := c.o.View(), Table{}
 	primaries := slices.DeleteFunc(slices.Clone(v.Nodes), func(n *model.NodeView) bool {
 		return n == v.Myself() || n.Flags.Has(model.FlagFail) || n.Slots.Empty() && !(isPrimary(n) && peers.Reachable(n) && (n.Catalog || n.Skein))
 	})
 	own := func() Table { return Table{kind: c.Kind(kind).Data.Entries()} }
+	only := func(k *Kind, _ int) bool { return k.Name == kind }
 	for news, last := (Table{}), false; ; last = true {
 		mine := own()
 		results := peers.Each(primaries, func(n *model.NodeView) result {
 			if !n.Slots.Empty() {
-				return c.exchange(ctx, n, mine, news)
+				return c.exchange(ctx, n, only, news)
 			}
 			ctx, cancel := context.WithTimeout(ctx, round)
 			defer cancel()
-			return result{Message: c.exchange(ctx, n, mine, news).Message}
+			return result{Message: c.exchange(ctx, n, only, news).Message}
 		})
 		var err error
 		for _, r := range results {
-			all, err = all.Merge(r.Entries), cmp.Or(err, r.err)
+			all = all.Merge(r.Entries)
+			err = cmp.Or(err, r.err)
 		}
-		if news = mine.Lacks(all); isPrimary(v.Myself()) || len(primaries) == 0 {
+		news = mine.Lacks(all)
+		if isPrimary(v.Myself()) || len(primaries) == 0 {
 			all = all.Merge(own())
 		}
 		if last || err != nil || len(news) == 0 { // otherwise one primary may lack what another has
@@ -127,10 +132,13 @@ func (c *Catalog) CatchUp(ctx context.Context) {
 	v := c.o.View()
 	peers.Each(v.Nodes, func(n *model.NodeView) (_ struct{}) {
 		for id := n.ID; id != v.Myself().ID && ctx.Err() == nil; {
-			if n = c.o.View().Node(id); n == nil {
+			n = c.o.View().Node(id)
+			if n == nil {
 				break
-			} else if n.Answers {
-				if r := c.exchange(ctx, n, c.entries(stored), nil); r.err == nil && n.Catalog && r.Standing == Member {
+			}
+			if n.Answers {
+				r := c.exchange(ctx, n, func(k *Kind, _ int) bool { return k.Data == nil }, nil)
+				if r.err == nil && n.Catalog && r.Standing == Member {
 					done()
 				}
 				break
@@ -139,7 +147,8 @@ func (c *Catalog) CatchUp(ctx context.Context) {
 		}
 		return
 	})
-	c.Merge(nil)
+	c.recheck.Store(true)
+	c.settle()
 }
 
 // contacts are what a node knows of its exchanges with the others.
@@ -149,10 +158,11 @@ type contacts struct {
 }
 
 type contact struct {
-	told  occasion // of the last successful exchange
-	busy  bool
-	retry backoff
-	link  model.LinkID
+	told    occasion // of the last successful exchange
+	reached bool     // by the last attempt
+	busy    bool
+	retry   backoff
+	link    model.LinkID
 }
 
 // occasion changes when a node is due for an exchange: after a change here, and when it has returned or has another role.
@@ -174,50 +184,76 @@ func (c *Catalog) contact(n *model.NodeView) *contact {
 	return c.contacts.byNode[n.ID]
 }
 
-// tell exchanges the kinds of which this node has entries. Of the others, n tells it. Without news, it sends the latest.
+// tell exchanges the kinds of which this node has entries. Of the others, n tells it. Without news, it sends the latest
+// to a node that has been in touch. For any other node they may be old, and no longer in force.
 func (c *Catalog) tell(ctx context.Context, n *model.NodeView, news Table) (r result) {
-	occasion, primaries := c.occasion(n), isPrimary(n) && isPrimary(c.o.View().Myself())
-	if news == nil && occasion.news != nil {
+	occasion := c.occasion(n)
+	c.contacts.mu.Lock()
+	with := *c.contact(n)
+	c.contacts.mu.Unlock()
+	inTouch := with.reached && with.told.hasSlots == occasion.hasSlots
+	withData := isPrimary(n) && isPrimary(c.o.View().Myself()) && !(inTouch && len(news) > 0)
+	if news == nil && inTouch && occasion.news != nil && occasion.news != with.told.news {
 		news = *occasion.news
 	}
-	if mine := c.entries(func(k *Kind, es Entries) bool { return len(es) > 0 && (k.Data == nil || primaries) }); len(mine) > 0 {
-		if r = c.exchange(ctx, n, mine, news); r.err == nil && r.Standing == Outside {
+	which := func(k *Kind, n int) bool { return n > 0 && (k.Data == nil || withData) }
+	if c.hasAny(which) {
+		r = c.exchange(ctx, n, which, news)
+		if r.err == nil && r.Standing == Outside {
 			r.err = errors.New("it knows no node with slots")
 		}
 	}
+	c.noteExchange(n, occasion, r.err)
+	return r
+}
+
+func (c *Catalog) hasAny(which func(k *Kind, n int) bool) bool {
+	return slices.ContainsFunc(c.kinds, func(k *Kind) bool { return which(k, c.size(k)) })
+}
+
+func (c *Catalog) noteExchange(n *model.NodeView, occasion occasion, err error) {
 	c.contacts.mu.Lock()
 	defer c.contacts.mu.Unlock()
+	with := c.contact(n)
+	with.reached = err == nil
+	if err == nil {
+		with.told = occasion
+		with.retry = backoff{}
+		return
+	}
+	with.retry = with.retry.after(c.o.Clock.Now(), firstPause)
 	const loggedPause = 64 * firstPause // a new node refuses logins for a moment
-	if with := c.contact(n); r.err == nil {
-		with.told, with.retry = occasion, backoff{}
-	} else if with.retry = with.retry.after(c.o.Clock.Now(), firstPause); with.retry.pause == loggedPause {
-		c.o.Log.Warn("Cannot exchange definitions with a node", "node", n.ID, "err", r.err)
+	if with.retry.pause == loggedPause {
+		c.o.Log.Warn("Cannot exchange definitions with a node", "node", n.ID, "err", err)
 	} else if with.retry.pause < round {
 		c.o.Clock.AfterFunc(with.retry.pause, c.Wake)
 	}
-	return r
 }
 
 // Run exchanges in the background until ctx ends: at once with the nodes that are due, and with one more in each round.
 // Start it when the node's data is loaded.
 func (c *Catalog) Run(ctx context.Context) {
 	c.standing.CompareAndSwap(Starting, Member)
+	c.recheck.Store(true)
 	rounds := c.o.Clock.NewAlignedTicker(round)
 	defer rounds.Stop()
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for turn, newRound := 0, false; ; {
-		c.Merge(nil)
+		c.settle()
 		v := c.o.View()
-		if !isPrimary(v.Myself()) || len(c.entries(func(k *Kind, es Entries) bool { return k.Data != nil && len(es) > 0 })) == 0 {
+		if !isPrimary(v.Myself()) || !c.hasAny(func(k *Kind, n int) bool { return k.Data != nil && n > 0 }) {
 			c.standing.CompareAndSwap(Joining, Member)
 		}
 		var nodes []*model.NodeView
-		if c.Standing() != Outside && len(c.entries(func(_ *Kind, es Entries) bool { return len(es) > 0 })) > 0 {
+		if c.Standing() != Outside && c.hasAny(func(_ *Kind, n int) bool { return n > 0 }) {
 			nodes = others(v)
 		}
 		c.contacts.mu.Lock()
 		maps.DeleteFunc(c.contacts.byNode, func(id model.NodeID, _ *contact) bool { return v.Node(id) == nil })
+		for id, with := range c.contacts.byNode {
+			with.reached = with.reached && peers.Reachable(v.Node(id))
+		}
 		for i, n := range nodes {
 			with := c.contact(n)
 			due := with.told != c.occasion(n) && !c.o.Clock.Now().Before(with.retry.until) || newRound && (i == turn%len(nodes) || c.Standing() == Joining)
@@ -227,7 +263,8 @@ func (c *Catalog) Run(ctx context.Context) {
 					c.tell(ctx, n, nil)
 					c.contacts.mu.Lock()
 					defer c.contacts.mu.Unlock()
-					if with.busy = false; with.told != c.occasion(n) {
+					with.busy = false
+					if with.told != c.occasion(n) {
 						c.Wake()
 					}
 				})
@@ -240,7 +277,9 @@ func (c *Catalog) Run(ctx context.Context) {
 		case <-c.wake:
 			newRound = false
 		case <-rounds.C:
-			newRound, turn = true, turn+1
+			newRound = true
+			turn++
+			c.recheck.Store(true)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -19,13 +20,24 @@ import (
 // more than that of the entry which it replaces. So a change made with knowledge of another wins, whatever the clocks say.
 type Entry struct {
 	Count uint64
-	Node  string // where it was made, followed by forAll if every node follows it
+	Node  string // where it was made, perhaps followed by forAll or toFiles
 	Gone  bool   // it was deleted, which must be remembered
 	Text  string
 }
 
-// forAll is a part of Entry.Node, so that older releases pass it on.
-const forAll = "+"
+// These marks end Entry.Node, so that older releases pass them on.
+const (
+	forAll  = "+"
+	toFiles = "-" // each node goes back to its own files; Text is what they said where the entry was made
+)
+
+func (e Entry) isReset() bool { return strings.HasSuffix(e.Node, toFiles) }
+
+// Value returns what the entry sets.
+func (e Entry) Value() Value { return Value{e.Text, e.Gone} }
+
+// id tells the entry from all others of its name.
+func (e Entry) id() string { return Sum(fmt.Sprintln(e.Count, e.Node, e.Gone, e.Text))[:16] }
 
 // ForAll reports whether nodes follow the entry even without cluster-acl-sync.
 func (e Entry) ForAll() bool { return strings.HasSuffix(e.Node, forAll) }
@@ -54,6 +66,18 @@ func (t Table) Put(kind, name string, e Entry) {
 		t[kind] = Entries{}
 	}
 	t[kind][name] = e
+}
+
+func (t Table) all() iter.Seq2[key, Entry] {
+	return func(yield func(key, Entry) bool) {
+		for kind, entries := range t {
+			for name, e := range entries {
+				if !yield(key{kind, name}, e) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Lacks returns what is newer in o.
@@ -123,7 +147,8 @@ func (t Table) String() string {
 	for _, kind := range slices.Sorted(maps.Keys(t)) {
 		for _, name := range slices.Sorted(maps.Keys(t[kind])) {
 			e := t[kind][name]
-			if fmt.Fprintf(&b, "%d %s %s", e.Count, config.Quote(e.Node), config.Quote(kind+" "+name)); !e.Gone {
+			fmt.Fprintf(&b, "%d %s %s", e.Count, config.Quote(e.Node), config.Quote(kind+" "+name))
+			if !e.Gone {
 				b.WriteString(" " + config.Quote(e.Text))
 			}
 			b.WriteByte('\n')

@@ -53,6 +53,7 @@ func TestOnlyTheLatestDeletionsAreRemembered(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add(Table{"user": {"a": {1, "n", false, "on >\"x\"\n\x00"}}, "function": {"f": {2, "n", true, ""}, "g": {}}}.String())
 	f.Fuzz(func(t *testing.T, text string) {
+		new(Message).decodeRows(text)
 		table, _ := Parse(text)
 		if again, err := Parse(table.String()); err != nil || again.String() != table.String() {
 			t.Errorf("%q is read as\n%s, and that as\n%s, %v", text, table, again, err)
@@ -65,5 +66,24 @@ func TestParseRefuses(t *testing.T) {
 		if table, err := Parse(text); err == nil {
 			t.Errorf("%q is read as %q", text, table)
 		}
+	}
+}
+
+func TestStoreAgreesWithMergeInAnyOrder(t *testing.T) {
+	table := Table{}
+	for i := range maxGone + 100 {
+		table.Put("user", fmt.Sprint(i), Entry{Count: uint64(i/3 + 1), Gone: i%500 != 0})
+	}
+	var one, other store
+	other.put(key{"user", "5000"}, Entry{Gone: true})
+	for _, s := range []*store{&one, &other} {
+		for at, e := range table.all() {
+			s.put(at, e)
+		}
+	}
+	sum, _ := one.sum("user")
+	otherSum, _ := other.sum("user")
+	if sum != otherSum || one.table().String() != (Table{}).Merge(table).String() {
+		t.Error("the same entries give different stores")
 	}
 }

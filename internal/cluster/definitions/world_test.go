@@ -32,6 +32,11 @@ type node struct {
 
 	failing                    int // so many more changes cannot be applied
 	files, config, users, libs map[string]string
+
+	read                    map[string]string // config, as the node last read or wrote it
+	clock                   *clock.Clock
+	olderPrimary            bool // it is a replica of a node without a catalog
+	writtenBytes, sentBytes int
 }
 
 // inWorld runs f with the nodes of one cluster.
@@ -39,7 +44,7 @@ func inWorld(t *testing.T, nodes int, syncs bool, f func(w *world, a, b *node)) 
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t}
 		for range nodes {
-			w.nodes = append(w.nodes, &node{w: w, syncs: syncs, stop: func() {}, files: map[string]string{}, config: map[string]string{}, libs: map[string]string{}})
+			w.nodes = append(w.nodes, &node{w: w, clock: new(clock.Clock), syncs: syncs, stop: func() {}, files: map[string]string{}, config: map[string]string{}, libs: map[string]string{}})
 		}
 		for _, n := range w.nodes {
 			n.restart()
@@ -64,9 +69,45 @@ func (n *node) Write(suffix, text string) (err error) {
 	n.w.do(func() {
 		if err = errors.New("disk full"); !n.noDisk {
 			n.files[suffix], err = text, nil
+			n.writtenBytes += len(text)
 		}
 	})
 	return err
+}
+
+func (n *node) Append(suffix, text string) error {
+	old, _ := n.Read(suffix)
+	n.w.do(func() { n.writtenBytes -= len(old) })
+	return n.Write(suffix, old+text)
+}
+
+// userFiles implements Config. The user "password" must not be lost.
+type userFiles struct{ n *node }
+
+func valueOf(text string) Value { return Value{text, text == ""} }
+
+func (f userFiles) Current(name string) (v Value) {
+	f.n.w.do(func() { v = valueOf(f.n.users[name]) })
+	return v
+}
+
+func (f userFiles) Configured(name string) (c Configured) {
+	f.n.w.do(func() { c = Configured{valueOf(f.n.read[name]), f.n.read[name]} })
+	return c
+}
+
+func (f userFiles) AfterEdit(name string, _ Value, _ string) Value { return f.Configured(name).Value }
+func (userFiles) Names() []string                                  { return nil }
+func (userFiles) NoteIfInFiles(string, Value)                      {}
+func (userFiles) Canonical(text string) string                     { return text }
+func (userFiles) Protects(name string, v Value) bool               { return name == "password" && !v.Gone }
+func (userFiles) Show(_, text string) string                       { return text }
+func (userFiles) Twin(string) (Twin, bool)                         { return Twin{}, false }
+
+// rewrite is ACL SAVE.
+func (n *node) rewrite() {
+	n.w.do(func() { n.config, n.read = maps.Clone(n.users), maps.Clone(n.users) })
+	n.Rewritten("user")
 }
 
 func (n *node) view() *model.View {
@@ -81,6 +122,11 @@ func (n *node) view() *model.View {
 			}
 			v.Nodes, v.Safe.Must = append(v.Nodes, seen), append(v.Safe.Must, model.Member{ID: seen.ID})
 		}
+		if n.olderPrimary {
+			old := &model.NodeView{ID: model.NodeID{'z'}, Slots: new(model.SlotSet), SwapsDBs: true, Answers: true}
+			v.Nodes = append(v.Nodes, old)
+			v.Myself().Flags, v.Myself().Primary = model.FlagReplica, old.ID
+		}
 	})
 	return v
 }
@@ -94,7 +140,18 @@ func (n *node) exchange(ctx context.Context, to *model.NodeView, q Message) (Mes
 	if away || other.away || other.frozen {
 		return Message{}, errors.New("no answer")
 	}
-	return other.Answer(q)
+	a, err := other.Answer(n.overTheWire(q))
+	return n.overTheWire(a), err
+}
+
+func (n *node) overTheWire(m Message) Message {
+	text := m.encodeRows()
+	n.w.do(func() { n.sentBytes += len(text) })
+	err := m.decodeRows(text)
+	if err != nil {
+		n.w.t.Error(err)
+	}
+	return m
 }
 
 func (n *node) kind(name string, texts *map[string]string) *Kind {
@@ -128,10 +185,12 @@ func (n *node) kind(name string, texts *map[string]string) *Kind {
 func (n *node) restart() {
 	n.stop()
 	synctest.Wait()
-	n.w.do(func() { n.users = maps.Clone(n.config) })
-	c := New(Options{Log: slog.New(slog.DiscardHandler), Clock: new(clock.Clock), Files: n, View: n.view, Exchange: n.exchange,
+	n.w.do(func() { n.users, n.read = maps.Clone(n.config), maps.Clone(n.config) })
+	c := New(Options{Log: slog.New(slog.DiscardHandler), Clock: n.clock, Files: n, View: n.view, Exchange: n.exchange,
 		Syncs: func() (on bool) { n.w.do(func() { on = n.syncs }); return on }, Saved: func(Table) error { return nil }}, nil)
-	c.Register(n.kind("user", &n.users), n.kind("function", &n.libs))
+	users := n.kind("user", &n.users)
+	users.Config = userFiles{n}
+	c.Register(users, n.kind("function", &n.libs))
 	c.Start()
 	ctx, stop := context.WithCancel(context.Background())
 	first := n.Catalog == nil
@@ -144,9 +203,9 @@ func (n *node) restart() {
 
 // set changes a user or, if the name is a single letter, a library. The text "" deletes it.
 func (n *node) set(origin Origin, name, text string) (err error) {
-	before := n.Table()
+	kind := "user"
 	n.w.do(func() {
-		kind, texts := "user", n.users
+		texts := n.users
 		if len(name) == 1 {
 			kind, texts = "function", n.libs
 		}
@@ -156,8 +215,7 @@ func (n *node) set(origin Origin, name, text string) (err error) {
 		n.Changed(kind, name, Entry{Text: text, Gone: text == ""}, origin)
 	})
 	if origin == ProxyPort {
-		n.Merge(nil)
-		err = n.Confirm(context.Background(), before.Lacks(n.Table()))
+		err = n.Confirm(context.Background(), n.newsOf([]key{{kind, name}}))
 	}
 	synctest.Wait()
 	return err

@@ -84,6 +84,7 @@ func newPolicies(t *command.Table) []policy {
 		command.WaitsForNodes:    {run: (*Client).atHomeAlone},
 		command.ChangesFunctions: {wide: true, run: (*Client).changeFunctions},
 		command.ChangesSettings:  {anyNode: true, run: (*Client).configSet},
+		command.SavesFiles:       {anyNode: true, run: (*Client).saveFiles},
 		command.DescribesServer:  {standalone: true, run: (*Client).info},
 		command.AwaitsWrites:     {run: (*Client).wait},
 

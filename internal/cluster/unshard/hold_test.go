@@ -21,6 +21,7 @@ import (
 type fullDisk struct{}
 
 func (fullDisk) Read(string) (string, error) { return "", nil }
+func (fullDisk) Append(_, _ string) error    { return syscall.ENOSPC }
 func (fullDisk) Write(_, _ string) error     { return syscall.ENOSPC }
 
 // newKeeper returns the Keeper of a primary, and a client of its database 1.

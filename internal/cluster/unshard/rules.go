@@ -42,7 +42,7 @@ func (k *Keeper) take(db int, r rule) error {
 // read takes the rules from the catalog.
 func (k *Keeper) read() {
 	old := k.rules.byDB
-	k.rules.table, k.rules.byDB = k.o.Catalog.Table(), map[int]rule{}
+	k.rules.table, k.rules.byDB = k.o.Catalog.Table(command.DatabaseKind), map[int]rule{}
 	legacy.EachRule(k.rules.table, func(db int, version int64, pin int) {
 		if k.rules.byDB[db] = (rule{version, pin}); old != nil && k.rules.byDB[db] != old[db] {
 			delete(k.held, db)

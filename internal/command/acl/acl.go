@@ -3,7 +3,7 @@
 // also from requirepass. A User never changes; an Account is a name under which
 // clients are logged in, and leads to the present User.
 //
-// Read acl.go, rights.go, user.go, file.go, log.go, commands.go. Everything is safe for
+// Read acl.go, rights.go, user.go, file.go, startup.go, log.go, commands.go. Everything is safe for
 // concurrent use.
 package acl
 
@@ -33,6 +33,8 @@ type ACL struct {
 	log   Log
 	// Clock dates what was refused. Set it before the first client.
 	Clock *clock.Clock
+	// DefaultIsShared reports whether the default user has been changed for the whole cluster. Set it before the first client.
+	DefaultIsShared func() bool
 
 	mu       sync.Mutex // held while accounts are changed
 	accounts sync.Map   // of *Account, by name
@@ -40,6 +42,9 @@ type ACL struct {
 	first    *Account   // of the default user
 	// limited is called with whether any user may not do everything; see OnLimited.
 	limited func(bool)
+
+	startup startup
+	ignored atomic.Pointer[string] // a value of requirepass that is not for the default user; see KeepDefault
 }
 
 // Account is a user's name. It stays the same while the user exists.
@@ -60,8 +65,13 @@ func New(cfg *config.Config) *ACL {
 	a := &ACL{cfg: cfg, Clock: new(clock.Clock), first: &Account{name: defaultUser}, limited: func(bool) {}}
 	a.table = command.NewTable()
 	a.replace(nil, map[string]*User{defaultUser: a.byRequirePass()})
+	a.DefaultIsShared = func() bool { return false }
 	cfg.UserLines = a.lines
+	cfg.UsersWritten = a.noteWritten
 	cfg.OnChange("requirepass", func(_, now string) error {
+		if ignored := a.ignored.Load(); ignored != nil && *ignored == now {
+			return nil
+		}
 		return a.change(nil, defaultUser, func(u *User) error { u.setPassword(now); return nil })
 	})
 	return a
@@ -71,26 +81,29 @@ func New(cfg *config.Config) *ACL {
 // commands are known. Its errors have redis-server's texts.
 func (a *ACL) Load(t *command.Table) error {
 	a.table = t
-	users := map[string]*User{defaultUser: a.byRequirePass()}
-	given := map[string]bool{}
+	users := map[string]*User{}
 	for _, line := range a.cfg.Users {
 		u, err := parseUser(t, line, a.allChannels())
 		if err != nil {
 			return err
 		}
-		if given[u.Name] {
+		if users[u.Name] != nil {
 			return fmt.Errorf("Error in user declaration '%s': %w", u.Name, ErrTwice)
 		}
-		given[u.Name], users[u.Name] = true, u
+		users[u.Name] = u
 	}
 	if a.cfg.ACLFile.Get() != "" {
-		if len(given) > 0 {
+		if len(users) > 0 {
 			return errBoth
 		}
 		var err error
 		if users, err = a.readFile(); err != nil {
 			return err
 		}
+	}
+	a.startup.rules = rulesOf(users)
+	if users[defaultUser] == nil {
+		users[defaultUser] = a.byRequirePass()
 	}
 	a.replace(nil, users)
 	return nil
@@ -211,12 +224,14 @@ func (a *ACL) sorted() []*User {
 }
 
 // byRequirePass returns the default user if nothing is configured for it but requirepass.
-func (a *ACL) byRequirePass() *User {
+func (a *ACL) byRequirePass() *User { return a.defaultWith(a.cfg.RequirePass.Get()) }
+
+func (a *ACL) defaultWith(password string) *User {
 	u := newUser(a.table, defaultUser, true)
 	u.On, u.sanitize = true, ""
 	u.own.setAll(true)
 	u.own.keys = []keyPattern{newPattern("*", read|write)}
-	u.setPassword(a.cfg.RequirePass.Get())
+	u.setPassword(password)
 	return u
 }
 

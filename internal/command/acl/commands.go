@@ -44,7 +44,7 @@ func (a *ACL) Specs() []*command.Spec {
 			everywhere(secret(sub("setuser", "6.0.0", -3, operator|command.ChangesUsers, "username [rule...]", "O(N), N being the number of rules.", "Creates a user, or changes its passwords and permissions.", command.Defining(a.setUser)))),
 			everywhere(secret(sub("deluser", "6.0.0", -3, operator|command.ChangesUsers, "username...", "O(N), N being the number of users given.", "Deletes users.", command.Defining(a.delUser)))),
 			sub("load", "6.0.0", 2, operator|command.ChangesUsers, "", "O(N), N being the number of users.", "Reloads the users from the ACL file.", command.Defining(a.loadCommand)),
-			everywhere(sub("save", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Saves the users to the ACL file.", a.saveCommand)),
+			everywhere(sub("save", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Saves the users to the ACL file.", a.saveCommand).Proxied(command.SavesFiles)),
 			sub("dryrun", "7.0.0", -4, operator, "username command [arg...]", "O(1)", "Tells whether a user may run a command.", consistent(a.dryRun)),
 			sub("help", "6.0.0", 2, command.Session|command.Loading|command.Stale, "", "O(1)", "Describes the subcommands.", help),
 		}}}

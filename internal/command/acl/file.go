@@ -61,9 +61,6 @@ func (a *ACL) readFile() (map[string]*User, error) {
 	if faults != nil {
 		return nil, errors.New(strings.Join(append(faults, unchanged), " "))
 	}
-	if users[defaultUser] == nil {
-		users[defaultUser] = a.byRequirePass()
-	}
 	return users, nil
 }
 
@@ -76,14 +73,45 @@ func (a *ACL) load(c *command.Ctx) (gone []*Account, err error) {
 	if err != nil {
 		return nil, err
 	}
+	before := a.startup.rules
+	a.startup.rules = rulesOf(users)
+	if users[defaultUser] == nil {
+		users[defaultUser] = a.unlistedDefault(before[defaultUser] != "")
+	}
+	// An edited line is a change even if this node has those rules already: the other nodes then look at their own files.
+	for name, rules := range a.startup.rules {
+		if before[name] != rules && a.Line(name) == rules {
+			c.Defined(command.UserKind, name, rules, false)
+		}
+	}
+	for name := range before {
+		if users[name] == nil && a.account(name) == nil {
+			c.Defined(command.UserKind, name, "", true)
+		}
+	}
 	return a.replace(c, users), nil
+}
+
+// unlistedDefault returns the default user after ACL LOAD of a file that has no line for it. A password that was
+// set for the cluster gives way neither to an older requirepass nor to none.
+func (a *ACL) unlistedDefault(wasListed bool) *User {
+	if a.DefaultIsShared() && (!wasListed || a.cfg.RequirePass.Get() == "") {
+		return a.first.user.Load()
+	}
+	return a.byRequirePass()
 }
 
 // save writes the present users to the file.
 func (a *ACL) save() error {
 	var text strings.Builder
+	var lines [][]string
 	for _, u := range a.sorted() {
 		text.WriteString(u.String() + "\n")
+		lines = append(lines, append([]string{u.Name}, splitLine(u.rules())...))
 	}
-	return a.cfg.WriteACLFile([]byte(text.String()))
+	err := a.cfg.WriteACLFile([]byte(text.String()))
+	if err == nil {
+		a.noteWritten(lines)
+	}
+	return err
 }

@@ -27,6 +27,46 @@ func (a *ACL) Lines() map[string]string {
 	return lines
 }
 
+// Line returns the rules of one user, or "" if there is no such user.
+func (a *ACL) Line(name string) string {
+	acc := a.account(name)
+	if acc == nil {
+		return ""
+	}
+	return acc.user.Load().rules()
+}
+
+// KeepDefault runs set, which sets requirepass to password, and leaves the default user as it is. Calls must not overlap.
+func (a *ACL) KeepDefault(password string, set func() error) error {
+	a.ignored.Store(&password)
+	defer a.ignored.Store(nil)
+	return set()
+}
+
+// NeedsLogin reports whether a default user with these rules, in the form of Lines, makes clients log in.
+func NeedsLogin(rules string) bool { return !strings.HasPrefix(rules, "on nopass ") }
+
+// WithPassword returns rules in the form of Lines with password as the only one. The password "" stands for nopass.
+func WithPassword(rules, password string) string {
+	words := slices.DeleteFunc(splitLine(rules), func(w string) bool { return w[0] == '#' || w == "nopass" })
+	word := "nopass"
+	if password != "" {
+		word = "#" + hash([]byte(password))
+	}
+	return strings.Join(slices.Insert(words, min(1, len(words)), word), " ")
+}
+
+// WithoutHashes returns rules in the form of Lines with a placeholder for each password.
+func WithoutHashes(rules string) string {
+	words := splitLine(Canonical(rules))
+	for i, w := range words {
+		if w[0] == '#' {
+			words[i] = "(password)"
+		}
+	}
+	return strings.Join(words, " ")
+}
+
 // ReportDefault reports the default user as changed by a command that has set requirepass.
 func (a *ACL) ReportDefault(c *command.Ctx) {
 	a.change(c, defaultUser, func(*User) error { return nil })

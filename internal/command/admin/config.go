@@ -42,10 +42,14 @@ func (a *admin) configSet(c *command.Ctx) {
 		c.Error(err.Error())
 		return
 	}
-	for i := 0; i < len(args) && c.Env.Definitions != nil; i += 2 {
+	for i := 0; i < len(args); i += 2 {
 		d := a.Config.Directive(args[i])
-		if c.Defined(command.SettingKind, d.Name, d.Value(), false); d == a.Config.Directive("requirepass") {
+		c.Defined(command.SettingKind, d.Name, d.Value(), false)
+		switch {
+		case d.Name == "requirepass" && c.Env.Definitions != nil:
 			a.PasswordSet(c)
+		case d.Name == "maxmemory-policy":
+			a.warnOfOwnPolicy(c.Client.DBIndex())
 		}
 	}
 	if a.Configured != nil {
@@ -57,6 +61,14 @@ func (a *admin) configSet(c *command.Ctx) {
 	c.OK()
 }
 
+// warnOfOwnPolicy logs that a client has set maxmemory-policy in a database that does not follow it.
+func (a *admin) warnOfOwnPolicy(db int) {
+	if own, asked := a.Config.PolicyOf(db), a.Config.MaxMemoryPolicy.Get(); own != asked {
+		a.Log.Warn("A client has set maxmemory-policy, but its database keeps its own policy. To change that, set database-maxmemory-policy",
+			"db", db, "policy", own.String(), "maxmemory-policy", asked.String())
+	}
+}
+
 func (a *admin) configRewrite(c *command.Ctx) {
 	if err := a.Config.Rewrite(); err != nil {
 		a.Log.Warn("CONFIG REWRITE failed", "err", err)
@@ -64,7 +76,8 @@ func (a *admin) configRewrite(c *command.Ctx) {
 		return
 	}
 	a.Log.Info("CONFIG REWRITE executed with success.")
-	if c.Rewritten(command.SettingKind); a.Config.ACLFile.Get() == "" {
+	c.Rewritten(command.SettingKind)
+	if a.Config.ACLFile.Get() == "" {
 		c.Rewritten(command.UserKind)
 	}
 	c.OK()

@@ -15,7 +15,7 @@ type Sharing struct {
 	SentToAll func(*command.Ctx) bool
 	// Repeated is called when a client has repeated a change that came from another primary.
 	Repeated func()
-	// Replicated is called when the primary of this replica has loaded a library.
+	// Replicated is called when the primary of this replica has loaded a library, or deleted it: source is nil then.
 	Replicated func(name string, source []byte)
 	// Pending reports whether a change that a command has made may be newer than what Take
 	// is about to apply.
@@ -125,7 +125,7 @@ func (l *Libraries) changed(c *command.Ctx, name string, source []byte) {
 	case l.Sharing == nil:
 	case c.Expire != command.ExpireIgnore: // not from the primary or the append-only file
 		c.Defined(command.FunctionKind, name, string(source), source == nil)
-	case source != nil && !engine.SessionOf(c).Engine().Gate(engine.GateLoading):
+	case !engine.SessionOf(c).Engine().Gate(engine.GateLoading):
 		l.Sharing.Replicated(name, source)
 	}
 }

@@ -15,7 +15,7 @@ func functions(n Node) *definitions.Kind {
 	n.Functions.Sharing = &function.Sharing{Repeated: n.Catalog.MarkUnflushed, Pending: n.Catalog.Pending,
 		SentToAll: func(c *command.Ctx) bool { return engine.SessionOf(c).Dispatcher() == nil || n.View().HasOlderSkein() },
 		Replicated: func(name string, source []byte) {
-			n.Catalog.Changed(command.FunctionKind, name, definitions.Entry{Text: string(source)}, definitions.Replication)
+			n.Catalog.Changed(command.FunctionKind, name, definitions.Entry{Text: string(source), Gone: source == nil}, definitions.Replication)
 		}}
 	ready := func() bool { // a write would hide that a replica has newer data
 		v := n.View()

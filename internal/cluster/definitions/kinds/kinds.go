@@ -39,3 +39,12 @@ func (n Node) warnOfPassword(kind, name string) {
 	n.Log.Warn("The cluster's definitions override the password in this node's configuration. "+
 		"Update the configuration, or change the password on all nodes", kind, name)
 }
+
+// These two are twins: names for one password.
+const (
+	requirePass = "requirepass"
+	defaultUser = "default"
+)
+
+// fingerprint returns a value for definitions.Configured.Lines.
+func fingerprint(text string) string { return definitions.Sum(text)[:16] }

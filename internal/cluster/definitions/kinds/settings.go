@@ -1,47 +1,122 @@
 package kinds
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/definitions"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/acl"
 )
 
 // settings are the directives, with their values as CONFIG GET shows them.
 func settings(n Node) *definitions.Kind {
-	c := n.Config
-	configured := c.Values()
-	return &definitions.Kind{Name: command.SettingKind, Right: []string{"config", "set"},
-		Present: func() (map[string]string, bool) { return c.Values(), true },
-		Scope: func(name string) (scope definitions.Scope) {
-			d := c.Directive(name)
-			if d == nil || d.Name != name {
-				return 0
-			}
-			for flag, set := range map[definitions.Scope]bool{
-				definitions.Shared:      d.Shared(),
-				definitions.Secret:      d.Has(config.Sensitive),
-				definitions.Synced:      c.SyncedName(d) != "",
-				definitions.NotExported: !d.Portable(),
-				definitions.Compared:    d.Has(config.Uniform),
-				definitions.Unset:       d.Value() == d.Default(),
-			} {
-				if set {
-					scope |= flag
-				}
-			}
-			return scope
-		},
-		Apply: func(name string, e definitions.Entry) (string, error) {
-			if n.Catalog.Pending() {
-				return "", definitions.ErrLater
-			}
-			err := c.Set([]string{name, e.Text}, true)
-			n.Configured()
-			if own := configured[name]; err == nil && c.Directive(name).Has(config.Sensitive) && own != "" && own != e.Text {
-				delete(configured, name)
-				n.warnOfPassword("directive", name)
-			}
-			return c.Directive(name).Value(), err
-		},
+	s := settingConfig{n}
+	return &definitions.Kind{Name: command.SettingKind, Right: []string{"config", "set"}, Config: s, Scope: s.scope, Apply: s.apply,
+		Present: func() (map[string]string, bool) { return n.Config.Values(), true }}
+}
+
+// settingConfig implements definitions.Config. A name may be that of a directive which only a later release has.
+type settingConfig struct{ n Node }
+
+func (s settingConfig) scope(name string) (scope definitions.Scope) {
+	c := s.n.Config
+	d := c.Directive(name)
+	if d == nil || d.Name != name {
+		return 0
 	}
+	for flag, set := range map[definitions.Scope]bool{
+		definitions.Shared:      d.Shared(),
+		definitions.PerNode:     d.Has(config.PerNode) && !d.Has(config.Protected),
+		definitions.Secret:      d.Has(config.Sensitive),
+		definitions.Synced:      c.SyncedName(d) != "",
+		definitions.NotExported: !d.Portable(),
+		definitions.Compared:    d.Has(config.Uniform),
+		definitions.Unset:       d.Value() == d.Default() && c.Startup(d).Lines == 0,
+	} {
+		if set {
+			scope |= flag
+		}
+	}
+	return scope
+}
+
+func (s settingConfig) apply(name string, e definitions.Entry) (text string, err error) {
+	n := s.n
+	if n.Catalog.Pending() {
+		return "", definitions.ErrLater
+	}
+	before := s.Current(name)
+	set := func() error { return n.Config.Set([]string{name, e.Text}, true) }
+	if name == requirePass && n.Catalog.Has(command.UserKind, defaultUser) { // that user may have a later password
+		err = n.ACL.KeepDefault(e.Text, set)
+	} else {
+		err = set()
+	}
+	n.Configured()
+	now := s.Current(name)
+	if now != before && before == s.Configured(name).Value && s.Protects(name, before) {
+		n.warnOfPassword("directive", name)
+	}
+	return now.Text, err
+}
+
+func (s settingConfig) Current(name string) (v definitions.Value) {
+	d := s.n.Config.Directive(name)
+	if d == nil {
+		return definitions.Value{Gone: true}
+	}
+	s.n.Config.Settled(func() { v.Text = d.Value() })
+	return v
+}
+
+func (s settingConfig) Configured(name string) (files definitions.Configured) {
+	d := s.n.Config.Directive(name)
+	if d == nil {
+		files.Gone = true
+		return files
+	}
+	startup := s.n.Config.Startup(d)
+	files.Text = startup.Value
+	if d.Has(config.Immutable) { // only the server itself changes these
+		files.Text = d.Value()
+	}
+	if startup.Lines > 0 {
+		files.Lines = fingerprint(fmt.Sprintln(startup.Lines, startup.Value))
+	}
+	return files
+}
+
+func (s settingConfig) AfterEdit(name string, _ definitions.Value, _ string) definitions.Value {
+	return s.Configured(name).Value
+}
+
+func (settingConfig) Names() []string                         { return nil } // every directive is present
+func (settingConfig) NoteIfInFiles(string, definitions.Value) {}             // no command reloads settings
+func (settingConfig) Canonical(text string) string            { return text }
+
+// passwords are the directives without which a port is open, or the node cannot log in to the others.
+var passwords = []string{requirePass, "masterauth", "cluster-secret", "cluster-sentinel-password", "metrics-password", "metrics-token"}
+
+func (settingConfig) Protects(name string, v definitions.Value) bool {
+	return slices.Contains(passwords, name) && v.Text != ""
+}
+
+func (settingConfig) Show(name, text string) string {
+	switch {
+	case text == "":
+		return `""`
+	case config.IsSensitive(name):
+		return "(secret)"
+	}
+	return text
+}
+
+func (s settingConfig) Twin(name string) (definitions.Twin, bool) {
+	if name != requirePass {
+		return definitions.Twin{}, false
+	}
+	follow := func(password string) string { return acl.WithPassword(s.n.ACL.Line(defaultUser), password) }
+	return definitions.Twin{Kind: command.UserKind, Name: defaultUser, Follow: follow}, true
 }

@@ -1,6 +1,7 @@
 package legacy
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -65,4 +66,18 @@ func ParseRules(text string) (cluster uint64, t definitions.Table, err error) {
 		t = t.Merge(Rule(db, version, slot))
 	}
 	return cluster, t, nil
+}
+
+// checksumWord begins the last line of the file, unless a release up to 0.5.0 has written it.
+const checksumWord = "checksum "
+
+func withChecksum(rules string) string { return rules + checksumWord + definitions.Sum(rules) + "\n" }
+
+func parseRulesFile(text string) (definitions.Table, error) {
+	rules, _, checked := strings.Cut(text, checksumWord)
+	if checked && text != withChecksum(rules) {
+		return nil, errors.New("the checksum does not match")
+	}
+	_, t, err := ParseRules(rules)
+	return t, err
 }

@@ -34,14 +34,15 @@ const sharedSuffix, databasesSuffix = ".shared", ".databases"
 func (o *Node) Load() (definitions.Table, error) {
 	var shared, rules definitions.Table
 	text, err := o.Files.Read(sharedSuffix)
-	if err == nil {
+	if err == nil && !definitions.HasChecksums(o.Files) { // otherwise it is only a copy, in which damage would go unnoticed
 		_, shared, err = o.parseShared(text)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		o.Log.Warn("Cannot read the file of shared users and functions", "err", err)
 	}
-	if text, err = o.RuleFiles.Read(databasesSuffix); err == nil {
-		_, rules, err = ParseRules(text)
+	text, err = o.RuleFiles.Read(databasesSuffix)
+	if err == nil {
+		rules, err = parseRulesFile(text)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // without its rules, a node would put keys into the wrong slots
 		return nil, fmt.Errorf("%s%s: %w. Copy that file from another node of the cluster", o.Config.ClusterConfigFile.Get(), databasesSuffix, err)
@@ -58,7 +59,7 @@ func (o *Node) Save(t definitions.Table) error {
 		return files.Write(suffix, text)
 	}
 	return errors.Join(write(o.Files, sharedSuffix, o.sharedText(t), o.Config.ClusterACLSync.Get()),
-		write(o.RuleFiles, databasesSuffix, RulesText(o.View().ClusterID, t), len(t[command.DatabaseKind]) > 0))
+		write(o.RuleFiles, databasesSuffix, withChecksum(RulesText(o.View().ClusterID, t)), len(t[command.DatabaseKind]) > 0))
 }
 
 // Exchange is definitions.Options.Exchange for a node without a catalog. Kinds that it cannot exchange count as equal.

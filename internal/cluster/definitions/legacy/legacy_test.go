@@ -20,6 +20,8 @@ func (f files) Read(suffix string) (string, error) {
 	return "", fs.ErrNotExist
 }
 
+func (f files) Append(suffix, text string) error { return f.Write(suffix, f[suffix]+text) }
+
 func (f files) Write(suffix, text string) error {
 	f[suffix] = text
 	return nil
@@ -38,6 +40,7 @@ func TestFilesOfOlderReleasesAreReadAndWritten(t *testing.T) {
 	if err != nil || !table["user"]["bob"].Gone || !strings.Contains(table["function"]["lib"].Text, "seven") {
 		t.Fatalf("Load = %v, %v", table, err)
 	}
+	old[databasesSuffix] = withChecksum(old[databasesSuffix])
 	written := files{sharedSuffix: ""}
 	if o.Files, o.RuleFiles = written, written; o.Save(table) != nil || !maps.Equal(written, old) {
 		t.Errorf("the files are %q, want %q", written, old)
@@ -45,7 +48,8 @@ func TestFilesOfOlderReleasesAreReadAndWritten(t *testing.T) {
 }
 
 func TestUnreadableRulesStopTheStart(t *testing.T) {
-	for _, bad := range []string{"", "\x00\n", "cluster 7\ndb 1 version 2 slot 54", "cluster 7\ndb 0 version 2 slot 1\n", "cluster 7\ndb 1 version 2 slot 16384\n"} {
+	flipped := strings.Replace(withChecksum("cluster 7\ndb 1 version 2 slot 54\n"), "slot 54", "slot 55", 1)
+	for _, bad := range []string{flipped, "", "\x00\n", "cluster 7\ndb 1 version 2 slot 54", "cluster 7\ndb 0 version 2 slot 1\n", "cluster 7\ndb 1 version 2 slot 16384\n"} {
 		if _, err := (&Node{Config: config.New(), Files: files{}, RuleFiles: files{databasesSuffix: bad}}).Load(); err == nil {
 			t.Errorf("%q is accepted", bad)
 		}

@@ -1,0 +1,153 @@
+package definitions
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
+)
+
+// An entry stays in the table after the nodes have replaced its value. So before an entry goes to a node that has missed
+// it, or into a backup, the nodes that have it are asked what is in force. Nothing about their answers is stored.
+
+// Votes say what nodes have now in the place of entries. Each has the Count of the entry, and in Node one of the
+// following words or nothing. An entry that no node has replaced has no votes.
+type Votes map[key][]Entry
+
+const (
+	voteInFiles = "files"  // the node's files say the same
+	voteEdited  = "edited" // and the last action was to edit, write or load them
+)
+
+const (
+	surveyTime = 500 * time.Millisecond // a node that is slower has no vote
+	maxVoters  = 16                     // in a large cluster, every node may be asking on behalf of the same new one
+)
+
+// replacements returns this node's votes on the entries that it has replaced, of the kinds in sums.
+func (c *Catalog) replacements(sums map[string]string) Votes {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	votes := Votes{}
+	for at, ch := range c.choices {
+		k := c.Kind(at.kind)
+		e, known := c.entries.get(at)
+		if !known || k == nil || k.Config == nil || sums[at.kind] == "" || k.same(ch.Value, e.Value()) {
+			continue
+		}
+		vote := Entry{Count: e.Count, Text: ch.Text, Gone: ch.Gone}
+		switch {
+		case !k.same(ch.Value, k.Config.Configured(at.name).Value):
+		case ch.source == fromFiles:
+			vote.Node = voteEdited
+		default:
+			vote.Node = voteInFiles
+		}
+		votes[at] = []Entry{vote}
+	}
+	return votes
+}
+
+// survey returns the votes on the entries of t. partner, if not nil, is a node that has just given the answer heard.
+func (c *Catalog) survey(ctx context.Context, t Table, partner *model.NodeView, heard Message) Votes {
+	sums := c.sums(func(k *Kind, _ int) bool { return k.Config != nil && len(t[k.Name]) > 0 })
+	if len(sums) == 0 {
+		return nil
+	}
+	mine := c.Table()
+	nodes := slices.DeleteFunc(others(c.o.View()), func(n *model.NodeView) bool { return partner != nil && n.ID == partner.ID })
+	slices.SortFunc(nodes, func(a, b *model.NodeView) int { return cmp.Compare(a.ID.String(), b.ID.String()) })
+	ctx, cancel := context.WithTimeout(ctx, surveyTime)
+	defer cancel()
+	answers := peers.Each(nodes[:min(len(nodes), maxVoters)], func(n *model.NodeView) Message {
+		if !n.Catalog {
+			return Message{}
+		}
+		a, err := c.o.Exchange(ctx, n, Message{Sums: sums, WantsVotes: true})
+		if err != nil || a.Refusal != "" {
+			return Message{}
+		}
+		return a
+	})
+	answers = append(answers, heard, Message{Standing: Member, Votes: c.replacements(sums)})
+	votes := Votes{}
+	for at, e := range t.all() {
+		var cast []Entry
+		replaced := false
+		for _, a := range answers {
+			theirs := mine
+			if a.Sums[at.kind] != "" {
+				theirs = a.Entries
+			}
+			switch own := a.Votes.on(at, e); {
+			case len(own) > 0:
+				cast = append(cast, own[0])
+				replaced = true
+			case a.Standing != Outside && theirs[at.kind][at.name] == e:
+				cast = append(cast, Entry{Count: e.Count, Text: e.Text, Gone: e.Gone})
+			}
+		}
+		if replaced {
+			votes[at] = cast
+		}
+	}
+	return votes
+}
+
+// on returns the votes on e, without those on other entries of that name.
+func (v Votes) on(at key, e Entry) []Entry {
+	return slices.DeleteFunc(slices.Clone(v[at]), func(vote Entry) bool { return vote.Count != e.Count })
+}
+
+// tally returns the value that is in force: the one that most nodes have, and in a tie that of e. inFiles says that it has
+// replaced e, and that one of those nodes has it in its files.
+func (k *Kind) tally(e Entry, votes []Entry) (inForce Value, inFiles bool) {
+	count := func(v Value) (n int, inFiles bool) {
+		for _, vote := range votes {
+			if k.same(vote.Value(), v) {
+				n++
+				inFiles = inFiles || vote.Node != ""
+			}
+		}
+		return n, inFiles
+	}
+	inForce = e.Value()
+	most, _ := count(inForce)
+	byText := slices.SortedFunc(slices.Values(votes), func(a, b Entry) int { return cmp.Compare(a.Text, b.Text) })
+	for _, vote := range byText { // the result must not depend on who has asked
+		if n, filed := count(vote.Value()); n > most {
+			inForce, inFiles, most = vote.Value(), filed, n
+		}
+	}
+	return inForce, inFiles
+}
+
+// editedTo reports whether some node has replaced the entry by an edit to v. That edit may be on its way to all nodes.
+func (k *Kind) editedTo(v Value, votes []Entry) bool {
+	return slices.ContainsFunc(votes, func(vote Entry) bool { return vote.Node == voteEdited && k.same(vote.Value(), v) })
+}
+
+// Export returns the definitions that may go to another cluster, with the values that are in force.
+func (c *Catalog) Export(ctx context.Context) Table {
+	shared := Table{}
+	for at, e := range c.Table().all() {
+		k := c.Kind(at.kind)
+		if k == nil || k.Scope == nil || k.Released(e) || e.isReset() {
+			continue
+		}
+		if k.Scope(at.name)&(Shared|NotExported) == Shared && (e.ForAll() || c.o.Syncs()) {
+			shared.Put(at.kind, at.name, e)
+		}
+	}
+	votes := c.survey(ctx, shared, nil, Message{})
+	exported := Table{}
+	for at, e := range shared.all() {
+		if v, _ := c.Kind(at.kind).tally(e, votes[at]); !v.Gone {
+			exported.Put(at.kind, at.name, v.entry())
+		}
+	}
+	return exported
+}

@@ -1,0 +1,136 @@
+package e2e
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+func deployLines(t *testing.T, n *proc.Node, name string, lines ...string) {
+	t.Helper()
+	err := os.WriteFile(n.Path(name), []byte(strings.Join(lines, "\n")+"\n"), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// formWithFiles starts a shard whose nodes have a proxy port, and an empty skein.conf and users.acl.
+func formWithFiles(t *testing.T, replicas int, args ...string) *proc.Cluster {
+	return proc.FormPrepared(t, []int{replicas}, func(n *proc.Node) {
+		deployLines(t, n, "skein.conf")
+		deployLines(t, n, "users.acl")
+		n.Program.Args = append(n.Program.Args[:len(n.Program.Args):len(n.Program.Args)], n.Path("skein.conf"))
+	}, append(args, "--aclfile", "users.acl", "--proxy-port", proc.OwnProxyPort, "--cluster-config-file", "nodes.conf", "--cluster-secret", strings.Repeat("s", 32))...)
+}
+
+// sayAt is sayOn with a new connection.
+func sayAt(t *testing.T, addr string, dialogue ...string) {
+	t.Helper()
+	c := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, PoolSize: 1, MaxRetries: -1, DisableIdentity: true, ReadTimeout: proc.Patience})
+	defer c.Close()
+	sayOn(t, c, dialogue...)
+}
+
+// crashAndStart does not need the node's password.
+func crashAndStart(t *testing.T, n *proc.Node) {
+	t.Helper()
+	const ready = "Ready to accept connections"
+	n.Kill()
+	starts := strings.Count(n.Log(), ready)
+	n.Launch()
+	proc.Wait(t, proc.Patience, "the start", func() string {
+		if strings.Count(n.Log(), ready) == starts {
+			return n.Log()
+		}
+		return ""
+	})
+}
+
+func TestStoredSettingsAndTheFiles(t *testing.T) {
+	t.Parallel()
+	c := formWithFiles(t, 1, "--slowlog-max-len", "1", "--database-maxmemory-policy", "0 volatile-ttl")
+	a, b := c.Nodes[0], c.Nodes[1]
+	settings := func(pattern string, args ...string) {
+		t.Helper()
+		out, _ := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), append([]string{"cluster", "settings", "--yes", a.Addr()}, args...)...)
+		if !regexp.MustCompile(pattern).MatchString(out) || strings.Contains(out, "hush") || strings.Contains(out, "#") {
+			t.Fatalf("skein cluster settings %s: want %s and no secret, got\n%s", args, pattern, out)
+		}
+	}
+	settings("No setting or user differs")
+	for _, n := range c.Nodes {
+		deployLines(t, n, "users.acl", "user guest on")
+	}
+	sayAt(t, a.ProxyAddr(), "ACL LOAD", "OK", "ACL SETUSER app on >hush", "OK",
+		"CONFIG SET maxmemory-policy allkeys-lru slowlog-max-len 2 timeout 900 masterauth hush", "OK")
+	settings(`masterauth +all +cluster +20\S+ +\(secret\)(?s:.*)user:app +all +cluster`)
+
+	sayTo(t, b, "CONFIG SET timeout 800", "OK")
+	deployLines(t, b, "skein.conf", "maxmemory-policy noeviction", "masterauth own")
+	deployLines(t, b, "users.acl")
+	crashAndStart(t, b)
+	sayAt(t, b.Addr(), "CONFIG GET timeout", "800", "CONFIG GET maxmemory-policy", "noeviction", "ACL USERS", "[app default]")
+	if !strings.Contains(b.Log(), "A stored value overrides") || strings.Contains(b.Log(), "hush") || !strings.Contains(a.Log(), "keeps its own policy") {
+		t.Errorf("a warning is missing, or shows a secret:\n%s\n%s", a.Log(), b.Log())
+	}
+	c.WaitHealthy(proc.Patience)
+	settings("timeout +" + b.Addr() + " +node .* 800 +0")
+	settings("have no password", "--reset", "masterauth")
+	settings("Reset timeout on 2 nodes", "--reset", "timeout")
+	sayAt(t, b.Addr(), "CONFIG GET timeout", "timeout 0")
+
+	sayAt(t, a.ProxyAddr(), "ACL SAVE", "OK", "CONFIG REWRITE", "OK")
+	if text, _ := os.ReadFile(b.Path("skein.conf")); !strings.Contains(string(text), "slowlog-max-len 2") {
+		t.Errorf("the replica's file has\n%s", text)
+	}
+	b.Kill()
+	sayAt(t, a.ProxyAddr(), "ACL SAVE", "Not every node")
+	b.Start()
+	sayAt(t, b.Addr(), "ACL LOAD", "OK", "ACL USERS", "[app default]", "CONFIG GET slowlog-max-len", "2", "CONFIG GET timeout", "timeout 0")
+}
+
+func TestStoredPasswordUnderBothNames(t *testing.T) {
+	t.Parallel()
+	n := formWithFiles(t, 0).Nodes[0]
+	restartsWith := func(password, replaced string) {
+		t.Helper()
+		crashAndStart(t, n)
+		sayAt(t, n.Addr(), "AUTH default "+replaced, "WRONGPASS", "AUTH "+password, "OK")
+	}
+	sayAt(t, n.ProxyAddr(), "CONFIG SET requirepass p1", "OK")
+	sayAt(t, n.Addr(), "AUTH p1", "OK", "ACL SETUSER default resetpass >p2", "OK", "ACL LOAD", "OK")
+	restartsWith("p2", "p1")
+	deployLines(t, n, "skein.conf", "requirepass p3")
+	restartsWith("p3", "p2")
+	deployLines(t, n, "skein.conf") // a roll-back
+	restartsWith("p3", "p2")
+
+	sayAt(t, n.Addr(), "AUTH p3", "OK", "ACL SETUSER default resetpass >p4", "OK", "ACL SAVE", "OK")
+	restartsWith("p4", "p3")
+	sayAt(t, n.Addr(), "AUTH p4", "OK", "CLUSTER DEFINITIONS SET setting requirepass p5", "OK", "AUTH p5", "OK")
+	deployLines(t, n, "skein.conf", "requirepass p6") // beside the user's line, which is older
+	restartsWith("p6", "p4")
+	sayAt(t, n.Addr(), "AUTH p6", "OK", "CLUSTER DEFINITIONS RESET setting requirepass", "OK")
+	restartsWith("p4", "p6")
+}
+
+// Release 0.5.0 wrote the file. After three changes at its proxy port, it was restarted with timeout 700.
+func TestStoredSettingsOfFormat1(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("testdata/definitions-7ae947f0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := proc.NewNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-config-file", "nodes.conf", "--timeout", "700", "--maxmemory-policy", "noeviction")...)
+	deployLines(t, n, "nodes.conf.definitions", strings.TrimSpace(string(text)))
+	for range 2 {
+		n.Start()
+		sayAt(t, n.Addr(), "CONFIG GET timeout", "700", "CONFIG GET maxmemory-policy", "allkeys-lru", "ACL USERS", "[app default]")
+		n.Kill()
+	}
+}
