@@ -49,7 +49,8 @@ func TestLogOfAnEarlierSnapshotIsIgnored(t *testing.T) {
 }
 
 func FuzzDecodeFile(f *testing.F) {
-	f.Add(sampleFiles())
+	snapshot, log := sampleFiles()
+	f.Add(snapshot, log)
 	f.Fuzz(func(t *testing.T, snapshot, log string) {
 		rows, _ := decodeFile(snapshot, log)
 		for _, row := range rows.all() {
