@@ -67,7 +67,7 @@ func CheckDump(payload []byte) (body []byte, err error) {
 	if !checksumOK(payload) {
 		return nil, fmt.Errorf("%w: checksum", ErrDumpFooter)
 	}
-	if v := DumpVersion(payload); v > MaxVersion && v != ValkeyVersion {
+	if v := DumpVersion(payload); v > MaxVersion && (v < ValkeyVersion || v > MaxValkeyVersion) {
 		return nil, fmt.Errorf("%w %d", ErrDumpVersion, v)
 	}
 	return payload[:n], nil
@@ -105,7 +105,7 @@ func WithKnownVersion(payload []byte) []byte {
 	}
 	v, known := DumpVersion(payload), MaxVersion
 	if v >= valkeyFrom {
-		known = ValkeyVersion
+		known = MaxValkeyVersion
 	}
 	if v <= known || !checksumOK(payload) {
 		return payload
@@ -141,7 +141,9 @@ func OpenDump(r *Reader, payload []byte) (*Value, error) {
 		r.s.what, b = "value type", r.s.u8()
 	}
 	t := r.s.typeOf(b)
-	if r.s.err == nil && r.s.info(t).kind == KindNone {
+	if r.s.valkey && b == pathHashByte {
+		r.s.fail(ErrPathHash)
+	} else if r.s.err == nil && r.s.info(t).kind == KindNone {
 		r.s.corrupt("value type %d is not known", b)
 	}
 	if r.s.err != nil {

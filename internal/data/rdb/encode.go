@@ -140,7 +140,7 @@ func AppendHeader(dst []byte, version int) []byte {
 
 // IsFile reports whether p, the first bytes of a file, are the start of an RDB.
 func IsFile(p []byte) bool {
-	return bytes.HasPrefix(p, []byte(magicRedis)) || bytes.HasPrefix(p, []byte(magicValkey))
+	return bytes.HasPrefix(p, []byte(magicRedis)) || bytes.HasPrefix(p, []byte(magicValkey)) || bytes.HasPrefix(p, []byte(magicCompressed))
 }
 
 // AppendAux appends an AUX field: a named fact about the file.

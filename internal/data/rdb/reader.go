@@ -69,6 +69,18 @@ var (
 	ErrChecksum = errors.New("RDB CRC error")
 )
 
+// What Valkey 9.2 can write and Skein cannot read.
+const (
+	pathHashByte    = 23
+	magicCompressed = "VCS" // begins a file or a full sync that is compressed as a whole
+)
+
+var (
+	// ErrPathHash is an ErrType.
+	ErrPathHash   = fmt.Errorf("%w: path hashes of Valkey 9.2 (type %d) are not supported", ErrType, pathHashByte)
+	errCompressed = fmt.Errorf("%w: Valkey has compressed it as a whole (LZ4 framing). Set rdbcompression yes there, and save or sync again", ErrVersion)
+)
+
 // relaxedHint is the advice for data of a version that is newer than those known here.
 const relaxedHint = "the setting rdb-version-check relaxed accepts newer versions as long as they hold only known types"
 
@@ -223,6 +235,8 @@ func (r *Reader) record(op byte) {
 		r.nameRefusedKey()
 		if t == TypeModuleOld {
 			s.corrupt("value type %d, of a module in the form of a 4.0 release candidate, which no release reads", uint8(t))
+		} else if s.valkey && op == pathHashByte {
+			s.fail(ErrPathHash)
 		} else {
 			s.fail(strangeType(op))
 		}
@@ -319,6 +333,11 @@ func (r *Reader) header() {
 	if p == nil {
 		return
 	}
+	if bytes.HasPrefix(p, []byte(magicCompressed)) {
+		s.r -= len(p)
+		s.fail(errCompressed)
+		return
+	}
 	digits, redis := bytes.CutPrefix(p, []byte(magicRedis))
 	if !redis {
 		if digits, s.valkey = bytes.CutPrefix(p, []byte(magicValkey)); !s.valkey {
@@ -336,15 +355,15 @@ func (r *Reader) header() {
 	}
 	most := MaxVersion
 	if s.valkey {
-		most = ValkeyVersion
+		most = MaxValkeyVersion
 	}
 	s.allowTemplates(r.version)
 	s.redisTypes = r.version == ValkeyVersion
 	switch {
 	case r.version < 1 || s.valkey != (r.version >= valkeyFrom):
-		s.fail(fmt.Errorf("%w: %s, want REDIS0001 to REDIS%04d or VALKEY%03d", ErrVersion, p, MaxVersion, ValkeyVersion))
+		s.fail(fmt.Errorf("%w: %s, want REDIS0001 to REDIS%04d or VALKEY%03d to VALKEY%03d", ErrVersion, p, MaxVersion, ValkeyVersion, MaxValkeyVersion))
 	case r.version > most && !r.AnyVersion:
-		s.fail(fmt.Errorf("%w: %s, want REDIS0001 to REDIS%04d or VALKEY%03d; %s", ErrVersion, p, MaxVersion, ValkeyVersion, relaxedHint))
+		s.fail(fmt.Errorf("%w: %s, want REDIS0001 to REDIS%04d or VALKEY%03d to VALKEY%03d; %s", ErrVersion, p, MaxVersion, ValkeyVersion, MaxValkeyVersion, relaxedHint))
 	}
 }
 

@@ -35,6 +35,8 @@ const (
 	DefaultVersion = 10
 	CommonVersion  = 11 // up to here Redis and Valkey have the same format
 	ValkeyVersion  = 80 // Valkey 9; in a DUMP payload only the version tells the two formats apart
+	// MaxValkeyVersion is that of Valkey 9.2. It is only read, and adds nothing but the path hash.
+	MaxValkeyVersion = 81
 )
 
 // valkeyFrom is the lowest version of Valkey's own format.

@@ -33,8 +33,11 @@ func TestValkeyHeaders(t *testing.T) {
 	}{
 		{"Valkey 9", "VALKEY080", key(0, 1, 'v'), false, nil},
 		{"with a hash of its own", "VALKEY080", hash, false, nil},
-		{"a later Valkey", "VALKEY081", key(0, 1, 'v'), false, ErrVersion},
-		{"a later Valkey, which is allowed", "VALKEY081", key(0, 1, 'v'), true, nil},
+		{"Valkey 9.2", "VALKEY081", hash, false, nil},
+		{"with a path hash", "VALKEY081", key(23, 0), false, ErrPathHash},
+		{"compressed as a whole", "VCS\x01\x01\x00\x01\x04\x22", nil, true, errCompressed},
+		{"a later Valkey", "VALKEY082", key(0, 1, 'v'), false, ErrVersion},
+		{"a later Valkey, which is allowed", "VALKEY082", key(0, 1, 'v'), true, nil},
 		{"a number of Redis under Valkey's name", "VALKEY012", key(0, 1, 'v'), true, ErrVersion},
 		{"a number of Valkey under Redis's name", "REDIS0080", key(0, 1, 'v'), true, ErrVersion},
 		{"no number", "VALKEY08x", key(0, 1, 'v'), true, ErrCorrupt},
@@ -50,6 +53,14 @@ func TestValkeyHeaders(t *testing.T) {
 		s, err := Load(NewReader(bytes.NewReader(file)), st, &LoadOptions{Limits: store.DefaultLimits(), AnyVersion: tt.any})
 		if !errors.Is(err, tt.want) || err == nil && s.Keys != 1 {
 			t.Errorf("%s: %d keys, %v, want %v", tt.name, s.Keys, err, tt.want)
+		}
+	}
+}
+
+func TestPayloadsOfValkey92(t *testing.T) {
+	for first, want := range map[byte]error{0: nil, 23: ErrPathHash} {
+		if _, err := OpenDump(new(Reader), appendDumpFooter([]byte{first, 1, 'v'}, 0, 81)); !errors.Is(err, want) {
+			t.Errorf("type %d: got %v, want %v", first, err, want)
 		}
 	}
 }

@@ -130,6 +130,9 @@ func restore(c *command.Ctx) {
 	case errors.Is(err, rdb.ErrDumpVersion):
 		c.Error(c.Env.Say("ERR "+rdb.UnknownDumpVersion, errDumpFooter))
 		return
+	case errors.Is(err, rdb.ErrPathHash):
+		c.Error("ERR Bad data format: path hashes of Valkey 9.2 are not supported")
+		return
 	case errors.Is(err, rdb.ErrDumpFooter):
 		c.Error(errDumpFooter)
 		return
