@@ -94,6 +94,7 @@ func newRetryer(reached *atomic.Bool) aws.Retryer {
 	return retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts, o.RateLimiter = attempts, ratelimit.None
 		o.Retryables = append(o.Retryables,
+			retry.IsErrorRetryableFunc(cutShort),
 			retry.RetryableHTTPStatusCode{Codes: map[int]struct{}{http.StatusTooManyRequests: {}}},
 			retry.RetryableErrorCode{Codes: map[string]struct{}{"ConditionalRequestConflict": {}}})
 		o.Backoff = retry.BackoffDelayerFunc(func(attempt int, err error) (time.Duration, error) {
@@ -103,6 +104,15 @@ func newRetryer(reached *atomic.Bool) aws.Retryer {
 			return firstPause << min(attempt, 6), nil
 		})
 	})
+}
+
+// cutShort lets a request be repeated if its reply has broken off after the header.
+func cutShort(err error) aws.Ternary {
+	var reply interface{ HTTPStatusCode() int }
+	if errors.As(err, new(*smithy.DeserializationError)) && errors.As(err, &reply) && reply.HTTPStatusCode() == http.StatusOK {
+		return aws.TrueTernary
+	}
+	return aws.UnknownTernary
 }
 
 // stallConn fails when nothing is sent or received for stallTime. A limit on the whole request

@@ -239,3 +239,18 @@ func TestIncompleteListAndRefusedDeletionAreErrors(t *testing.T) {
 		t.Error("the file counts as deleted")
 	}
 }
+
+func TestListThatBreaksOffIsRepeated(t *testing.T) {
+	const whole = "<R><Contents><Key>prefix/a</Key></Contents><Contents><Key>prefix/b</Key></Contents></R>"
+	requests := 0
+	b := serve(t, func(w http.ResponseWriter, _ *http.Request, _ []byte) {
+		requests++
+		if requests == 1 {
+			w.Header().Set("Content-Length", "400")
+		}
+		io.WriteString(w, whole[:min(len(whole), 43*requests)])
+	})
+	if names, err := b.List(t.Context(), "", archive.Filter{}); err != nil || len(names) != 2 {
+		t.Errorf("got %q, %v after %d requests", names, err, requests)
+	}
+}
