@@ -147,8 +147,12 @@ func SaveEvent(text string) (failed, ok bool) {
 // one of these phrases into the message instead. Released tools look for them, so they must not change.
 const (
 	NotAtomic      = "Slots do not move atomically"
+	Flushed        = "Data was flushed"
 	UnawareReplica = "Target node has a replica that does not support atomic slot migration"
 )
+
+// WasFlushed reports whether the message of a failed atomic migration says that a client has emptied a database.
+func WasFlushed(message string) bool { return strings.Contains(message, Flushed) }
 
 // NeedsKeyByKey reports whether the message of a failed atomic migration says that the slots can only
 // be moved key by key.

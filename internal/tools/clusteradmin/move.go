@@ -88,6 +88,12 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 			part := transfer{m.from, m.to, m.slots[:min(len(m.slots), jobSlots)]}
 			m.slots = m.slots[len(part.slots):]
 			err := t.atOnce(part, b)
+			for try := 1; errors.As(err, new(flushedError)) && try < flushTries && t.ctx.Err() == nil; try++ {
+				t.out.Linef("Trying again, because %v.", err)
+				t.awaitImportEnd(m.to)
+				t.awaitTrim(m.to, b)
+				err = t.atOnce(part, b)
+			}
 			if errors.Is(err, errNotAtOnce) && tasks {
 				err = t.byTask(part, b)
 				tasks = !errors.Is(err, errNotAtOnce)
@@ -149,6 +155,22 @@ func reachable(m transfer) error {
 	return nil
 }
 
+// flushedError is that of a migration which a client has ended with FLUSHDB or FLUSHALL, in any database.
+type flushedError struct{ error }
+
+// flushTries is how often such a migration is begun.
+const flushTries = 10
+
+// awaitImportEnd waits until a target has dropped what a failed migration has brought.
+func (t *tool) awaitImportEnd(n *health.Node) {
+	for began := time.Now(); t.ctx.Err() == nil && time.Since(began) < patience; time.Sleep(pollDelay(began)) {
+		job, _ := t.lastJob(n.Addr) // the next migration reports a node that does not answer
+		if slices.Contains([]string{"", "success", "failed", "cancelled"}, job["state"]) {
+			return
+		}
+	}
+}
+
 // errNotAtOnce says that the nodes cannot use this kind of atomic migration.
 var errNotAtOnce = errors.New("no atomic moves")
 
@@ -180,10 +202,15 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 			if client.NeedsKeyByKey(job["message"]) {
 				return errNotAtOnce
 			}
+			ended := fmt.Errorf("the migration from %s to %s ended as %s: %s", m.from.Addr, m.to.Addr, job["state"], job["message"])
+			atTarget, _ := t.lastJob(m.to.Addr) // the source may have seen only that the connection closed
+			if client.WasFlushed(job["message"]) || atTarget["name"] == job["name"] && client.WasFlushed(atTarget["message"]) {
+				return flushedError{ended}
+			}
 			if err := t.checkLogin(m.from.Addr, m.to.Addr); err != nil {
 				return err
 			}
-			return fmt.Errorf("the migration from %s to %s ended as %s: %s", m.from.Addr, m.to.Addr, job["state"], job["message"])
+			return ended
 		}
 		select {
 		case <-t.ctx.Done():

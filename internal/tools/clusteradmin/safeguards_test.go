@@ -20,6 +20,7 @@ const (
 	lostShard = "2 16382 down; 4 of=2 down;"
 	badLogin  = " CONFIG GET master => [name secret]; 2 AUTH => -WRONGPASS no;"
 	atomic    = "3 GETSLOTMIGRATIONS => []; 2 GETSLOTMIGRATIONS => "
+	flushed   = "[[state failed message Data+was+flushed]]"
 	byTasks   = "2 COMMAND => [x]; 3 COMMAND => [x]; 4 COMMAND => [x]; 3 MIGRATION STATUS => "
 	// keyToMove gives node 2 a key in database 5, until that is migrated.
 	keyToMove = "2 INFO keyspace => db5:keys=1; after 2 SELECT 5; 2 GETKEYSINSLOT => [k]; after 2 MIGRATE; 2 GETKEYSINSLOT => [];"
@@ -180,6 +181,7 @@ func TestCommandsStopAtTheFirstRefusedChange(t *testing.T) {
 		{"add @9 auto", "5 of=1; after 1 MEET; 9", "1 MEET 127.0.0.1 9; 9 REPLICATE #3"},
 		{"remove @2", atomic + "[[state success]]", "2 MIGRATESLOTS SLOTSRANGE 16382 16382 NODE #3; 4 REPLICATE #1; 2 RESET HARD; " + forgets + "; 4 FORGET #2"},
 		{"move @2 @3", keyToMove, "3 CONFIG SET cluster-databases 6?; " + slotMoves + "2 MIGRATE 127.0.0.1 3  5 60000 REPLACE KEYS k; " + slotMoved},
+		{"move @2 @3", atomic + flushed + "; after 2 MIGRATESLOTS; after 2 MIGRATESLOTS; " + atomic + "[[state success]]", "2 MIGRATESLOTS SLOTSRANGE 16382 16382 NODE #3"},
 		{"move @2 @3", byTasks + "[[state completed]]", "3 MIGRATION IMPORT 16382 16382"},
 		{"move @2 @3", byTasks + "[[state completed]]; 4 COMMAND => []", slotMoves + slotMoved},
 		{"failover @2", "after 4 FAILOVER; 4 16382; 2 of=4", "4 FAILOVER"},
@@ -222,6 +224,7 @@ func TestUnfinishedChangeIsNoSuccess(t *testing.T) {
 	const joins = "after 1 MEET; 9;"
 	for _, tt := range []struct{ command, script, want, lastChange string }{
 		{"remove @2", atomic + "[[state failed]]", "ended as failed", "2 MIGRATESLOTS"},
+		{"remove @2", atomic + flushed, "Data was flushed", "2 MIGRATESLOTS"},
 		{"remove @2", atomic + "[[state cancelled]]", "ended as cancelled", "2 MIGRATESLOTS"},
 		{"remove @2", atomic + "[[state running]]", "interrupted", "2 CANCELSLOTMIGRATIONS"},
 		{"remove @2", atomic + "[]; after 2 MIGRATESLOTS; 2 GETSLOTMIGRATIONS => -ERR no", "ERR no", "2 MIGRATESLOTS"},

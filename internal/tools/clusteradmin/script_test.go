@@ -129,7 +129,7 @@ func encode(reply string) string {
 	case strings.HasPrefix(reply, "[["):
 		return "*1\r\n" + encode(reply[1:len(reply)-1])
 	case strings.HasPrefix(reply, "["):
-		return string(resp.AppendCommandStrings(nil, strings.Fields(reply[1:len(reply)-1])...))
+		return strings.ReplaceAll(string(resp.AppendCommandStrings(nil, strings.Fields(reply[1:len(reply)-1])...)), "+", " ")
 	}
 	return fmt.Sprintf("$%d\r\n%s\r\n", len(reply), reply)
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -310,7 +311,7 @@ const (
 	errRoleLost   = errNotOwner + ": this node is no longer a primary"
 	errNotOwner   = "Slots are no longer owned by myself"
 	errFailedOver = "A failover occurred during slot import"
-	errFlushed    = "Data was flushed"
+	errFlushed    = client.Flushed
 	errSilent     = "Timed out after too long with no interaction"
 	errUnpaused   = "Unpaused before migration completed"
 	errTooSlow    = "Connection lost to target node: it lags too far behind (client-output-buffer-limit)"
