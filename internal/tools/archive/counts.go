@@ -68,7 +68,9 @@ func (b *Backup) Keys() (keys []int64) {
 	counts, last := b.counts(), int64(0)
 	for _, r := range b.Ranges() {
 		for ; len(counts) > 0 && counts[0].time <= r.To; counts = counts[1:] {
-			last = counts[0].total
+			if !counts[0].moved || last == 0 {
+				last = counts[0].total
+			}
 		}
 		keys = append(keys, last)
 	}

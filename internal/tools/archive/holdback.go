@@ -51,24 +51,46 @@ func notHeld(slots Slots, t Time) error {
 // NearestAtRest returns the restorable times before and after t that are nearest to it, and at which
 // no slot was being moved. Either is zero if there is none.
 func (b *Backup) NearestAtRest(t Time) (before, after Time) {
-	ranges := b.Ranges()
-	for i, l := range b.Layouts {
-		if slices.ContainsFunc(l.Parts, func(p Part) bool { return p.At != 0 }) {
-			continue
-		}
-		end := b.To
-		if i+1 < len(b.Layouts) {
-			end = b.Layouts[i+1].From
-		}
-		for _, r := range ranges {
-			switch first, last := max(r.From, l.From+1), min(r.To, end); {
-			case first > last:
-			case last < t:
-				before = last
-			case first > t && after == 0:
-				after = first
+	for _, r := range b.Ranges() {
+		for _, p := range b.Periods(r) {
+			switch {
+			case p.StaleFrom != 0:
+			case p.To < t:
+				before = p.To
+			case p.From > t && after == 0:
+				after = p.From
 			}
 		}
 	}
 	return before, after
+}
+
+// Period is a part of a Range in which slots were being moved all the time, or never.
+type Period struct {
+	Range
+	// StaleFrom is the earliest time to which such slots are restored in place of the requested one. It is zero if there are none.
+	StaleFrom Time
+}
+
+// Periods divides one of the backup's Ranges.
+func (b *Backup) Periods(r Range) (periods []Period) {
+	for i, l := range b.Layouts {
+		p := Period{Range: Range{max(r.From, l.From+1), r.To}}
+		if i+1 < len(b.Layouts) {
+			p.To = min(p.To, b.Layouts[i+1].From)
+		}
+		for _, part := range l.Parts {
+			if part.At != 0 {
+				p.StaleFrom = min(cmp.Or(p.StaleFrom, part.At), part.At)
+			}
+		}
+		switch last := len(periods) - 1; {
+		case p.From > p.To:
+		case last >= 0 && (periods[last].StaleFrom == 0) == (p.StaleFrom == 0):
+			periods[last].To, periods[last].StaleFrom = p.To, min(periods[last].StaleFrom, p.StaleFrom)
+		default:
+			periods = append(periods, p)
+		}
+	}
+	return periods
 }

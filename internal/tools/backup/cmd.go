@@ -134,7 +134,13 @@ of keys at the end of each period. Only "skein backup verify" reads the data.`,
 				if i > 0 {
 					out.Linef("  gap: %s", b.Gaps[i-1].Reason)
 				}
-				out.Linef("  restorable from %s to %s", r.From, r.To)
+				for _, p := range b.Periods(r) {
+					if p.StaleFrom == 0 {
+						out.Linef("  restorable from %s to %s", p.From, p.To)
+					} else {
+						out.Linef("  slots were moving until %s; a restore gives them an earlier time, from %s on", p.To, p.StaleFrom)
+					}
+				}
 				out.Linef("    about %s", terminal.Plural(keys[i], "key"))
 			}
 			for _, text := range b.Caveats() {

@@ -136,6 +136,8 @@ type layouter struct {
 		state
 		until archive.Time
 	}
+	movedAt archive.Time // the end of the last span in which a slot was being moved
+	keys    *int64       // of the last span
 }
 
 // earliest returns the first time to which a later span may restore slots of a stream.
@@ -230,11 +232,17 @@ func (l *layouter) span() *span {
 			rest.owner != nil && (rest.owner.lost || rest.owner.retired && same || !rest.owner.ready(rest.until)), same && st == rest.state:
 			s.gap = "a shard needed a new snapshot, because its replication stream could not be continued"
 		default:
-			at = rest.until
+			at, l.movedAt = rest.until, s.to
 		}
 		add(slot, rest.owner, at, rest.other != nil)
 		add(slot, rest.other, at, false)
 	}
+	if s.gap != "" {
+		l.movedAt = 0
+	} else if l.movedAt != 0 && s.to.Sub(l.movedAt) < countEvery+pollWait {
+		s.keys = l.keys // shards are counted at different times, so the sum may miss moved keys or have them twice
+	}
+	l.keys = s.keys
 	for p, slots := range parts {
 		p.Slots = slots.String()
 		s.parts = append(s.parts, p)

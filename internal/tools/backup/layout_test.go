@@ -120,6 +120,37 @@ func TestSpansAroundAMove(t *testing.T) {
 	}
 }
 
+// The new owner's count is fresh at once, and the old owner's only a second later.
+func TestMovedKeysAreCountedOnce(t *testing.T) {
+	a, b, l := answerOf("a", 1), answerOf("b", 2), new(layouter)
+	for i, n := range []*answer{a, b} {
+		n.stream, n.keys = &stream{shard: i + 1, snapshots: []archive.Snapshot{{}}, lastMark: &mark{}}, new(int64)
+	}
+	c, owner := committer{b: new(archive.Backup)}, a
+	*a.keys = 100
+	for poll := 1; poll < 50; poll++ {
+		switch poll {
+		case 10:
+			owner, *b.keys = b, 101
+		case 20:
+			*a.keys = 0
+		}
+		if s := l.add(archive.Time(0).Add(time.Duration(poll)*pollEvery), []*answer{a, b}, []*answer{owner}); s != nil {
+			c.extend(s)
+			if *c.b.LiveKeys > 101 {
+				t.Fatalf("poll %d counts %d keys", poll, *c.b.LiveKeys)
+			}
+		}
+	}
+	periods := c.b.Periods(c.b.Ranges()[0])
+	if *c.b.LiveKeys != 101 || len(periods) != 3 {
+		t.Fatalf("%d keys at the end, and the periods %v", *c.b.LiveKeys, periods)
+	}
+	if periods[0].StaleFrom != 0 || periods[1].StaleFrom != periods[0].To || periods[2].StaleFrom != 0 {
+		t.Errorf("the periods are %v", periods)
+	}
+}
+
 // answering returns a login to a server in memory that gives one reply to every request.
 func answering(reply string) client.Login {
 	return client.Login{Dial: func(context.Context, string) (net.Conn, error) {

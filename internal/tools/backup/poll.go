@@ -20,10 +20,11 @@ import (
 type replyError = resp.ReplyError
 
 const (
-	pollEvery = 100 * time.Millisecond
-	pollWait  = time.Second     // for the answers of one poll
-	askTime   = 5 * time.Second // until a connection is given up
-	maxSpans  = 10000           // polls that wait for a commit
+	pollEvery  = 100 * time.Millisecond
+	countEvery = time.Second     // for the keys of a shard
+	pollWait   = time.Second     // for the answers of one poll
+	askTime    = 5 * time.Second // until a connection is given up
+	maxSpans   = 10000           // polls that wait for a commit
 )
 
 // answer is what one node says in a poll.
@@ -252,7 +253,7 @@ func (p *poller) queryData(a *answer, c *contact) (err error) {
 			return fmt.Errorf("%s: CONFIG GET: %w", a.addr, err)
 		}
 	}
-	if p.r.Follow && time.Since(c.counted) >= time.Second {
+	if p.r.Follow && time.Since(c.counted) >= countEvery {
 		v, err := c.conn.Ask(askTime, "INFO", "keyspace")
 		if err == nil {
 			c.keys, c.counted = new(client.KeyspaceTotal(client.Fields(v.Text()), "keys")), time.Now()
