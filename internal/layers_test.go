@@ -164,10 +164,10 @@ const layers = `
 	archive: hashslot resp
 	s3store: archive
 	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
-	transfer: libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
+	transfer: balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
 	importer: libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
-	restorer: transfer hashslot resp rdb types types/* archive dataset client cmdline terminal
+	restorer: transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp rdb archive dataset client cmdline terminal
 	cli: replclient prompt config hashslot resp client clusteradmin cmdline terminal
 

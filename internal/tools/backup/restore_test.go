@@ -121,13 +121,9 @@ func TestCompleteAFailedRestore(t *testing.T) {
 	target, dir := skeintest.Server(t), writeAOF(t, t.TempDir(), oldRDB, "#TS:1700000005;SADD b 1")
 	// fail lets a restore fail after its checks, and returns the flags that it advises.
 	fail := func(args ...string) []string {
-		cmd, end := restorer.Command(nil), func() {}
-		cmd.SetIn(readerFunc(func(p []byte) (int, error) {
-			end = target.Fail("restore", "ERR no", -1)
-			return copy(p, "y\n"), io.EOF
-		}))
-		_, err := run(t.Context(), cmd, append(args, dir, target.Addr())...)
-		end()
+		do(t, target, "ACL SETUSER default resetkeys ~??*")
+		_, err := run(t.Context(), restorer.Command(nil), append(args, "--yes", dir, target.Addr())...)
+		do(t, target, "ACL SETUSER default allkeys")
 		_, flags, ok := strings.Cut(fmt.Sprint(err), "again with ")
 		if !ok {
 			t.Fatalf("%v: %v", args, err)

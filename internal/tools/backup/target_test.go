@@ -46,7 +46,7 @@ func backupOf(t *testing.T, commands ...string) string {
 	return dir
 }
 
-func TestRestoreFailsIfTheTargetMayHaveLostKeys(t *testing.T) {
+func TestRestoreNoticesThatTheTargetMayHaveLostKeys(t *testing.T) {
 	t.Parallel()
 	dir := backupOf(t, "SET restored 1")
 	for name, tt := range map[string]struct {
@@ -83,9 +83,16 @@ func TestRestoreFailsIfTheTargetMayHaveLostKeys(t *testing.T) {
 				}
 				return client.Dial(ctx, addr)
 			}}
-			err := restorer.Run(t.Context(), restorer.Options{Yes: true}, []string{dir}, login, target.Addr(), nil, io.Discard)
-			wantText(t, err, tt.want)
-			wantText(t, err, "The restore is incomplete")
+			var out strings.Builder
+			err := restorer.Run(t.Context(), restorer.Options{Yes: true}, []string{dir}, login, target.Addr(), nil, &out)
+			if name == "eviction" {
+				wantText(t, err, tt.want)
+				wantText(t, err, "The restore is incomplete")
+				return
+			}
+			wantText(t, &out, "Starting over: "+target.Addr()+" "+tt.want)
+			wantText(t, fmt.Sprint(err), "<nil>")
+			eventually(t, "only the restored key", func() bool { return slices.Equal(target.Keys(), []string{"restored"}) })
 		})
 	}
 }

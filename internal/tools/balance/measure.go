@@ -1,5 +1,5 @@
 // Package balance estimates the keys, memory or load of each slot (measure.go, usage.go), plans the moves
-// that even them out (plan.go), and finds targets without room (room.go).
+// that even them out (plan.go), and finds targets without room (intake.go, room.go).
 // It only reads: the dashboard shows a plan, and
 // "skein cluster rebalance" carries one out.
 package balance
@@ -241,12 +241,15 @@ func (p *probe) sample(u *usage, slots []int, counts []resp.Reply, keys int64) e
 	return nil
 }
 
+// ErrRefused says that a node does not let its keys be measured.
+var ErrRefused = errors.New("was refused")
+
 // ask runs commands, and fails if one is refused. A key that has just moved away counts as missing.
 func (p *probe) ask(commands [][]string) ([]resp.Reply, error) {
 	replies, err := p.conn.Pipeline(replyTime, commands)
 	for i, v := range replies {
 		if err := v.Err(); err != nil && !client.HasCode(err, "MOVED", "ASK") { // the whole error may quote a key
-			return nil, fmt.Errorf("%s was refused with %s", strings.Join(commands[i][:min(2, len(commands[i])-1)], " "), client.Code(err))
+			return nil, fmt.Errorf("%s %w with %s", strings.Join(commands[i][:min(2, len(commands[i])-1)], " "), ErrRefused, client.Code(err))
 		}
 	}
 	return replies, err

@@ -5,11 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 
-	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/tools/health"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
@@ -23,12 +20,8 @@ type Shortage struct {
 }
 
 func (s Shortage) String() string {
-	limit := "maxmemory"
-	if s.Node.MemoryLimit() != s.Node.MaxMemory {
-		limit = "container's memory limit for data"
-	}
 	return fmt.Sprintf("%s uses %s and would receive about %s, which exceeds its %s of %s",
-		s.Node.Addr, terminal.Size(s.Node.CountedMemory()), terminal.Size(s.Added), limit, terminal.Size(s.Node.MemoryLimit()))
+		s.Node.Addr, terminal.Size(s.Node.CountedMemory()), terminal.Size(s.Added), LimitName(s.Node), terminal.Size(s.Node.MemoryLimit()))
 }
 
 // overfilled returns the targets that have no room for moves of the given sizes.
@@ -38,8 +31,10 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all [
 		added[m.To] += int64(size(m))
 	}
 	for _, n := range p.Nodes {
-		if excess := n.CountedMemory() + added[n.ID] - n.MemoryLimit(); added[n.ID] > 0 && n.MemoryLimit() > 0 && excess > 0 {
-			all = append(all, Shortage{Node: n, Added: added[n.ID], Excess: excess})
+		in := NewIntake(n)
+		in.Added = added[n.ID]
+		if in.Added > 0 && in.Limit > 0 && in.Excess() > 0 {
+			all = append(all, in.Shortage())
 		}
 	}
 	return all
@@ -124,31 +119,17 @@ func (s *survey) add(ctx context.Context, ids []string) error {
 // findEvictable adds up what a target may evict of its own keys and of those that it receives. Keys cannot be
 // evicted until their slot has arrived, so an unsharded database must fit as a whole.
 func (s *survey) findEvictable(short *Shortage, moves []Move) {
-	n, pins, byDB := short.Node, s.p.Pins(), map[int]float64{}
-	for db, u := range s.probes[n.ID].usage {
-		byDB[db] = u.evictable(n.Policy(db)).total()
+	in, pins := NewIntake(short.Node), s.p.Pins()
+	in.Added = short.Added
+	for db, u := range s.probes[in.Node.ID].usage {
+		in.addKeys(db, u.all.total(), u.expiring.total())
 	}
 	for _, m := range moves {
 		for db, u := range s.probes[m.From].usage {
-			if _, pinned := pins[db]; m.To == n.ID && !pinned {
-				byDB[db] += u.evictable(n.Policy(db)).sum(m.Slots)
+			if _, pinned := pins[db]; m.To == in.Node.ID && !pinned {
+				in.addKeys(db, u.all.sum(m.Slots), u.expiring.sum(m.Slots))
 			}
 		}
 	}
-	for _, db := range slices.Sorted(maps.Keys(byDB)) {
-		if byDB[db] > 0 {
-			short.Evictable += int64(byDB[db])
-			short.Databases = append(short.Databases, db)
-		}
-	}
-}
-
-func (u *usage) evictable(policy config.EvictionPolicy) *Weights {
-	switch {
-	case policy == config.NoEviction:
-		return new(Weights)
-	case policy.Volatile():
-		return &u.expiring
-	}
-	return &u.all
+	*short = in.Shortage()
 }

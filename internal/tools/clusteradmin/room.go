@@ -2,7 +2,6 @@ package clusteradmin
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/balance"
@@ -31,14 +30,12 @@ func (t *tool) checkRoom(p *health.Picture, plan []transfer) error {
 		if s.Excess > s.Evictable {
 			return fmt.Errorf("%s, and it cannot evict enough keys. Raise the limit, or add a shard", s)
 		}
-		var victims []string
 		for _, db := range s.Databases {
 			if _, pinned := p.Pins()[db]; pinned && t.spareDatabases {
 				return fmt.Errorf("%s, so it would evict keys of the unsharded database %d. Raise the limit, choose another shard, or protect that database with skein cluster unshard --maxmemory-policy noeviction", s, db)
 			}
-			victims = append(victims, fmt.Sprintf("database %d (%s)", db, s.Node.Policy(db)))
 		}
-		fmt.Fprintf(t.out, "Warning: %s. It will evict about %s of keys from %s.\n", s, terminal.Size(s.Excess), strings.Join(victims, ", "))
+		fmt.Fprintf(t.out, "Warning: %s. It will evict about %s of keys from %s.\n", s, terminal.Size(s.Excess), balance.NameDatabases(s.Databases, s.Node.Policy))
 	}
 	return nil
 }

@@ -26,6 +26,8 @@ type Cluster struct {
 	Live bool
 	// Do sends a command to a node. An error reply is an error, which names the node.
 	Do func(addr string, args ...string) (resp.Reply, error)
+	// Hold, if set, takes the place of Do for the command that finds the database empty and keeps it so.
+	Hold func(addr string, args ...string) (resp.Reply, error)
 }
 
 // ErrUnsupported says that a node has no unsharded databases.
@@ -81,12 +83,15 @@ func (c Cluster) Set(ctx context.Context, db, slot int) error {
 
 // hold runs HOLD or PREPARE on all nodes or on none, and returns the version for its next rule.
 func (c Cluster) hold(ctx context.Context, form, db string) (version int64, err error) {
-	began := time.Now()
+	began, hold := time.Now(), c.Hold
+	if hold == nil {
+		hold = c.Do
+	}
 	for i, addr := range c.Nodes {
-		v, err := c.Do(addr, "CLUSTER", "UNSHARD", form, db)
+		v, err := hold(addr, "CLUSTER", "UNSHARD", form, db)
 		for try := 0; try < 10 && client.Refused(err); try++ { // a replica may not have got FLUSHDB yet
 			time.Sleep(100 * time.Millisecond)
-			v, err = c.Do(addr, "CLUSTER", "UNSHARD", form, db)
+			v, err = hold(addr, "CLUSTER", "UNSHARD", form, db)
 		}
 		if err == nil && time.Since(began) > stepTime {
 			err = errors.New("the nodes answer too slowly")

@@ -8,6 +8,16 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 )
 
+// NodeOf returns a running node of which only the memory and the keys are known, from its reply to INFO.
+func NodeOf(addr string, info map[string]string) *Node {
+	return &Node{Addr: addr, Up: true, Memory: number(info["used_memory"]), MaxMemory: number(info["maxmemory"]), info: info}
+}
+
+// Keyspace returns the numbers of keys, and of those with a TTL, by database.
+func (n *Node) Keyspace() (keys, expiring map[int]int64) {
+	return client.Keyspace(n.info, "keys"), client.Keyspace(n.info, "expires")
+}
+
 // OwnPolicies returns the node's database-maxmemory-policy.
 func (n *Node) OwnPolicies() config.DatabasePolicies { return ownPolicies(n.info) }
 

@@ -111,11 +111,13 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 			err = r.preflight(ctx)
 		}
 		if err == nil && !admitted {
-			if err := r.admit(ctx, again); err != nil {
+			err = r.admit(ctx, again)
+			if err == nil {
+				admitted = true
+				t.listenForEnter()
+			} else if !slotHasMoved(err) {
 				return err
 			}
-			admitted = true
-			t.listenForEnter()
 		}
 		if err == nil {
 			err = r.run(ctx, again)
@@ -124,7 +126,7 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 			r.sitOutHold(ctx)
 			return nil
 		}
-		if ctx.Err() != nil || n == maxRounds || errors.As(err, new(final)) || client.Refused(err) {
+		if ctx.Err() != nil || n == maxRounds || errors.As(err, new(final)) || client.Refused(err) && !slotHasMoved(err) {
 			return err
 		}
 		t.say("%v. Starting over: all keys are copied again.", err)
@@ -136,6 +138,9 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 	}
 }
 
+// slotHasMoved reports whether a node has refused a key because its slot is elsewhere now, or on its way.
+func slotHasMoved(err error) bool { return client.HasCode(err, "MOVED", "ASK", "TRYAGAIN") }
+
 // admit makes the last checks, and then the first changes to the target.
 func (r *round) admit(ctx context.Context, again bool) error {
 	plan, err := r.plan(ctx)
@@ -143,6 +148,9 @@ func (r *round) admit(ctx context.Context, again bool) error {
 		err = errors.Join(r.to.empty(ctx), err)
 	} else if err == nil {
 		err = r.confirmLoss(ctx)
+	}
+	if err == nil {
+		err = plan.SetPolicies(r.t.out)
 	}
 	if err != nil {
 		return err

@@ -25,12 +25,13 @@ func (r *round) plan(ctx context.Context) (*transfer.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	from.Policies = transfer.PoliciesOf(from.Definitions)
 	scale, err := to.Scale()
 	if scale != nil {
 		defer scale.Close()
 	}
 	for i := 0; i < len(r.from.shards) && err == nil; i++ {
-		err = r.weigh(ctx, r.from.shards[i], to, scale, &from)
+		err = r.weigh(ctx, r.from.shards[i], scale, &from)
 	}
 	if err != nil {
 		return nil, err
@@ -50,7 +51,8 @@ func (r *round) plan(ctx context.Context) (*transfer.Plan, error) {
 // compareWith makes a plan. A conflict is an error, because the origin's clients would find something else at the target.
 func (r *round) compareWith(to *transfer.Target, from transfer.Contents) (*transfer.Plan, error) {
 	// With one database, the target's libraries may be those of other applications.
-	o := transfer.Options{MayShard: true, NoEviction: r.from.isTarget, Replaces: func(name string) bool { return !r.to.oneDB || r.t.libraries[name] }}
+	o := transfer.Options{MayShard: true, Replaces: func(name string) bool { return !r.to.oneDB || r.t.libraries[name] }}
+	o.Keeps = func(db int) bool { return r.from.isTarget && db == r.from.db }
 	if r.t.users {
 		o.Users = transfer.AddUsers
 	}
@@ -58,7 +60,7 @@ func (r *round) compareWith(to *transfer.Target, from transfer.Contents) (*trans
 	if len(plan.Conflicts) > 0 {
 		err = errors.Join(err, errors.New(strings.Join(plan.Conflicts, "\n")+"\nRename or delete them on one side, or leave the origin's out with --no-indexes or --no-functions"))
 	}
-	if err != nil && !errors.As(err, new(net.Error)) && !errors.Is(err, io.EOF) {
+	if err != nil && !errors.As(err, new(net.Error)) && !errors.Is(err, io.EOF) && !slotHasMoved(err) {
 		err = final{err}
 	}
 	return plan, err
@@ -108,7 +110,7 @@ func (r *round) readDefinitions(ctx context.Context, s *shard, from *transfer.Co
 const sampleKeys, sampleBytes = 500, 8 << 20
 
 // weigh adds the databases of a shard, with the memory that they will take.
-func (r *round) weigh(ctx context.Context, s *shard, to *transfer.Target, scale *dataset.Scale, from *transfer.Contents) error {
+func (r *round) weigh(ctx context.Context, s *shard, scale *dataset.Scale, from *transfer.Contents) error {
 	l, err := r.from.open(ctx, s.addr)
 	if err != nil {
 		return err
@@ -124,11 +126,14 @@ func (r *round) weigh(ctx context.Context, s *shard, to *transfer.Target, scale 
 			continue
 		}
 		d := from.Database(db + r.to.db)
+		if policy, ok := transfer.Protections(info)[db+r.from.db]; ok {
+			from.Policies[db+r.to.db] = policy
+		}
 		if d.Keys += n; len(from.Indexes.In(db+r.to.db)) > 0 && int64(len(from.Indexes)) == client.Number(info, "search_number_of_indexes") {
 			d.CountIndexes(n, dataset.MemoryOf(info).Indexes, from.Indexes.Swap(r.to.db, r.from.db), counts)
 		}
 		if scale != nil || len(r.from.pins) > 0 {
-			if err := sample(l, db, n, to, scale, d); err != nil {
+			if err := sample(l, db, n, scale, d); err != nil {
 				return err
 			}
 		}
@@ -138,20 +143,22 @@ func (r *round) weigh(ctx context.Context, s *shard, to *transfer.Target, scale 
 
 // sample measures some of the n keys of a database, and estimates the others. It errs on the low side, so that
 // a few large keys do not make an import seem impossible.
-func sample(l *link, db int, n int64, to *transfer.Target, scale *dataset.Scale, d *transfer.Database) error {
+func sample(l *link, db int, n int64, scale *dataset.Scale, d *transfer.Database) error {
 	var sizes []int64
 	read := 0
 	err := scan(l, db, func(names []string) error {
 		for _, name := range names {
 			v, err := l.in(db)("DUMP", name)
-			if err != nil {
+			if slotHasMoved(err) {
+				return fmt.Errorf("%s: DUMP: %w", l.RemoteAddr(), err)
+			} else if err != nil {
 				return fmt.Errorf("%s: DUMP: %v", l.RemoteAddr(), err)
 			}
 			size := int64(len(name) + len(v.Str))
 			if scale != nil {
 				_, size, _ = scale.Measure([]byte(name), v.Str, 0) // 0 if the key has gone
 			}
-			d.Bytes[to.Owners[hashslot.Slot([]byte(name))]] += size
+			d.Bytes[int(hashslot.Slot([]byte(name)))] += size
 			if sizes, read = append(sizes, size), read+len(v.Str); len(sizes) == sampleKeys || read > sampleBytes {
 				return errEnough
 			}
@@ -167,8 +174,8 @@ func sample(l *link, db int, n int64, to *transfer.Target, scale *dataset.Scale,
 		sum += float64(size)
 	}
 	perSlot := sum / float64(len(sizes)) * float64(max(n-int64(len(sizes)), 0)) / hashslot.Count
-	for _, owner := range to.Owners {
-		d.Bytes[owner] += int64(perSlot)
+	for slot := range hashslot.Count {
+		d.Bytes[slot] += int64(perSlot)
 	}
 	return nil
 }

@@ -42,6 +42,18 @@ func TestAllConflictsAreShownBeforeTheFirstWrite(t *testing.T) {
 	wantText(t, do(t, target, "FCALL f1 0; SELECT 1; DBSIZE"), "0")
 }
 
+func TestImportStartsOverIfASlotMovesWhileItPlans(t *testing.T) {
+	t.Parallel()
+	origin, target := servers(t)
+	do(t, origin, "SET a 1")
+	do(t, target, "CONFIG SET maxmemory 100mb") // so that the plan measures keys
+	origin.Fail("dump", "MOVED 15495 "+origin.Addr(), 1)
+	if out, err := importWith(nil, origin.Addr(), target.Addr()); err != nil {
+		t.Fatal(out, err)
+	}
+	wantText(t, do(t, target, "GET a"), "1")
+}
+
 func TestImportBetweenProxyPortsKeepsRulesAndPauses(t *testing.T) {
 	t.Parallel()
 	origin, target := skeintest.Cluster(t, 1, 1), skeintest.Cluster(t, 2, 0).Nodes()[0]

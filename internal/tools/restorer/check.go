@@ -30,6 +30,7 @@ type needs struct {
 
 	transfer.Contents
 	scale    *dataset.Scale // nil: sizes in RDB form will do
+	names    *nameSet       // nil if no key of the target is overwritten
 	payload  []byte
 	partKeys map[partDB]int64
 
@@ -83,7 +84,13 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		_, measured, _ := n.scale.Measure(k.Name, n.payload, k.ExpireAtMs) // the target judges a value that cannot be built
 		memory = cmp.Or(measured, memory)
 	}
-	d.Bytes[r.target.Owners[slot]] += memory
+	d.Bytes[int(slot)] += memory
+	if k.ExpireAtMs != 0 {
+		d.ExpiringBytes += memory
+	}
+	if n.names != nil {
+		n.names.add(k.DB, k.Name)
+	}
 	d.Keys, d.Unsharded, n.expiring = d.Keys+1, d.Unsharded || k.Unsharded, n.expiring || k.ExpireAtMs != 0
 	if p.IndexBytes > 0 {
 		n.partKeys[partDB{p, k.DB}]++

@@ -4,7 +4,7 @@
 // It first reads and checks the whole source (package dataset), then shows its plan (package transfer), and
 // only then changes the target. Every key is sent with its final value, so a restore can be repeated.
 //
-// Read cmd.go, check.go, target.go, writer.go. A few parts of the source are written at the same time, each
+// Read cmd.go, check.go, steps.go, target.go, writer.go. A few parts of the source are written at the same time, each
 // over connections of its own.
 package restorer
 
@@ -18,7 +18,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,12 +45,13 @@ type Options struct {
 // restore is one run of "skein restore".
 type restore struct {
 	Options
-	out                       *terminal.Progress
-	target                    *target
-	needs                     needs
-	plan                      *transfer.Plan
-	warnings                  []string
-	written, expired, present atomic.Int64
+	out      *terminal.Progress
+	target   *target
+	needs    needs
+	plan     *transfer.Plan
+	warnings []string
+	inUse    bool // the target had keys of its own, which stay
+	tally    tally
 }
 
 // Command returns "skein restore".
@@ -126,6 +126,7 @@ With --database, all of that applies to one database, and the others are left al
 // Run restores the sources into the server or the cluster at addr. It reads the confirmation from in.
 func Run(ctx context.Context, o Options, sources []string, login client.Login, addr string, in io.Reader, out io.Writer) (err error) {
 	r := &restore{Options: o, out: terminal.NewProgress(out)}
+	r.tally.deleted, r.tally.evicted = map[int]int64{}, map[int]int64{}
 	defer r.out.Done()
 	if len(o.Fallbacks) > 0 {
 		if _, err := login.Nodes(ctx, addr); err != nil && !client.Refused(err) {
@@ -153,6 +154,7 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 		}
 	}
 	needsEmpty := !r.Merge && !r.Replace && !r.Add
+	r.inUse = (r.Add || r.Merge) && t.keys > 0
 	old := t.unfinished()
 	resumed := old.request == m.request && (old.to == m.to || m.time != 0 && old.time == m.time)
 	if resumed && (r.To != "" || needsEmpty) {
@@ -188,24 +190,23 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 	if !r.Yes && !r.confirm(ctx, in) {
 		return errors.New("nothing was changed; add --yes to restore without being asked")
 	}
-	if r.Replace {
-		err = t.clear(r.Match)
+	if !r.Yes {
+		if err := r.renewPlan(old.loans); err != nil {
+			return stopped(err, unchanged)
+		}
 	}
-	if err == nil {
-		t.Pins, err = r.plan.Pins, r.plan.Prepare()
+	if err := r.plan.SetPolicies(r.out); err != nil {
+		return stopped(err, "The keys of the target were not changed")
 	}
-	if m.loans = r.plan.Loans(); err == nil {
-		err = t.mark(ctx, m)
-	}
-	if err == nil {
-		err = r.write(ctx, src)
-	}
+	err = r.carryOut(ctx, src, &m)
 	if err == nil {
 		err = r.finish(ctx, users)
 	}
+	r.out.Done()
+	r.tally.printDatabases(r.out)
 	if err != nil {
 		var flags []string
-		if needsEmpty && ctx.Err() == nil && t.unfinished() != m { // the target may have evicted or lost it
+		if needsEmpty && ctx.Err() == nil && r.target.unfinished() != m { // the target may have evicted or lost it
 			flags = append(flags, "--merge")
 		}
 		if m.time != 0 {
@@ -217,10 +218,9 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 		}
 		return stopped(err, advice)
 	}
-	r.out.Done()
-	r.out.Linef("Restored %s. %d more had expired.", terminal.Plural(r.written.Load()-r.present.Load(), "key"), r.expired.Load())
+	r.out.Linef("Restored %s. %d more had expired.", terminal.Plural(sum(r.tally.sent)-sum(r.tally.kept), "key"), r.tally.expired.Load())
 	if r.Add {
-		r.out.Linef("Kept %s that the target already had.", terminal.Plural(r.present.Load(), "key"))
+		r.out.Linef("Kept %s that the target already had.", terminal.Plural(sum(r.tally.kept), "key"))
 	}
 	return nil
 }
@@ -246,6 +246,9 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source, loans string
 		return nil, err
 	} else if n.scale != nil {
 		defer n.scale.Close()
+	}
+	if !r.Replace && r.target.keys > 0 {
+		n.names = newNameSet()
 	}
 	now, dialect := archive.TimeOf(time.Now()), archive.DialectOf(r.target.Primaries[0].Info)
 	settings := r.targetSettings(ctx, src)
@@ -277,21 +280,14 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source, loans string
 	if r.OneDatabase {
 		n.Database(r.Into).Keys++ // the marker
 	}
-	whole := r.Match == "" && !r.OneDatabase
-	if n.Indexes, n.Cluster = n.Indexes.Visible(), src.Topology != nil; n.Cluster && whole {
-		text, err := src.Topology(ctx)
-		if n.Definitions = transfer.ParseDefinitions(string(text)); archive.IsLost(err) {
-			r.warn("any shared users and settings are not restored: " + err.Error())
-		} else if err != nil {
-			return nil, err
-		}
+	n.Indexes, n.Cluster = n.Indexes.Visible(), src.Topology != nil
+	if err := r.readDefinitions(ctx, src); err != nil {
+		return nil, err
 	}
-	o := transfer.Options{Flush: r.Replace && r.Match == "", FlushAll: r.Replace && whole, InUse: (r.Add || r.Merge) && r.target.keys > 0,
-		NoEviction: r.Add, LendRoom: true, Loans: loans, Replaces: func(string) bool { return whole && !r.Add }}
-	if r.Users {
-		o.Users = transfer.OverwriteUsers
+	err = r.makePlan(loans)
+	if r.plan == nil {
+		return nil, err
 	}
-	r.plan, err = r.target.Plan(n.Contents, o)
 	return users, errors.Join(err, r.check())
 }
 
@@ -378,47 +374,6 @@ func (r *restore) confirm(ctx context.Context, in io.Reader) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-func (r *restore) write(ctx context.Context, src *dataset.Source) error {
-	// Only loading a function shows whether the target accepts it, and indexes are to be complete when the restore ends.
-	if err := r.plan.Define(); err != nil {
-		return err
-	}
-	defer r.plan.LendRoom(r.out)()
-	began := time.Now()
-	for _, overrides := range []bool{r.Add, !r.Add} { // with --add, the first value of a key stays
-		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })
-		err := parallel(ctx, parts, func(ctx context.Context, p *dataset.Part) error {
-			w := r.target.writer(ctx)
-			if r.Add {
-				w.present = &r.present
-			}
-			if r.ShiftTTL {
-				w.shiftMs = archive.TimeOf(began).Sub(p.Time).Milliseconds()
-			}
-			err := p.Each(ctx, r.selecting(func(k *dataset.Key) error {
-				if k.ExpireAtMs != 0 && k.ExpireAtMs <= began.UnixMilli()-w.shiftMs {
-					r.expired.Add(1)
-					return nil
-				} else if string(k.Name) == markerKey {
-					return nil
-				}
-				if n := r.written.Add(1); n%1024 == 0 {
-					r.out.Count(int(n+r.expired.Load()), int(r.needs.keys), "keys", began)
-				}
-				return w.put(k)
-			}))
-			if err != nil { // the writer may have lost a connection, or be in the middle of a batch
-				return err
-			}
-			return w.finish()
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // maxParallel bounds the memory of a restore, whatever the number of shards.

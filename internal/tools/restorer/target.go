@@ -6,14 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/dataset"
-	"github.com/skeindb/skein/internal/tools/terminal"
 	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
@@ -33,14 +32,45 @@ type target struct {
 }
 
 func (r *restore) openTarget(ctx context.Context, login client.Login, addr string) (*target, error) {
-	t := &target{ctx: ctx, seed: addr, db: r.Into, oneDB: r.OneDatabase, hasPXAT: true}
 	nodes, err := login.Nodes(ctx, addr)
 	if errors.Is(err, client.ErrProxyPort) {
 		r.warn(fmt.Sprintf("%v. %s", err, transfer.ThroughProxy))
 	} else if err != nil {
 		return nil, err
 	}
-	if t.Target, err = transfer.OpenTarget(ctx, login, addr, nodes); err != nil {
+	return target{ctx: ctx, seed: addr, db: r.Into, oneDB: r.OneDatabase}.with(login, nodes)
+}
+
+// look returns the target as it is now.
+func (t *target) look() (now *target, err error) {
+	if !t.Cluster {
+		return t.with(t.Login, nil)
+	}
+	for _, addr := range append([]string{t.seed}, t.Nodes...) {
+		var nodes []client.Node
+		nodes, err = t.Login.Nodes(t.ctx, addr)
+		if err == nil && nodes != nil {
+			return t.with(t.Login, nodes)
+		}
+	}
+	return nil, cmp.Or(err, errors.New("the target is no longer a cluster"))
+}
+
+// lookPatiently is look, but gives a cluster the time to replace a primary.
+func (t *target) lookPatiently() (*target, error) {
+	for end := time.Now().Add(steadyTime); ; time.Sleep(100 * time.Millisecond) {
+		now, err := t.look()
+		if err == nil || !t.Cluster || t.ctx.Err() != nil || time.Now().After(end) || client.HasCode(err, "NOPERM", "NOAUTH", "WRONGPASS") {
+			return now, err
+		}
+	}
+}
+
+// with returns a copy of t that describes the given nodes.
+func (t target) with(login client.Login, nodes []client.Node) (_ *target, err error) {
+	t.keys, t.hasPXAT = 0, true
+	t.Target, err = transfer.OpenTarget(t.ctx, login, t.seed, nodes)
+	if err != nil {
 		return nil, err
 	}
 	for _, p := range t.Primaries {
@@ -53,7 +83,7 @@ func (r *restore) openTarget(ctx context.Context, login client.Login, addr strin
 			t.keys += n
 		}
 	}
-	return t, nil
+	return &t, nil
 }
 
 func (t *target) covers(db int) bool { return !t.oneDB || db == t.db }
@@ -90,71 +120,9 @@ func (t *target) onMarker(ctx context.Context, args ...string) error {
 	return t.writer(ctx).slowly(t.markerNode(t.db), t.db, resp.AppendCommandStrings(nil, args...))
 }
 
-// clear deletes the keys that match a pattern, or else the one database, or all keys and functions.
-func (t *target) clear(pattern string) error {
-	if pattern == "" && t.oneDB {
-		for _, p := range t.Primaries {
-			if _, err := t.AskIn(t.db, p.Addr, "FLUSHDB"); err != nil && !client.Is(err, client.NoSuchDatabase) { // it gets the database later
-				return err
-			}
-		}
-		return nil
-	} else if pattern == "" {
-		if err := t.OnPrimaries("FLUSHALL"); err != nil {
-			return err
-		}
-		return t.OnPrimaries("FUNCTION", "FLUSH")
-	}
-	w := t.writer(t.ctx)
-	for _, p := range t.Primaries {
-		c, err := t.Login.Open(t.ctx, p.Addr)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		for db := range client.Keyspace(p.Info, "keys") {
-			if !t.covers(db) {
-				continue
-			}
-			if _, err := c.Ask(client.ReplyTime, "SELECT", strconv.Itoa(db)); err != nil {
-				return err
-			}
-			for cursor := "0"; cursor != ""; {
-				v, err := c.Ask(client.ReplyTime, "SCAN", cursor, "MATCH", pattern, "COUNT", "1000")
-				if err != nil || len(v.Elems) != 2 {
-					return fmt.Errorf("%s: SCAN: %v", p.Addr, err)
-				}
-				for _, name := range v.Elems[1].Elems {
-					if err := w.send(t.Pins.Slot(db, name.Str), db, []byte("DEL"), name.Str); err != nil {
-						return err
-					}
-				}
-				if cursor = v.Elems[0].Text(); cursor == "0" {
-					cursor = ""
-				}
-			}
-		}
-	}
-	return w.finish()
-}
-
-// finish makes sure that the target has kept what it was given, sets the definitions and users, and removes the marker.
+// finish sets the definitions and users, and removes the marker.
 func (r *restore) finish(ctx context.Context, users []byte) error {
-	t, restored := r.target, func(db int) bool { return r.needs.Databases[db] != nil }
-	for _, p := range t.Primaries {
-		v, err := t.Ask(p.Addr, "INFO")
-		info := client.Fields(v.Text())
-		switch evicted := transfer.Evicted(p.Info, info, restored, r.needs.expiring); {
-		case err != nil:
-			return err
-		case !transfer.StayedPrimary(p.Info, info):
-			return fmt.Errorf("%s restarted or failed over, and may have lost keys", p.Addr)
-		case evicted > 0 && r.plan.Fills(p.Addr) && evicted <= client.KeyspaceTotal(info, "keys")/4: // more shows that the plan was wrong
-			r.out.Linef("Warning: %s is full, and has evicted %s.", p.Addr, terminal.Plural(evicted, "key"))
-		case evicted > 0:
-			return fmt.Errorf("%s has evicted keys; raise its maxmemory", p.Addr)
-		}
-	}
+	t := r.target
 	var conns []*client.Conn // all are opened first, because our own password may change
 	for i := 0; i < len(t.Nodes) && len(users) > 0; i++ {
 		c, err := t.Login.Open(ctx, t.Nodes[i])

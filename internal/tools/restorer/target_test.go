@@ -14,11 +14,11 @@ func TestClearSkipsOnlyAMissingDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := (&target{Target: to, db: 99, oneDB: true}).clear(""); err != nil {
+	if err := (&target{Target: to, db: 99, oneDB: true}).flush(nil); err != nil {
 		t.Error(err)
 	}
 	n.Fail("select", "ERR max number of clients reached", 1)
-	if err := (&target{Target: to, db: 1, oneDB: true}).clear(""); err == nil {
+	if err := (&target{Target: to, db: 1, oneDB: true}).flush(nil); err == nil {
 		t.Error("a database that could not be selected counts as emptied")
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -26,7 +25,8 @@ type writer struct {
 	pipes   []pipe // by primary
 	conns   map[string]*client.Conn
 	payload []byte
-	present *atomic.Int64 // if set, keys that exist are kept, and counted here
+	sent    map[int]int64 // keys, by database
+	kept    map[int]int64 // if set, keys that exist are kept, and counted here
 }
 
 type pipe struct {
@@ -50,7 +50,7 @@ const (
 )
 
 func (t *target) writer(ctx context.Context) *writer {
-	return &writer{ctx: ctx, t: t, pipes: make([]pipe, len(t.Primaries)), conns: map[string]*client.Conn{}}
+	return &writer{ctx: ctx, t: t, pipes: make([]pipe, len(t.Primaries)), conns: map[string]*client.Conn{}, sent: map[int]int64{}}
 }
 
 var (
@@ -61,6 +61,7 @@ var (
 func (w *writer) shifted(ms int64) int64 { return ms + min(w.shiftMs, math.MaxInt64-ms) }
 
 func (w *writer) put(k *dataset.Key) error {
+	w.sent[k.DB]++
 	var digits [20]byte
 	expiry := append(digits[:0], '0')
 	if k.ExpireAtMs != 0 {
@@ -69,7 +70,7 @@ func (w *writer) put(k *dataset.Key) error {
 	if w.t.needsRebuild(k, w.shiftMs != 0) {
 		return w.rebuild(k, bytes.Clone(expiry))
 	}
-	if k.Type == rdb.TypeString && w.present == nil { // SET spares both sides a checksum and a copy
+	if k.Type == rdb.TypeString && w.kept == nil { // SET spares both sides a checksum and a copy
 		if value, ok := rdb.PlainString(k.Body); ok && k.ExpireAtMs == 0 {
 			return w.send(w.t.slotOf(k), k.DB, setWord, k.Name, value)
 		} else if ok && w.t.hasPXAT {
@@ -77,7 +78,7 @@ func (w *writer) put(k *dataset.Key) error {
 		}
 	}
 	w.payload = rdb.AppendPayload(w.payload[:0], k.Type, k.Body)
-	if w.present != nil {
+	if w.kept != nil {
 		return w.send(w.t.slotOf(k), k.DB, restoreWord, k.Name, expiry, w.payload, absoluteWord)
 	}
 	return w.send(w.t.slotOf(k), k.DB, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
@@ -97,9 +98,9 @@ func (t *target) needsRebuild(k *dataset.Key, shift bool) bool {
 
 // rebuild creates a value with the commands of its type, one after the other.
 func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
-	if w.present != nil {
+	if w.kept != nil {
 		if v, err := w.t.AskIn(k.DB, w.t.Primaries[w.t.Owners[w.t.slotOf(k)]].Addr, "EXISTS", string(k.Name)); err != nil || v.Int > 0 {
-			w.present.Add(1)
+			w.kept[k.DB]++
 			return err
 		}
 	}
@@ -144,7 +145,7 @@ func (w *writer) flush(i int) (err error) {
 		if err != nil {
 			return fmt.Errorf("%s: %w", addr, err)
 		}
-		if bytes.HasPrefix(line, []byte("-")) && !w.keeps(resp.ReplyError(line[1:])) {
+		if bytes.HasPrefix(line, []byte("-")) && !w.keeps(p.sent.db, resp.ReplyError(line[1:])) {
 			if err := w.slowly(addr, p.sent.db, p.sent.bytes[start:end]); err != nil {
 				return err
 			}
@@ -177,8 +178,12 @@ func (w *writer) flush(i int) (err error) {
 }
 
 // keeps reports whether an error reply only says that a key is kept, and counts that key.
-func (w *writer) keeps(err error) bool {
-	return w.present != nil && client.HasCode(err, "BUSYKEY") && w.present.Add(1) > 0
+func (w *writer) keeps(db int, err error) bool {
+	if w.kept == nil || !client.HasCode(err, "BUSYKEY") {
+		return false
+	}
+	w.kept[db]++
+	return true
 }
 
 // finish waits until all commands have been carried out.
@@ -191,6 +196,11 @@ func (w *writer) finish() error {
 	return nil
 }
 
+// unsteady reports whether an error reply is one that a cluster gives while it changes.
+func unsteady(err error) bool {
+	return client.HasCode(err, "TRYAGAIN", "CLUSTERDOWN", "BUSY", "NOREPLICAS")
+}
+
 // slowly runs one command. It follows redirections, and waits while the cluster changes.
 func (w *writer) slowly(addr string, db int, cmd []byte) error {
 	asking := false
@@ -198,11 +208,11 @@ func (w *writer) slowly(addr string, db int, cmd []byte) error {
 		v, err := w.once(addr, db, asking, cmd)
 		if err != nil {
 			return fmt.Errorf("%s: %w", addr, err)
-		} else if v.Err() == nil || w.keeps(v.Err()) {
+		} else if v.Err() == nil || w.keeps(db, v.Err()) {
 			return nil
 		}
 		to, redirected := client.ParseRedirect(v.Err(), addr)
-		if time.Now().After(end) || !redirected && !client.HasCode(v.Err(), "TRYAGAIN", "CLUSTERDOWN", "BUSY") {
+		if time.Now().After(end) || !redirected && !unsteady(v.Err()) {
 			argv, _, _ := (&resp.Parser{MaxBulk: -1}).Next(cmd, nil)
 			return fmt.Errorf("%s refuses the key %.100q: %w", addr, argv[1], v.Err())
 		}

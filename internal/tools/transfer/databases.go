@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/dbrule"
 )
 
@@ -16,9 +17,10 @@ import (
 type Database struct {
 	Unsharded bool
 	Keys      int64
-	// Bytes is the memory of the keys, by the primary of the target that their names belong to.
-	Bytes      map[int]int64
-	IndexBytes int64 // as at the source
+	// Bytes is the memory of the keys, by the slot of their names.
+	Bytes         map[int]int64
+	ExpiringBytes int64 // of those with a TTL
+	IndexBytes    int64 // as at the source
 }
 
 // Database returns a database, and adds it if it is new.
@@ -126,13 +128,39 @@ func (t *Target) raiseDatabases(n int) error {
 	return nil
 }
 
-// Prepare gives the target its databases and their rules. It comes before the first key.
+// Prepare gives the target its databases and their rules. With Options.Flush, it empties those that become unsharded.
 func (p *Plan) Prepare() (err error) {
 	if p.databases > 0 {
 		err = p.t.raiseDatabases(p.databases)
 	}
 	for i := 0; i < len(p.unshard) && err == nil; i++ {
-		err = p.t.rules().Set(p.t.ctx, p.unshard[i], int(p.Pins[p.unshard[i]]))
+		db, rules := p.unshard[i], p.t.rules()
+		if p.o.Flush {
+			rules.Hold = func(addr string, args ...string) (resp.Reply, error) { return p.t.afterFlush(db, addr, args) }
+		}
+		err = rules.Set(p.t.ctx, db, int(p.Pins[db]))
 	}
 	return err
+}
+
+// afterFlush sends a command that needs an empty database. Clients may keep writing to it,
+// so a primary that refuses gets FLUSHDB and the command in one request.
+func (t *Target) afterFlush(db int, addr string, args []string) (resp.Reply, error) {
+	v, refusal := t.Ask(addr, args...)
+	if !client.Refused(refusal) || !t.isPrimary(addr) {
+		return v, refusal
+	}
+	c, err := t.Login.Open(t.ctx, addr)
+	if err != nil {
+		return v, err
+	}
+	defer c.Close()
+	if _, err := c.Ask(client.ReplyTime, "SELECT", strconv.Itoa(db)); err != nil {
+		return v, refusal
+	}
+	replies, err := c.Pipeline(client.ReplyTime, [][]string{{"FLUSHDB", "ASYNC"}, args})
+	if err != nil || replies[1].Err() != nil {
+		return v, refusal
+	}
+	return replies[1], nil
 }

@@ -33,6 +33,14 @@ func Export(ask indexcopy.Ask) (all []Definition, err error) {
 			all = append(all, Definition{e.Elems[0].Text(), e.Elems[1].Text(), e.Elems[2].Text(), len(e.Elems) > 3})
 		}
 	}
+	if err != nil || len(PoliciesOf(all)) > 0 {
+		return all, err
+	}
+	v, err = ask("INFO", "memory") // a database is protected all the same if the configuration file says so
+	if own := Protections(client.Fields(v.Text())); len(own) > 0 {
+		all = slices.DeleteFunc(all, func(d Definition) bool { return d.sets(databasePolicies) })
+		all = append(all, Definition{Kind: settingKind, Name: databasePolicies, Text: own.String()})
+	}
 	return all, err
 }
 
@@ -68,6 +76,9 @@ func ParseDefinitions(text string) (all []Definition) {
 
 func (p *Plan) planDefinitions() error {
 	for _, d := range p.from.Definitions {
+		if d.sets(databasePolicies) {
+			continue // see planPolicies
+		}
 		if d.Secret && p.o.Users == SkipUsers {
 			note(&p.Steps, "The %s %q is left out; --users would copy it", d.Kind, d.Name)
 			continue
@@ -81,6 +92,9 @@ func (p *Plan) planDefinitions() error {
 			return err
 		case v.Text() == "absent" && p.o.InUse && !d.Secret:
 			note(&p.Warnings, "the target has keys, so the %s %q is left out; the source had %q", d.Kind, d.Name, d.Text)
+		case v.Text() == "absent" && d.sets(defaultPolicyName):
+			note(&p.Steps, "The %s %q is added before the data", d.Kind, d.Name)
+			p.early = append(p.early, d)
 		case v.Text() == "absent":
 			note(&p.Steps, "The %s %q is added after the data", d.Kind, d.Name)
 			p.definitions = append(p.definitions, d)

@@ -21,26 +21,56 @@ func (p *Plan) planIndexes() error {
 	if len(p.from.Indexes) == 0 {
 		return nil
 	}
-	names, err := p.t.askFirst("FT._LIST")
+	_, err := p.t.askFirst("FT._LIST")
 	if client.Is(err, client.UnknownCommand) {
 		for _, index := range p.from.Indexes {
 			note(&p.Conflicts, "the search index %q is not restored, because the target has no search", index.Def.Name)
 		}
 		return nil
-	} else if err != nil {
-		return err
 	}
 	var present indexdefs.Set
-	if !p.o.Flush {
-		if present, err = indexcopy.Dump(p.t.askFirst); client.Refused(err) {
-			if err = nil; len(names.Elems) > 0 {
-				present, err = indexcopy.Describe(p.t.askFirst, 0)
-			}
-		}
-		if err != nil {
-			return fmt.Errorf("cannot read the target's search indexes: %w", err)
+	if err == nil && !p.o.Flush {
+		present, err = p.t.indexes()
+	}
+	if err == nil {
+		p.compareIndexes(present)
+	}
+	return err
+}
+
+// indexes returns the search indexes that the target has now.
+func (t *Target) indexes() (indexdefs.Set, error) {
+	present, err := indexcopy.Dump(t.askFirst)
+	if client.Refused(err) {
+		present, err = indexcopy.Describe(t.askFirst, 0)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the target's search indexes: %w", err)
+	}
+	return present, nil
+}
+
+// DropIndexes completes the caller's flush, which leaves an index if a client writes to another shard meanwhile.
+func (p *Plan) DropIndexes() error {
+	if client.Number(p.t.Primaries[0].Info, "search_number_of_indexes") == 0 {
+		return nil
+	}
+	present, err := p.t.indexes()
+	for i := 0; i < len(present) && err == nil; i++ {
+		if x := present[i]; p.o.FlushAll || p.from.Databases[x.DB] != nil {
+			_, err = p.t.AskIn(x.DB, p.t.Primaries[0].Addr, "FT.DROPINDEX", x.Def.Name)
 		}
 	}
+	if client.Refused(err) { // the keys are gone, so the restore has to go on
+		note(&p.Conflicts, "the target may keep some of its search indexes: %v", err)
+		return nil
+	}
+	return err
+}
+
+// compareIndexes plans the commands for a target that has the present indexes.
+func (p *Plan) compareIndexes(present indexdefs.Set) {
+	p.indexCommands, p.NewIndexes = nil, nil
 	for _, index := range p.from.Indexes {
 		db, name, wanted := index.DB, index.Def.Name, *index
 		own := present.Find(db, name)
@@ -68,7 +98,6 @@ func (p *Plan) planIndexes() error {
 			p.indexCommands = append(p.indexCommands, indexCommand{db, name, args})
 		}
 	}
-	return nil
 }
 
 // Commands returns the commands that Define needs the right to run.
@@ -87,6 +116,26 @@ func (p *Plan) Define() error {
 	if err := p.loadFunctions(); err != nil || len(p.indexCommands) == 0 {
 		return err
 	}
+	return p.createIndexes()
+}
+
+// Redefine creates the indexes that are missing after Define was refused. An application may have created
+// its own meanwhile. That can add to Conflicts.
+func (p *Plan) Redefine() error {
+	present, err := p.t.indexes()
+	if err != nil {
+		return err
+	}
+	p.compareIndexes(present)
+	return p.createIndexes()
+}
+
+// IndexError is an error of Define that is about a search index.
+type IndexError struct{ error }
+
+func (e IndexError) Unwrap() error { return e.error }
+
+func (p *Plan) createIndexes() error {
 	conn, err := p.t.Login.Open(p.t.ctx, p.t.Primaries[0].Addr)
 	if err != nil {
 		return err
@@ -102,7 +151,7 @@ func (p *Plan) Define() error {
 			_, err = conn.Ask(10*client.ReplyTime, c.args...)
 		}
 		if err != nil {
-			return fmt.Errorf("search index %q: %w", c.name, err)
+			return IndexError{fmt.Errorf("search index %q: %w", c.name, err)}
 		}
 	}
 	return nil

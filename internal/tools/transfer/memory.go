@@ -2,8 +2,8 @@ package transfer
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -13,7 +13,6 @@ import (
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/dbrule"
-	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 func (p Primary) limit() int64 { return client.Number(p.Info, "maxmemory") }
@@ -21,7 +20,7 @@ func (p Primary) limit() int64 { return client.Number(p.Info, "maxmemory") }
 // Scale returns a scale with the target's encodings. It returns nil if the target has no memory limit, or is
 // not Skein. The size of a key in RDB form then has to do.
 func (t *Target) Scale() (*dataset.Scale, error) {
-	if !slices.ContainsFunc(t.Primaries, func(p Primary) bool { return p.limit() > 0 && p.Info["skein_version"] != "" }) {
+	if !slices.ContainsFunc(t.Primaries, func(p Primary) bool { return p.node().MemoryLimit() > 0 && p.Info["skein_version"] != "" }) {
 		return nil, nil
 	}
 	v, _ := t.askFirst("CONFIG", "GET", "*-max-listpack-*", "set-max-intset-entries", "list-compress-depth", "dialect") // or else the defaults
@@ -40,108 +39,38 @@ func (d *Database) CountIndexes(n, size int64, indexes indexdefs.Set, keys map[i
 	d.IndexBytes += int64(float64(size) * float64(n) / float64(max(indexed, n, 1)))
 }
 
-// load is memory for keys, which is measured, and for search indexes, which is estimated.
-type load struct{ keys, indexes int64 }
-
-func (l *load) add(more load) { l.keys, l.indexes = l.keys+more.keys, l.indexes+more.indexes }
-func (l load) likely() int64  { return l.keys + l.indexes }
-
-// least allows for a rebuilt index being smaller than one that has seen many changes.
-func (l load) least() int64 { return l.keys + l.indexes/2 }
-
-func (d *Database) load() (l load) {
+// keyBytes returns the memory of the keys, which is measured.
+func (d *Database) keyBytes() (sum int64) {
 	for _, n := range d.Bytes {
-		l.keys += n
+		sum += n
 	}
-	return load{l.keys, d.IndexBytes}
+	return sum
 }
 
-// kept returns the memory that a primary certainly keeps using, and whether it keeps any keys.
-func (p *Plan) kept(n Primary) (size int64, keys bool) {
-	size = client.Number(n.Info, "used_memory") - client.Number(n.Info, "mem_not_counted_for_evict")
-	for db := range client.Keyspace(n.Info, "keys") {
-		written := p.from.Databases[db] != nil
-		if keys = keys || !p.o.FlushAll && !(written && p.o.Flush); written || p.o.FlushAll {
-			size = 0
-		}
-	}
-	return size, keys
-}
+// size adds that of the search indexes, which is estimated.
+func (d *Database) size() int64 { return d.keyBytes() + d.IndexBytes }
 
-// planMemory places the databases that become unsharded, and checks that each primary has room.
-func (p *Plan) planMemory() (err error) {
+// place chooses a slot for each database that becomes unsharded, and adds it to that primary.
+func (p *Plan) place(rooms []*room) error {
 	t := p.t
-	loads := make([]load, len(t.Primaries))
-	for db, d := range p.from.Databases {
-		if slot, pinned := t.Pins[db]; pinned {
-			loads[t.Owners[slot]].add(d.load())
-		} else if all := d.load(); !slices.Contains(p.unshard, db) {
-			for i, n := range d.Bytes {
-				loads[i].add(load{n, int64(float64(all.indexes) * float64(n) / float64(max(all.keys, 1)))})
-			}
-		}
-	}
-	err = p.place(loads)
-	for i, n := range t.Primaries {
-		limit, need := n.limit(), loads[i]
-		earlier, renewed := p.earlierLoan(n)
-		if renewed {
-			limit, p.lent = earlier.limit, append(p.lent, earlier)
-			note(&p.Steps, "The maxmemory of %s is raised as in the interrupted restore, and ends at %s", n.Addr, terminal.Size(limit))
-		}
-		if limit == 0 || need.keys == 0 {
-			continue
-		}
-		kept, hasKeys := p.kept(n)
-		fixed, evicts := kept, n.Info["maxmemory_policy"] != "noeviction"
-		if evicts && hasKeys && !p.o.NoEviction {
-			fixed = 0
-		}
-		facts := fmt.Sprintf("%s would get about %s of data", n.Addr, terminal.Size(need.likely()))
-		if kept > limit/10 {
-			facts += " beside the " + terminal.Size(kept) + " that it uses"
-		}
-		switch {
-		case fixed+need.least() > limit+limit/20: // a full server is a little over its limit
-			err = errors.Join(err, fmt.Errorf("%s; raise its maxmemory of %s", facts, terminal.Size(limit)))
-		case kept+need.likely() < limit-limit/5: // room for hash tables and buffers
-		case p.o.LendRoom && !renewed && !hasKeys && !strings.HasPrefix(n.Info["maxmemory_policy"], "allkeys-") && t.setLimit(n.Addr) == limit:
-			p.fills[n.Addr], p.lent = true, append(p.lent, loan{n.Addr, limit})
-			note(&p.Warnings, "%s, and will be about full. Its maxmemory of %s is raised by %s until the keys are written", facts, terminal.Size(limit), terminal.Size(spare(limit)))
-		case evicts:
-			p.fills[n.Addr] = !hasKeys
-			note(&p.Warnings, "%s, and may evict keys to stay within its maxmemory of %s", facts, terminal.Size(limit))
-		default:
-			note(&p.Warnings, "%s, and may refuse the last keys at its maxmemory of %s", facts, terminal.Size(limit))
-		}
-	}
-	return err
-}
-
-// Fills reports whether the plan has said that the data alone fills a primary that evicts, as a full cache does.
-func (p *Plan) Fills(addr string) bool { return p.fills[addr] }
-
-// place chooses a slot for each database that becomes unsharded, and adds it to the loads.
-func (p *Plan) place(loads []load) error {
-	t := p.t
-	size := func(db int) int64 { return p.from.Databases[db].load().likely() + 1 } // empty ones are spread too
+	size := func(db int) int64 { return p.from.Databases[db].size() + 1 } // empty ones are spread too
 	slices.SortStableFunc(p.unshard, func(a, b int) int { return cmp.Compare(size(b), size(a)) })
-	var sizes, room []int64
+	var sizes, free []int64
 	for _, db := range p.unshard {
 		sizes = append(sizes, size(db))
 	}
-	for i, n := range t.Primaries {
-		free := cmp.Or(n.limit(), math.MaxInt64/2)
-		if kept, hasKeys := p.kept(n); hasKeys {
-			free -= kept
+	for _, r := range rooms {
+		left := r.Shortage().Evictable - r.Excess()
+		if r.Limit == 0 {
+			left += math.MaxInt64 / 2
 		}
-		room = append(room, free-loads[i].likely())
+		free = append(free, left)
 	}
 	shards := make([][]int, len(t.Primaries))
 	for slot, i := range t.Owners {
 		shards[i] = append(shards[i], slot)
 	}
-	for n, i := range pack(sizes, room) {
+	for n, i := range pack(sizes, free) {
 		db := p.unshard[n]
 		slot, ok := dbrule.ChooseSlot(shards[i:i+1], p.Pins)
 		if !ok {
@@ -150,7 +79,8 @@ func (p *Plan) place(loads []load) error {
 			}
 		}
 		p.Pins[db], i = uint16(slot), t.Owners[slot]
-		loads[i].add(p.from.Databases[db].load())
+		d := p.from.Databases[db]
+		rooms[i].add(db, d, d.keyBytes())
 		note(&p.Steps, "Database %d becomes unsharded, as in the source. It goes to %s", db, t.Primaries[i].Addr)
 	}
 	return nil
@@ -181,23 +111,33 @@ func pack(sizes, room []int64) (best []int) {
 	return best
 }
 
-// Evicted returns how many keys a server may have evicted from some databases between two replies to INFO.
-// expiring says whether any of their keys had a TTL.
-func Evicted(before, after map[string]string, in func(db int) bool, expiring bool) int64 {
+// AnyDatabase stands for all databases of a server that counts only the total of its evictions.
+const AnyDatabase = -1
+
+// Evictions returns how many keys a server has evicted between two replies to INFO, by database.
+func Evictions(before, after map[string]string) map[int]int64 {
 	if client.Number(after, "evicted_keys") < client.Number(before, "evicted_keys") { // CONFIG RESETSTAT
 		before = nil
 	}
-	n, byDB := int64(0), false
+	all := map[int]int64{AnyDatabase: client.Number(after, "evicted_keys") - client.Number(before, "evicted_keys")}
 	for field, value := range after {
 		if number, ok := strings.CutPrefix(field, "evicted_keys_db"); ok {
-			byDB = true
-			if db, _ := strconv.Atoi(number); in(db) {
-				n += max(client.Number(client.Pairs(value), "count")-client.Number(client.Pairs(before[field]), "count"), 0)
-			}
+			db, _ := strconv.Atoi(number)
+			all[db] = client.Number(client.Pairs(value), "count") - client.Number(client.Pairs(before[field]), "count")
+			delete(all, AnyDatabase)
 		}
 	}
-	if byDB || !expiring && strings.HasPrefix(after["maxmemory_policy"], "volatile-") && before["maxmemory_policy"] == after["maxmemory_policy"] {
-		return n
+	maps.DeleteFunc(all, func(_ int, n int64) bool { return n <= 0 })
+	return all
+}
+
+// Evicted returns how many of those keys may have been in some databases. expiring says whether any of their keys had a TTL.
+func Evicted(before, after map[string]string, in func(db int) bool, expiring bool) (sum int64) {
+	spared := !expiring && strings.HasPrefix(after["maxmemory_policy"], "volatile-") && before["maxmemory_policy"] == after["maxmemory_policy"]
+	for db, n := range Evictions(before, after) {
+		if db == AnyDatabase && !spared || db != AnyDatabase && in(db) {
+			sum += n
+		}
 	}
-	return client.Number(after, "evicted_keys") - client.Number(before, "evicted_keys")
+	return sum
 }

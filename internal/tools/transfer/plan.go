@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/terminal"
@@ -22,6 +23,7 @@ type Contents struct {
 	Indexes     indexdefs.Set
 	Functions   map[string]string // sources, by the name of the library
 	Definitions []Definition
+	Policies    config.DatabasePolicies // of single databases
 }
 
 // Options say what may happen to the target's own data.
@@ -30,8 +32,13 @@ type Options struct {
 	Flush, FlushAll bool
 	// Replaces reports whether a function library of the target may be replaced.
 	Replaces func(library string) bool
-	// NoEviction says that the target must not make room by evicting its own keys.
-	NoEviction bool
+	// Overwrites reports whether a key of the target is deleted or replaced without Flush. If it is nil, all keys
+	// of the databases in Contents are.
+	Overwrites func(db int, key []byte) bool
+	// Keeps reports whether the target must not make room by evicting its own keys of a database. May be nil.
+	Keeps func(db int) bool
+	// KeepPolicies leaves the eviction policies of the target as they are.
+	KeepPolicies bool
 	// InUse says that the target keeps keys of its own. It then gets only the definitions that Users asks for,
 	// because another one, such as a setting, could evict or expire those keys.
 	InUse bool
@@ -68,8 +75,11 @@ type Plan struct {
 	from          Contents
 	o             Options
 	unshard       []int
-	databases     int             // the value to which cluster-databases is raised, or 0
-	fills         map[string]bool // the primaries that get about as much as they can hold, and nothing else
+	databases     int                     // the value to which cluster-databases is raised, or 0
+	tight         bool                    // a primary gets close to its memory limit
+	victims       map[int]bool            // see Victims
+	policies      config.DatabasePolicies // all that the target will have; nil: as before
+	early         []Definition            // for SetPolicies
 	lent          []loan
 	indexCommands []indexCommand
 	libraries     []library
@@ -79,9 +89,9 @@ type Plan struct {
 
 // Plan compares a source with the target. The error lists everything that makes the transfer impossible.
 func (t *Target) Plan(from Contents, o Options) (*Plan, error) {
-	p := &Plan{t: t, from: from, o: o, Pins: maps.Clone(t.Pins), fills: map[string]bool{}}
+	p := &Plan{t: t, from: from, o: o, Pins: maps.Clone(t.Pins), victims: map[int]bool{}}
 	var err error
-	for _, step := range []func() error{p.planRules, p.planMemory, p.planIndexes, p.planDatabases, p.planFunctions, p.planDefinitions} {
+	for _, step := range []func() error{p.planRules, p.planDefinitions, p.planPolicies, p.planMemory, p.planIndexes, p.planDatabases, p.planFunctions} {
 		err = errors.Join(err, step())
 	}
 	return p, err

@@ -107,29 +107,43 @@ func TestWhichDefinitionsATargetGets(t *testing.T) {
 	}
 }
 
-// The target uses 60 of its 100 bytes, in database 5.
+// The target has a limit of 10 MB, and 6 MB in database 5, of which half has a TTL. The keys go to database 1.
 func TestRoomBesideTheKeysOfTheTarget(t *testing.T) {
+	const mb = 1_000_000
+	n, all := skeintest.Server(t, skeintest.Settings{"maxmemory": "10000000"}), func(int) bool { return true }
+	for _, command := range []string{"SET a " + strings.Repeat("x", 3*mb), "COPY a b", "EXPIRE b 9999"} {
+		if _, err := targetOf(t, n).AskIn(5, n.Addr(), strings.Fields(command)...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	targetOf(t, n).AskIn(1, n.Addr(), "SET", "small", "1")
 	for _, tt := range []struct {
-		policy        string
+		policy        string // of database 5
 		keys, indexes int64
 		o             Options
 		want          string
 	}{
-		{"noeviction", 10, 0, Options{}, "warnings [] conflicts [] error <nil>"},
-		{"noeviction", 30, 0, Options{LendRoom: true}, "may refuse the last keys"},
-		{"noeviction", 50, 0, Options{}, "raise its maxmemory"},
-		{"noeviction", 10, 80, Options{}, "raise its maxmemory"},
-		{"noeviction", 50, 0, Options{Flush: true}, "raise its maxmemory"},
-		{"noeviction", 50, 0, Options{FlushAll: true}, "error <nil>"},
-		{"allkeys-lru", 50, 0, Options{}, "may evict keys"},
-		{"allkeys-lru", 50, 0, Options{NoEviction: true}, "raise its maxmemory"},
+		{"noeviction", 1, 0, Options{}, "warnings [] conflicts [] error <nil>"},
+		{"noeviction", 3, 0, Options{}, "may refuse the last keys"},
+		{"noeviction", 3, 0, Options{LendRoom: true}, "is raised by"},
+		{"noeviction", 5, 0, Options{}, "raise its maxmemory"},
+		{"noeviction", 1, 8, Options{}, "raise its maxmemory"},
+		{"noeviction", 5, 0, Options{Flush: true}, "raise its maxmemory"},
+		{"noeviction", 5, 0, Options{Flush: true, FlushAll: true}, "error <nil>"},
+		{"noeviction", 5, 0, Options{Overwrites: func(_ int, key []byte) bool { return key[0] == 'a' }}, "error <nil>"},
+		{"allkeys-lru", 8, 0, Options{}, "may evict keys from database 5"},
+		{"volatile-lru", 5, 0, Options{}, "may evict keys from database 5"},
+		{"volatile-lru", 8, 0, Options{}, "raise its maxmemory"},
+		{"allkeys-lru", 5, 0, Options{Keeps: all}, "would evict keys of database 5"},
 	} {
-		for _, pins := range []hashslot.Pins{nil, {1: 7}} {
-			to := &Target{Pins: pins, Primaries: []Primary{{"node", client.Fields("maxmemory:100\nused_memory:60\ndb5:keys=1\nmaxmemory_policy:" + tt.policy)}}}
-			from := Contents{Databases: map[int]*Database{1: {Bytes: map[int]int64{0: tt.keys}, IndexBytes: tt.indexes}}}
-			if wantPlan(t, to, from, tt.o, tt.want).Fills("node") {
-				t.Errorf("%+v: evictions would be excused", tt)
-			}
+		targetOf(t, n).askFirst("CONFIG", "SET", databasePolicies, "5 "+tt.policy)
+		to := targetOf(t, n)
+		to.Primaries[0].Info["used_memory"] = "6500000" // whatever its buffers take
+		from := Contents{Databases: map[int]*Database{1: {Bytes: map[int]int64{0: tt.keys * mb}, IndexBytes: tt.indexes * mb}}}
+		if wantPlan(t, to, from, tt.o, tt.want).MayLose(1) {
+			t.Errorf("%+v: evictions would be excused", tt)
 		}
 	}
+	call(t, targetOf(t, n), "ACL SETUSER default -memory")
+	wantPlan(t, targetOf(t, n), Contents{Databases: map[int]*Database{1: {Bytes: map[int]int64{0: 5 * mb}}}}, Options{}, "only guessed")
 }

@@ -2,8 +2,10 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -11,11 +13,11 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
-// Target is one server, or a cluster as it was when the transfer began.
+// Target is one server, or a cluster as it was at one time.
 type Target struct {
 	Login     client.Login
 	Cluster   bool
-	Nodes     []string // primaries and replicas
+	Nodes     []string // the primaries, then the others
 	Primaries []Primary
 	Owners    [hashslot.Count]int // indexes of Primaries
 	Pins      hashslot.Pins
@@ -50,6 +52,8 @@ func OpenTarget(ctx context.Context, login client.Login, addr string, nodes []cl
 		nodes = []client.Node{{Addr: addr, Slots: [][2]int{{0, hashslot.Count - 1}}}}
 	}
 	assigned := 0
+	nodes = slices.Clone(nodes)
+	slices.SortStableFunc(nodes, func(a, b client.Node) int { return min(len(b.Slots), 1) - min(len(a.Slots), 1) })
 	for _, n := range nodes {
 		if !n.Failed && n.Addr != "" {
 			t.Nodes = append(t.Nodes, n.Addr)
@@ -80,6 +84,39 @@ func OpenTarget(ctx context.Context, login client.Login, addr string, nodes []cl
 		return nil, fmt.Errorf("%d slots of the target have no owner; run skein cluster fix %s", hashslot.Count-assigned, addr)
 	}
 	return t, nil
+}
+
+// InfoOf returns the reply of a primary to INFO, or nil if addr is none.
+func (t *Target) InfoOf(addr string) map[string]string {
+	if i := slices.IndexFunc(t.Primaries, func(p Primary) bool { return p.Addr == addr }); i >= 0 {
+		return t.Primaries[i].Info
+	}
+	return nil
+}
+
+func (t *Target) isPrimary(addr string) bool { return t.InfoOf(addr) != nil }
+
+// SameLayout reports whether every key has the same place in t as in an earlier look at the target.
+func (t *Target) SameLayout(earlier *Target) bool {
+	for slot, i := range &t.Owners {
+		if t.Primaries[i].Addr != earlier.Primaries[earlier.Owners[slot]].Addr {
+			return false
+		}
+	}
+	return maps.Equal(t.Pins, earlier.Pins)
+}
+
+// CheckPrimaries returns an error unless t has had the same primaries all the time since an earlier look.
+func (t *Target) CheckPrimaries(earlier *Target) error {
+	for _, p := range earlier.Primaries {
+		if !StayedPrimary(p.Info, t.InfoOf(p.Addr)) {
+			return fmt.Errorf("%s restarted or failed over, and may have lost keys", p.Addr)
+		}
+	}
+	if len(t.Primaries) != len(earlier.Primaries) {
+		return errors.New("the target has a new shard, which was not checked")
+	}
+	return nil
 }
 
 // Keys returns the number of keys in each database that has some.

@@ -1,0 +1,115 @@
+package balance
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// Intake is a node that is to receive keys, by a slot move, a restore or an import.
+type Intake struct {
+	Node         *health.Node
+	Limit        int64 // 0: none
+	Added, Freed int64 // bytes
+	// Keys are those from which the node may evict, as far as its policies allow, by database.
+	Keys   map[int]Size
+	Policy func(db int) config.EvictionPolicy
+}
+
+// Size is the bytes of some keys, and of those among them that have a TTL.
+type Size struct{ All, Expiring int64 }
+
+// Evictable returns the bytes that a policy can free.
+func (s Size) Evictable(policy config.EvictionPolicy) int64 {
+	switch {
+	case policy == config.NoEviction:
+		return 0
+	case policy.Volatile():
+		return s.Expiring
+	}
+	return s.All
+}
+
+// NewIntake returns a node with its present limit and policies.
+func NewIntake(n *health.Node) Intake {
+	return Intake{Node: n, Limit: n.MemoryLimit(), Keys: map[int]Size{}, Policy: n.Policy}
+}
+
+// Excess returns by how many bytes the node would exceed its limit. It is negative if there is room.
+func (in *Intake) Excess() int64 { return in.Node.CountedMemory() - in.Freed + in.Added - in.Limit }
+
+// Shortage returns the excess, and what the node can evict.
+func (in *Intake) Shortage() Shortage {
+	s := Shortage{Node: in.Node, Added: in.Added, Excess: in.Excess()}
+	for _, db := range slices.Sorted(maps.Keys(in.Keys)) {
+		if bytes := in.Keys[db].Evictable(in.Policy(db)); bytes > 0 {
+			s.Evictable += bytes
+			s.Databases = append(s.Databases, db)
+		}
+	}
+	return s
+}
+
+// Weigh measures every key of the node. Those that are about to go count as Freed, and the others as Keys.
+func (in *Intake) Weigh(ctx context.Context, connect Connect, goes func(db int, key []byte) bool) error {
+	const staying, going = 0, 1 // in place of slots
+	pr := &probe{node: in.Node, ttls: true, slotOf: func(db int, key []byte) uint16 {
+		if goes(db, key) {
+			return going
+		}
+		return staying
+	}}
+	if err := pr.run(ctx, connect, Memory); err != nil {
+		return fmt.Errorf("cannot measure the keys of %s: %w", in.Node.Addr, err)
+	}
+	for db, u := range pr.usage {
+		in.Freed += int64(u.all[going])
+		in.addKeys(db, u.all[staying], u.expiring[staying])
+	}
+	return nil
+}
+
+// Guess takes the place of Weigh at a node that refuses it. All keys count as equally large.
+func (in *Intake) Guess(goes func(db int) bool) {
+	keys, expiring := in.Node.Keyspace()
+	var total int64
+	for _, n := range keys {
+		total += n
+	}
+	perKey := float64(in.Node.CountedMemory()) / float64(max(total, 1))
+	for db, n := range keys {
+		if goes(db) {
+			in.Freed += int64(perKey * float64(n))
+		} else {
+			in.addKeys(db, perKey*float64(n), perKey*float64(expiring[db]))
+		}
+	}
+}
+
+func (in *Intake) addKeys(db int, all, expiring float64) {
+	if had := in.Keys[db]; all > 0 {
+		in.Keys[db] = Size{had.All + int64(all), had.Expiring + int64(expiring)}
+	}
+}
+
+// LimitName says where a node's memory limit comes from.
+func LimitName(n *health.Node) string {
+	if n.MemoryLimit() != n.MaxMemory {
+		return "container's memory limit for data"
+	}
+	return "maxmemory"
+}
+
+// NameDatabases lists databases with their eviction policies.
+func NameDatabases(dbs []int, policy func(db int) config.EvictionPolicy) string {
+	var names []string
+	for _, db := range dbs {
+		names = append(names, fmt.Sprintf("database %d (%s)", db, policy(db)))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,205 @@
+package restorer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/glob"
+	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/tools/transfer"
+)
+
+// flushes reports whether whole databases are emptied first.
+func (r *restore) flushes() bool { return r.Replace && r.Match == "" }
+
+// whole reports whether all of the source is restored.
+func (r *restore) whole() bool { return r.Match == "" && !r.OneDatabase }
+
+// readDefinitions adds the source's users and settings to the needs. A restore of a part takes only the protection of its databases.
+func (r *restore) readDefinitions(ctx context.Context, src *dataset.Source) error {
+	var all []transfer.Definition
+	if src.Topology != nil {
+		text, err := src.Topology(ctx)
+		if archive.IsLost(err) {
+			r.warn("any shared users and settings are not restored: " + err.Error())
+		} else if err != nil {
+			return err
+		}
+		all = transfer.ParseDefinitions(string(text))
+	}
+	policies := transfer.PoliciesOf(all)
+	if r.whole() {
+		r.needs.Definitions, r.needs.Policies = all, policies
+		return nil
+	}
+	if len(policies) == 0 { // the source may not record them, and a copy is usually made beside its original
+		policies = transfer.Protections(r.target.Primaries[0].Info)
+	}
+	r.needs.Policies = config.DatabasePolicies{}
+	for db, policy := range policies {
+		if into, ok := r.renumber(db); ok && policy == config.NoEviction {
+			r.needs.Policies[into] = policy
+		}
+	}
+	return nil
+}
+
+// makePlan looks at the target again, and compares it with the source. It changes nothing.
+func (r *restore) makePlan(loans string) error {
+	t, err := r.target.lookPatiently()
+	if err != nil {
+		return err
+	}
+	o := transfer.Options{Flush: r.flushes(), FlushAll: r.Replace && r.whole(), InUse: r.inUse, KeepPolicies: r.Match != "", LendRoom: true, Loans: loans,
+		Replaces: func(string) bool { return r.whole() && !r.Add },
+		Keeps:    func(db int) bool { return r.Add && t.covers(db) },
+		Overwrites: func(db int, key []byte) bool {
+			deleted := r.Replace && t.covers(db) && glob.Match([]byte(r.Match), key, false)
+			return deleted || r.needs.names.has(db, key) || string(key) == markerKey
+		}}
+	if r.Users {
+		o.Users = transfer.OverwriteUsers
+	}
+	r.target = t
+	r.plan, err = t.Plan(r.needs.Contents, o)
+	return err
+}
+
+// renewPlan makes the plan again after a wait for the user. It fails if the new one does harm that the user has not seen.
+func (r *restore) renewPlan(loans string) error {
+	shown := r.plan.Victims()
+	if err := r.makePlan(loans); err != nil {
+		return err
+	}
+	for _, db := range r.plan.Victims() {
+		if !slices.Contains(shown, db) {
+			return fmt.Errorf("the target has changed since the plan was made, and may now evict keys from database %d. Run the command again", db)
+		}
+	}
+	return r.check()
+}
+
+var errUnprepared = errors.New("the databases cannot be prepared")
+
+// maxAttempts is how often a restore begins if the target keeps changing.
+const maxAttempts = 5
+
+// carryOut changes the data of the target. It starts over if a primary is replaced meanwhile, because
+// the successor may lack any step.
+func (r *restore) carryOut(ctx context.Context, src *dataset.Source, m *marker) error {
+	for attempt := 1; ; attempt++ {
+		err := r.attempt(ctx, src, m)
+		now, unseen := r.target.lookPatiently()
+		if unseen != nil {
+			return cmp.Or(err, unseen)
+		}
+		evicted := r.countEvictions(now)
+		cause := now.CheckPrimaries(r.target.Target)
+		if cause == nil && (unsteady(err) || client.HasCode(err, "MOVED", "ASK") || errors.Is(err, errUnprepared)) {
+			cause = err
+		}
+		if cause == nil || attempt == maxAttempts {
+			return cmp.Or(cause, err, evicted)
+		}
+		r.out.Linef("Starting over: %v.", cause)
+		time.Sleep(time.Duration(attempt-1) * time.Second)
+		if err := r.makePlan(m.loans); err != nil {
+			return err
+		}
+		r.plan.Print(r.out)
+		if err := r.plan.SetPolicies(r.out); err != nil {
+			return err
+		}
+	}
+}
+
+// attempt takes each step once. All are safe to repeat.
+func (r *restore) attempt(ctx context.Context, src *dataset.Source, m *marker) error {
+	r.tally.beginAttempt()
+	if err := r.plan.Prepare(); err != nil { // first, because it is refused while slots move
+		return fmt.Errorf("%w: %w", errUnprepared, err)
+	}
+	r.target.Pins, m.loans = r.plan.Pins, r.plan.Loans()
+	if r.Replace {
+		if err := r.clear(); err != nil {
+			return err
+		}
+	}
+	if err := r.target.mark(ctx, *m); err != nil {
+		return err
+	}
+	if err := r.define(); err != nil {
+		return err
+	}
+	return r.write(ctx, src)
+}
+
+// define comes before the keys: only loading a function shows whether the target accepts it, and indexes are to be
+// complete when the restore ends.
+func (r *restore) define() (err error) {
+	shown := slices.Clone(r.plan.Conflicts)
+	if r.flushes() {
+		err = r.plan.DropIndexes()
+	}
+	if err == nil {
+		err = r.plan.Define()
+	}
+	for try := 1; errors.As(err, new(transfer.IndexError)) && client.Refused(err) && try < maxAttempts; try++ {
+		err = r.plan.Redefine()
+	}
+	for _, text := range r.plan.Conflicts {
+		if !slices.Contains(shown, text) {
+			shown = append(shown, text)
+			r.out.Linef("Conflict: %s.", text)
+		}
+	}
+	return err
+}
+
+func (r *restore) write(ctx context.Context, src *dataset.Source) error {
+	defer r.plan.LendRoom(r.out)()
+	began := time.Now()
+	for _, overrides := range []bool{r.Add, !r.Add} { // with --add, the first value of a key stays
+		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })
+		err := parallel(ctx, parts, func(ctx context.Context, p *dataset.Part) error {
+			w := r.target.writer(ctx)
+			if r.Add {
+				w.kept = map[int]int64{}
+			}
+			if r.ShiftTTL {
+				w.shiftMs = archive.TimeOf(began).Sub(p.Time).Milliseconds()
+			}
+			err := p.Each(ctx, r.selecting(func(k *dataset.Key) error {
+				if k.ExpireAtMs != 0 && k.ExpireAtMs <= began.UnixMilli()-w.shiftMs {
+					r.tally.expired.Add(1)
+					return nil
+				} else if string(k.Name) == markerKey {
+					return nil
+				}
+				if n := r.tally.read.Add(1); n%1024 == 0 {
+					r.out.Count(int(n+r.tally.expired.Load()), int(r.needs.keys), "keys", began)
+				}
+				return w.put(k)
+			}))
+			if err != nil { // the writer may have lost a connection, or be in the middle of a batch
+				return err
+			}
+			if err := w.finish(); err != nil {
+				return err
+			}
+			r.tally.addWriter(w)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,167 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/tools/balance"
+	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+// room is a primary in the check for room, which is that of slot moves (balance.Intake).
+type room struct {
+	balance.Intake
+	indexes  int64                // the part of Added that is only estimated
+	arriving map[int]balance.Size // by database
+	lent     bool                 // an interrupted restore has raised its limit
+}
+
+// add counts some bytes of the keys of a database, with their share of its indexes.
+func (r *room) add(db int, d *Database, bytes int64) {
+	share := float64(bytes) / float64(max(d.keyBytes(), 1))
+	indexes := int64(share * float64(d.IndexBytes))
+	r.Added, r.indexes = r.Added+bytes+indexes, r.indexes+indexes
+	if bytes > 0 {
+		r.arriving[db] = balance.Size{All: bytes, Expiring: int64(share * float64(d.ExpiringBytes))}
+	}
+}
+
+// ample reports whether a fifth of the limit stays free, for hash tables and buffers, after so many more bytes.
+func (r *room) ample(more int64) bool { return r.Limit == 0 || r.Excess()+more < -r.Limit/5 }
+
+// planMemory places the databases that become unsharded, and checks that each primary has room.
+func (p *Plan) planMemory() error {
+	rooms, unplaced := p.rooms(), int64(0)
+	for _, db := range p.unshard {
+		unplaced += p.from.Databases[db].size()
+	}
+	for _, r := range rooms {
+		if r.Added+unplaced > 0 && !r.ample(unplaced) {
+			if err := p.weigh(r); err != nil {
+				return err
+			}
+		}
+	}
+	err := p.place(rooms)
+	for _, r := range rooms {
+		if r.Added > 0 && !r.ample(0) {
+			err = errors.Join(err, p.judge(r))
+		}
+	}
+	return err
+}
+
+// rooms returns the primaries with the databases whose place is known.
+func (p *Plan) rooms() (rooms []*room) {
+	t := p.t
+	for _, primary := range t.Primaries {
+		r := &room{Intake: balance.NewIntake(primary.node()), arriving: map[int]balance.Size{}}
+		r.Policy = func(db int) config.EvictionPolicy { return p.policy(r.Node, db) }
+		if earlier, ok := p.earlierLoan(primary); ok {
+			r.Limit, r.lent, p.lent = earlier.limit, true, append(p.lent, earlier)
+			note(&p.Steps, "The maxmemory of %s is raised as in the interrupted restore, and ends at %s", primary.Addr, terminal.Size(r.Limit))
+		}
+		rooms = append(rooms, r)
+	}
+	for db, d := range p.from.Databases {
+		if slot, pinned := t.Pins[db]; pinned {
+			rooms[t.Owners[slot]].add(db, d, d.keyBytes())
+		} else if !slices.Contains(p.unshard, db) {
+			byPrimary := make([]int64, len(rooms))
+			for slot, bytes := range d.Bytes {
+				byPrimary[t.Owners[slot]] += bytes
+			}
+			for i, bytes := range byPrimary {
+				rooms[i].add(db, d, bytes)
+			}
+		}
+	}
+	return rooms
+}
+
+// weigh measures the keys that a primary has. If it may not, it goes by their numbers and says so.
+func (p *Plan) weigh(r *room) error {
+	written := func(db int) bool { return p.o.FlushAll || p.from.Databases[db] != nil }
+	err := r.Weigh(p.t.ctx, p.t.Login.Open, func(db int, key []byte) bool {
+		if p.o.Overwrites != nil && !p.o.Flush {
+			return p.o.Overwrites(db, key)
+		}
+		return written(db)
+	})
+	if client.Refused(err) || errors.Is(err, balance.ErrRefused) {
+		note(&p.Warnings, "the room at %s is only guessed from its numbers of keys: %v", r.Node.Addr, err)
+		r.Guess(written)
+		return nil
+	}
+	return err
+}
+
+// judge decides about a primary that gets close to its limit.
+func (p *Plan) judge(r *room) error {
+	p.tight = true
+	addr, short := r.Node.Addr, r.Shortage()
+	excess := short.Excess - r.indexes/2 // a rebuilt index may be smaller than one that has seen many changes
+	if len(r.Keys) == 0 {
+		excess -= r.Limit / 20 // the data of a full server, which is a little over its limit, fits into its like
+	}
+	facts := fmt.Sprintf("%s would get about %s of data", addr, terminal.Size(r.Added))
+	if kept := r.Node.CountedMemory() - r.Freed; kept > r.Limit/10 {
+		facts += " beside the " + terminal.Size(kept) + " that it keeps using"
+	}
+	limit := balance.LimitName(r.Node) + " of " + terminal.Size(r.Limit)
+	if excess > short.Evictable {
+		return fmt.Errorf("%s; raise its %s", facts, limit)
+	}
+	victims := short.Databases
+	for db, size := range r.arriving {
+		if size.Evictable(r.Policy(db)) > 0 && !slices.Contains(victims, db) {
+			victims = append(victims, db)
+		}
+	}
+	slices.Sort(victims)
+	for _, db := range victims {
+		kept := p.o.Keeps != nil && p.o.Keeps(db) && r.Keys[db].All > 0
+		if short.Excess > 0 && (kept || p.protects(db)) {
+			return fmt.Errorf("%s, and would evict keys of database %d; raise its %s, or protect that database with %s", facts, db, limit, databasePolicies)
+		}
+	}
+	switch {
+	case r.lent || short.Excess+r.Limit/5 < short.Evictable || evictsAny(r, victims):
+	case p.o.LendRoom && p.t.setLimit(addr) == r.Limit:
+		p.lent = append(p.lent, loan{addr, r.Limit})
+		note(&p.Warnings, "%s, and will be about full. Its %s is raised by %s until the keys are written", facts, limit, terminal.Size(spare(r.Limit)))
+	default:
+		note(&p.Warnings, "%s, and may refuse the last keys at its %s", facts, limit)
+	}
+	if len(victims) > 0 {
+		note(&p.Warnings, "%s, and may evict keys from %s to stay within its %s", facts, balance.NameDatabases(victims, r.Policy), limit)
+	}
+	for _, db := range victims {
+		p.victims[db] = true
+	}
+	return nil
+}
+
+// evictsAny reports whether a primary can evict any of most of the keys that it gets, and so never refuses one.
+func evictsAny(r *room, victims []int) bool {
+	var bytes int64
+	for _, db := range victims {
+		if !r.Policy(db).Volatile() {
+			bytes += r.arriving[db].All
+		}
+	}
+	return bytes > r.Added/2
+}
+
+// Victims returns the databases of which the plan has said that they may lose keys by eviction.
+func (p *Plan) Victims() []int { return slices.Sorted(maps.Keys(p.victims)) }
+
+// MayLose reports whether the transfer counts as complete although a database has lost some keys by eviction.
+func (p *Plan) MayLose(db int) bool { return p.victims[db] && !p.protects(db) }
+
+func (p Primary) node() *health.Node { return health.NodeOf(p.Addr, p.Info) }
