@@ -26,7 +26,7 @@ const wallReadings = `
 	when keys of a file expire: aside.Keeper.allExpired aside.Keeper.surveyRDB aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
 	when keys were used: evict.pool.evictOne snapshot.Dataset.Begin migration.byslot.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Yield engine.Session.Replay engine.Session.pauseBatch
-	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
+	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.publish
 	a deadline that is over: netio.longAgo migration.byslot.exporter.connect
 	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.write
 	the date functions of FT.AGGREGATE: search.*.timeOf search.*.secondsOf

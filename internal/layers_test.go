@@ -182,7 +182,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag disk ondisk engine evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag disk ondisk engine evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:
