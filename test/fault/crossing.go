@@ -64,6 +64,7 @@ func (c Crossing) Schedule() Schedule {
 	set := func(name, value string) { s.Config = append(s.Config, Setting{"all", name, value}) }
 	set("repl-backlog-size", "16kb")
 	set("repl-diskless-sync-delay", "0")
+	set("key-load-delay", "500") // so that even a small load can be interrupted
 	if c.has(standalone) {
 		set("cluster-enabled", "no")
 	} else {
