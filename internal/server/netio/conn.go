@@ -28,6 +28,7 @@ type Conn struct {
 	nc      net.Conn // raw, or TLS over it
 	tlsConf *tls.Config
 	plain   *direct // nc, if that is a plain socket that no loop serves
+	under   *direct // the socket under TLS, or nil
 	created time.Time
 	arrived time.Time // created, by the system's clock
 
@@ -233,7 +234,12 @@ func (c *Conn) awake(err error) bool {
 
 func (c *Conn) handshake() bool {
 	c.raw.SetDeadline(time.Now().Add(connlimit.HandshakeTime))
-	t := tls.Server(underTLS(c.raw), c.tlsConf)
+	transport := c.raw
+	c.under = newDirect(c.raw)
+	if c.under != nil {
+		transport = c.under
+	}
+	t := tls.Server(transport, c.tlsConf)
 	if err := t.HandshakeContext(c.s.ctx); err != nil {
 		c.s.tlsFails.Add(1)
 		if c.s.opt.Hooks != nil {
@@ -298,7 +304,7 @@ func (c *Conn) mayHold(used int) bool {
 	return false
 }
 
-// fill reads once. It returns without bytes and without error after a Kick or
+// fill reads what has arrived. It returns without bytes and without error after a Kick or
 // when the wake time has passed.
 func (c *Conn) fill() (n int, err error) {
 	if c.w == len(c.in) {
@@ -306,6 +312,7 @@ func (c *Conn) fill() (n int, err error) {
 	}
 	n, err = c.nc.Read(c.in[c.w:])
 	if n > 0 {
+		n += c.moreRecords(c.in[c.w+n:])
 		c.took(n)
 		return n, nil
 	}
@@ -313,6 +320,24 @@ func (c *Conn) fill() (n int, err error) {
 		return 0, nil
 	}
 	return 0, err
+}
+
+// moreRecords reads the further TLS records that have arrived. A read returns only one, and requests that run in
+// separate batches each wait for the disk and the replicas. TLS repeats a real error at the next read.
+func (c *Conn) moreRecords(room []byte) (total int) {
+	if c.under == nil {
+		return 0
+	}
+	c.under.noWait = true
+	for total < len(room) {
+		n, err := c.nc.Read(room[total:])
+		total += n
+		if err != nil {
+			break
+		}
+	}
+	c.under.noWait = false
+	return total
 }
 
 // setWake gives the connection a turn at t even if nothing has arrived; a zero t means never.
@@ -444,3 +469,18 @@ func (c *Conn) SetNoDelay(on bool) {
 
 // Created returns when the connection was accepted.
 func (c *Conn) Created() time.Time { return c.created }
+
+// Connected returns when the client connected, by the system's clock. That includes its time in the listener's queue,
+// unless exact is false. Call it before anything is sent.
+func (c *Conn) Connected() (at time.Time, exact bool) {
+	if c.TLS() { // the client could send no request before the handshake
+		return c.arrived, true
+	}
+	at = c.arrived
+	c.control(func(fd int) {
+		if age, ok := sinceLastSend(fd); ok {
+			at, exact = time.Now().Add(-age), true
+		}
+	})
+	return at, exact
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"syscall"
 )
 
@@ -18,14 +19,6 @@ func Direct(c net.Conn) net.Conn {
 	return newDirect(c)
 }
 
-// underTLS returns c with the reads and writes of Direct.
-func underTLS(c net.Conn) net.Conn {
-	if d := newDirect(c); d != nil {
-		return d
-	}
-	return c
-}
-
 // newDirect returns nil if c is no plain socket.
 func newDirect(c net.Conn) *direct {
 	rc := rawConn(c)
@@ -35,7 +28,7 @@ func newDirect(c net.Conn) *direct {
 	d := &direct{Conn: c, rc: rc}
 	d.read = func(fd uintptr) bool {
 		d.in.n, d.in.err = readFD(int(fd), d.in.buf)
-		return d.in.err != syscall.EAGAIN
+		return d.in.err != syscall.EAGAIN || d.noWait
 	}
 	d.write = func(fd uintptr) bool {
 		d.out.n, d.out.err = writeFD(int(fd), d.out.buf)
@@ -54,10 +47,15 @@ type direct struct {
 		err error
 	}
 	busy bool // the last read filled its buffer: the monitor has to see to it that others run, too
+
+	noWait bool // a read of an empty socket fails with a timeout, which TLS survives
 }
 
 func (d *direct) Read(b []byte) (n int, err error) {
-	if d.busy || len(b) == 0 {
+	if d.noWait && !d.busy { // the last read has emptied the socket
+		return 0, os.ErrDeadlineExceeded
+	}
+	if d.busy && !d.noWait || len(b) == 0 {
 		n, err = d.Conn.Read(b)
 	} else {
 		n, err = d.readRaw(b)
@@ -79,6 +77,8 @@ func (d *direct) readRaw(b []byte) (int, error) {
 	switch err := d.rc.Read(d.read); {
 	case err != nil:
 		return 0, err
+	case d.noWait && (d.in.err == syscall.EAGAIN || d.in.err == syscall.EINTR):
+		return 0, os.ErrDeadlineExceeded
 	case d.in.err == syscall.EINTR:
 		return d.Conn.Read(b)
 	case d.in.err != nil:

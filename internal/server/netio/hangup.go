@@ -40,6 +40,9 @@ func (k *socket) hangUp() {
 // Handler may call it, within Feed.
 func (c *Conn) Gone() bool {
 	gone := c.closed.Load() || c.clogged() && c.readToEnd()
+	if other, ok := c.raw.(interface{ PeerClosed() bool }); ok { // a connection that is no socket
+		return gone || other.PeerClosed()
+	}
 	c.control(func(fd int) { gone = gone || peerClosed(fd) })
 	return gone
 }

@@ -59,9 +59,18 @@ func (c *Conn) resize(size int) {
 		c.setCap(size)
 	}
 	c.r, c.w = 0, copy(c.in, rest)
-	if old != nil && !c.parked.Load() { // whoever wakes a command may look at its arguments
+	if old != nil && !c.inputInUse() {
 		c.s.inputs[poolOf(len(*old))].Put(old)
 	}
+}
+
+// inputInUse reports whether whoever wakes a parked command may look at its arguments in the input buffer.
+func (c *Conn) inputInUse() bool {
+	if !c.parked.Load() {
+		return false
+	}
+	h, ok := c.h.(copier)
+	return !ok || !h.ParkedWithCopy()
 }
 
 // wanted returns how long the unfinished request is at least.
@@ -82,8 +91,10 @@ func (c *Conn) grow() {
 		c.resize(min(4*size, readAhead)) // the last read filled it, so there may be much more
 	case c.w-c.r <= size/2:
 		c.r, c.w = 0, copy(c.in, c.in[c.r:c.w])
+	case c.wanted() > 8*size: // the length is only a claim
+		c.resize(min(max(c.wanted()/8+1, 2*size), 8*size)) // no more than the last step needs
 	case c.wanted() > size+size/4:
-		c.resize(min(c.wanted(), 8*size)) // the length is only a claim
+		c.resize(c.wanted())
 	default:
 		// What is missing of a small argument says nothing about those that follow, and each growth copies.
 		// The buffer stops at the query limit, where the handler can still refuse the request with an error.
@@ -147,7 +158,7 @@ func (c *Conn) fitEmpty(n int, idle bool) {
 func (c *Conn) giveBack() {
 	switch {
 	case c.lent == nil || c.w > 0 || c.inCap.Load() == keepBuffer:
-	case c.parked.Load() && !c.idle.Load():
+	case c.inputInUse() && !c.idle.Load():
 		c.setCap(len(c.in))
 	default:
 		c.resize(0)

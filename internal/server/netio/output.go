@@ -96,8 +96,8 @@ func (c *Conn) Reply(b []byte) (kept bool, err error) {
 	if !c.allow(o.pending.Add(int64(len(b)))) {
 		return false, errOutputLimit
 	}
+	n := 0
 	if o.wr.TryLock() {
-		n := 0
 		switch {
 		case c.closed.Load():
 			err = net.ErrClosed
@@ -110,7 +110,7 @@ func (c *Conn) Reply(b []byte) (kept bool, err error) {
 		if n > 0 || err != nil {
 			c.sent(n, n, err)
 		}
-		o.wr.Unlock()
+		defer o.wr.Unlock()
 		if b = b[n:]; len(b) == 0 {
 			return false, nil
 		}
@@ -120,6 +120,9 @@ func (c *Conn) Reply(b []byte) (kept bool, err error) {
 	if o.refused || err != nil {
 		o.pending.Add(-int64(len(b)))
 		return false, cmp.Or(err, net.ErrClosed)
+	}
+	if n > 0 {
+		defer o.attach(o.detach())
 	}
 	if kept = len(b) >= ownChunk && len(b) >= cap(b)/2; kept {
 		o.link(&chunk{buf: b})
@@ -168,10 +171,22 @@ func (c *Conn) posted(op *uring.Op) {
 		o.pending.Add(int64(n - len(op.Buf)))
 		return
 	}
-	first, last := o.first, o.last
+	defer o.attach(o.detach())
+	c.enqueue(op.Buf[n:])
+}
+
+// detach takes away what was pushed while a reply was being written in part. After the rest of the reply is queued,
+// attach puts it back at the end. The caller holds wr and mu.
+func (o *output) detach() (first, last *chunk) {
+	first, last = o.first, o.last
 	o.first, o.last = nil, nil
-	if c.enqueue(op.Buf[n:]); first != nil {
-		o.last.next, o.last = first, last
+	return first, last
+}
+
+func (o *output) attach(first, last *chunk) {
+	if first != nil {
+		o.link(first)
+		o.last = last
 	}
 }
 

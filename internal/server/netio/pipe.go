@@ -158,6 +158,13 @@ func (p *pipeEnd) room() int {
 	return pipeRoom - len(p.out.buf)
 }
 
+// PeerClosed reports whether the other end has closed its sending side.
+func (p *pipeEnd) PeerClosed() bool {
+	p.in.mu.Lock()
+	defer p.in.mu.Unlock()
+	return p.in.ended
+}
+
 // CloseWrite lets the peer read to the end while it still writes.
 func (p *pipeEnd) CloseWrite() error {
 	p.out.mu.Lock()

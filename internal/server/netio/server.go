@@ -56,6 +56,9 @@ type onlyListener interface{ Listens() bool }
 // in and has never done so.
 type stranger interface{ NeverLoggedIn() bool }
 
+// A Handler may have this method. It reports whether the parked command has its own copy of its arguments.
+type copier interface{ ParkedWithCopy() bool }
+
 // Settings are read for each new connection and for each sweep of idle ones.
 type Settings struct {
 	MaxClients   int           // connections at once; 0: no limit

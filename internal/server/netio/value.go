@@ -9,19 +9,17 @@ func (c *Conn) ReplyValue(b, value []byte) (done bool, err error) {
 	if c.sock == nil || !o.wr.TryLock() {
 		return false, nil
 	}
+	defer o.wr.Unlock()
 	if o.queued.Load() || c.closed.Load() {
-		o.wr.Unlock()
 		return false, nil
 	}
 	size := len(b) + len(value) + len(lineEnd)
 	if !c.allow(o.pending.Add(int64(size))) {
-		o.wr.Unlock()
 		return true, errOutputLimit
 	}
 	parts := [...][]byte{b, value, lineEnd}
 	n, err := writeParts(c.sock.fd, parts[:])
 	c.sent(n, n, err)
-	o.wr.Unlock()
 	if n == size {
 		return true, nil
 	}
@@ -31,6 +29,7 @@ func (c *Conn) ReplyValue(b, value []byte) (done bool, err error) {
 		o.pending.Add(-int64(size - n))
 		return true, err
 	}
+	defer o.attach(o.detach())
 	for _, p := range parts {
 		k := min(n, len(p))
 		n -= k
