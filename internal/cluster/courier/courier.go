@@ -15,6 +15,7 @@ package courier
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -117,9 +118,33 @@ type peer struct {
 	known     bool // interest has arrived
 
 	heard, asked time.Time
-	gone         bool // it has said that it stops, or its port refuses connections, so it publishes nothing
-	restarted    bool // while it had slots, and since the last tick
-	lost         bool // it has been silent for so long that the subscribers were disconnected
+	presence     presence
+	resigned     bool // since the last tick, it has announced that it stops while it had slots
+}
+
+// presence says whether a peer may publish.
+type presence uint8
+
+const (
+	present presence = iota
+	lost             // it has been silent for so long that the subscribers were disconnected
+	stopped          // it has said that it stops, or its port refuses connections
+)
+
+// enter changes a peer's presence. The silence of a stopped node means nothing, so only a present one can be lost.
+func (p *peer) enter(next presence) {
+	if next == lost && p.presence != present {
+		panic(fmt.Sprintf("courier: node %s is lost in state %d", p.id, p.presence))
+	}
+	p.presence = next
+}
+
+// ended notes that a peer's process is gone, and reports whether it was a primary that gave no notice. Its last
+// writes may then survive without their messages.
+func (p *peer) ended() (crashed bool) {
+	crashed = p.told.serves && !p.told.leaving
+	p.told.serves = false
+	return crashed
 }
 
 // New returns a Courier that does nothing until Start, or until another node calls.
@@ -194,13 +219,15 @@ func (c *Courier) lock() {
 		if p.own.serves = !v.Myself().Slots.Empty(); served && !p.own.serves && !p.interest.empty() {
 			c.queued(p) // its subscribers need not be disconnected any more when this node stops
 		}
-		if p.known && p.node.Slots.Empty() != n.Slots.Empty() {
+		if p.known && p.presence != stopped && p.node.Slots.Empty() != n.Slots.Empty() {
 			p.told.serves = p.told.serves || !n.Slots.Empty() // until it says otherwise
 			c.ping(p)
 		}
 		returned := n.Answers && (p.node == nil || !p.node.Answers || p.node.Link != n.Link)
 		if p.node, c.peers = n, append(c.peers, p); returned && (p.own.batch > 0 || !c.own.empty()) {
-			p.gone = false
+			if p.presence == stopped {
+				p.enter(present)
+			}
 			c.ping(p) // it may have restarted
 		}
 		delete(old, n.ID)
@@ -334,7 +361,7 @@ func (c *Courier) Carries(from [model.IDLen]byte) bool {
 	c.lock()
 	defer c.mu.Unlock()
 	p := c.find(from)
-	return p != nil && !p.lost
+	return p != nil && p.presence != lost
 }
 
 // Await implements pubsub.Cluster.

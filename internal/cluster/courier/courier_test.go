@@ -172,6 +172,9 @@ func TestEveryMessageOrADisconnection(t *testing.T) {
 					time.AfterFunc(time.Duration(rnd.Int64N(int64(3*patience))), func() { n.do(func() { *fault = false }) })
 				case action == 6:
 					time.Sleep(2 * nodeTimeout) // a crash would take an untold gap with it
+					if j > 0 {
+						n.nodes[i].Close()
+					}
 					n.crash(i)
 					n.start(i).Start()
 					all = slices.DeleteFunc(all, func(s subscription) bool { return s.node == i })
@@ -195,11 +198,12 @@ func TestEveryMessageOrADisconnection(t *testing.T) {
 	}
 }
 
-func TestRestartOfAnotherNodeEndsOnlySubscriptionsToEvents(t *testing.T) {
+func TestCleanRestartOfAnotherNodeEndsOnlySubscriptionsToEvents(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		l, events := n.subscribe(0, "c"), n.subscribe(0, "__keyevent@0__:expired")
 		time.Sleep(time.Second)
 		n.publish(1, "other", 0)
+		n.nodes[1].Close()
 		n.crash(1)
 		time.Sleep(3 * nodeTimeout)
 		n.start(1).Start()
@@ -212,14 +216,22 @@ func TestRestartOfAnotherNodeEndsOnlySubscriptionsToEvents(t *testing.T) {
 	})
 }
 
-func TestPrimaryThatCrashesAtOnceEndsSubscriptionsToEvents(t *testing.T) {
-	inNetwork(t, func(t *testing.T, n *network) {
-		events := n.subscribe(0, "__keyevent@0__:expired")
-		n.crash(1)
-		n.subscribe(0, "c") // finds that out before the first tick
-		time.Sleep(nodeTimeout)
-		events.want(t, "[] true")
-	})
+// The primary's last writes may have reached a replica, while their messages were still queued.
+func TestCrashOfAPrimaryEndsEarlierSubscriptions(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		inNetwork(t, func(t *testing.T, n *network) {
+			plain, events := n.subscribe(0, "c"), n.subscribe(0, "__keyevent@0__:expired")
+			n.crash(1)
+			if restarts {
+				n.start(1).Start()
+			}
+			later := n.subscribe(0, "c") // finds that out before the first tick
+			time.Sleep(3 * nodeTimeout)
+			plain.want(t, "[] true")
+			events.want(t, "[] true")
+			later.want(t, "[] false")
+		})
+	}
 }
 
 // emptyIn lets node i see that node j has no slots.
@@ -256,7 +268,7 @@ func TestLateAnswerDoesNotReplaceANewerBatch(t *testing.T) {
 func TestNodeWithoutAProxyPortTellsWhatItHasNotSent(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		l := n.subscribe(0, "c")
-		n.crash(1)
+		n.nodes[1].Close()
 		n.start(1)
 		n.publish(1, "c", 1)
 		time.Sleep(nodeTimeout)

@@ -8,21 +8,31 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// hear takes the header of a peer's batch or answer, and reports whether it has dropped messages. The caller holds mu.
+// hear takes the header of a peer's batch or answer, and reports whether messages may be missing. The caller holds mu.
 func (c *Courier) hear(p *peer, h header) (gap bool) {
 	if h.session != p.told.session {
-		p.restarted = p.restarted || p.told.serves
+		gap = p.ended()
 		p.informed, p.late = p.informed && p.told.session == "", everybody // one that has restarted knows nothing
 		p.told, p.interest, p.known, p.mute = header{session: h.session}, interest{}, false, false
 	}
-	gap, p.told.gaps = h.gaps > p.told.gaps, max(h.gaps, p.told.gaps)
+	gap = gap || h.gaps > p.told.gaps
+	p.told.gaps = max(h.gaps, p.told.gaps)
 	if h.batch >= p.told.batch { // a batch may overtake an answer
 		p.told.serves = h.serves
 	}
 	if p.owed || !p.informed {
 		c.ping(p)
 	}
-	p.heard, p.behind, p.owed, p.lost, p.gone = time.Now(), p.node == nil, false, false, h.leaving
+	p.heard = time.Now()
+	p.behind, p.owed = p.node == nil, false
+	if h.leaving && !p.told.leaving {
+		p.told.leaving, p.resigned = true, h.serves
+	}
+	if p.told.leaving {
+		p.enter(stopped)
+	} else {
+		p.enter(present)
+	}
 	return gap
 }
 
@@ -41,7 +51,7 @@ func (c *Courier) acknowledged(p *peer, h header, whole bool) {
 		p.late = nobody
 	}
 	if c.mu.Unlock(); missed != nobody {
-		c.disconnect(missed, false, "messages of another node were dropped")
+		c.disconnect(missed, false, "messages of another node were dropped, or lost in its crash")
 	}
 }
 
@@ -73,7 +83,7 @@ func (c *Courier) receive(args [][]byte) (answer header, err error) {
 	}
 	err = eachCount(b.counts, p.interest.set)
 	if c.mu.Unlock(); gap {
-		c.disconnect(everybody, false, "messages of another node were dropped")
+		c.disconnect(everybody, false, "messages of another node were dropped, or lost in its crash")
 	}
 	return answer, errors.Join(err, eachMessage(b.messages, c.o.Broker.DeliverProxied))
 }

@@ -104,9 +104,11 @@ func (c *Courier) send(p *peer) {
 		}
 		if err == nil {
 			c.acknowledged(p, answer, b.whole)
+		} else if errors.Is(err, syscall.ECONNREFUSED) {
+			c.refused(p)
 		}
 		c.mu.Lock()
-		if p.gone = p.gone || errors.Is(err, syscall.ECONNREFUSED); err != nil {
+		if err != nil {
 			if p.drop(b); !probe {
 				c.leaveBehind(p)
 				p.pinged = false
@@ -120,6 +122,18 @@ func (c *Courier) send(p *peer) {
 		}
 	}
 	p.sending = false
+}
+
+// refused notes that a peer's port is closed. It holds no lock. A SUBSCRIBE that waits for this batch has missed
+// nothing, and is spared because it is not confirmed yet.
+func (c *Courier) refused(p *peer) {
+	c.mu.Lock()
+	p.enter(stopped)
+	crashed := p.ended()
+	c.mu.Unlock()
+	if crashed {
+		c.disconnect(everybody, false, "a primary has crashed, perhaps before it sent all messages")
+	}
 }
 
 var errSilent = errors.New("it has not spoken on the bus")

@@ -42,23 +42,24 @@ func (w *watcher) check(c *Courier, now time.Time) (why string, onlyEvents bool)
 	}
 	limit, reached, failed := max(c.o.NodeTimeout(), 2*patience), len(c.peers) < len(c.view.Nodes)-1, false
 	for _, p := range c.peers {
-		if c.proxied == 0 || p.gone || stalled {
+		if c.proxied == 0 || p.presence == stopped || stalled {
 			p.heard = now
 		}
 		// A node with subscribers is asked too, so that they are no longer counted when it has died.
-		due := p.owed && !p.gone || (c.proxied > 0 || !p.interest.empty()) && now.Sub(p.asked) > limit/4
+		due := p.owed && p.presence != stopped || (c.proxied > 0 || !p.interest.empty()) && now.Sub(p.asked) > limit/4
 		if (due || !p.node.Answers && !p.behind && p.known) && now.Sub(p.asked) > probeEvery {
 			c.ping(p)
 		}
-		if !p.lost && now.Sub(p.heard) > limit {
-			if p.lost = true; p.node.Catalog { // otherwise it has been away since this node started
+		if p.presence == present && now.Sub(p.heard) > limit {
+			p.enter(lost)
+			if p.node.Catalog { // otherwise it has been away since this node started
 				why = "node " + p.id.String() + " does not answer"
 			}
 		}
-		reached = reached || !p.lost
+		reached = reached || p.presence != lost
 
-		failed = failed || p.restarted || p.gone && p.told.serves
-		p.restarted, p.told.serves = false, p.told.serves && !p.gone
+		failed = failed || p.resigned
+		p.resigned = false
 	}
 	w.member = w.member || len(c.view.Nodes) > 1
 	wasOlder := w.older
