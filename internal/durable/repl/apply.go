@@ -52,7 +52,8 @@ func (l *link) streamSession() error {
 				l.f.ifCurrent(r.log.MarkMissedWrites)
 				return fmt.Errorf("repl: a transaction of more than %d bytes from the primary", maxUnit)
 			}
-			buf = append(make([]byte, 0, 2*cap(buf)), buf...)
+			announced := min(len(buf)+s.Need(), maxUnit) + streamBuffer // doubling up to a big value would take twice its size
+			buf = append(make([]byte, 0, max(2*cap(buf), announced)), buf...)
 		}
 		n, err := l.br.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
