@@ -21,7 +21,7 @@ const layerFolders = `
 	types: types/*
 	search: search/*
 	durable: role insync changelog snapshot persist aof aside repl ack
-	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy unshard
+	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy proxy/lease unshard
 	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testseed fakepeer labtest
@@ -141,7 +141,8 @@ const layers = `
 	definitions/legacy: command config definitions model peers search/*
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
 	courier: command engine glob model pubsub resp
-	proxy: courier client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
+	proxy/lease:
+	proxy: proxy/lease courier client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
 	commands: bus model command config engine insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	definitions/kinds: acl command config definitions definitions/legacy engine function model search/* unshard

@@ -55,6 +55,7 @@ const (
 	ChangesSettings
 	SavesFiles // on every node, and fails if one of them does
 	DescribesServer
+	DescribesRole
 	AwaitsWrites
 
 	Publishes

@@ -66,7 +66,7 @@ func (c *Client) refusedListener(r request) (failure reply) {
 	} else if r.spec.Channels == command.AllAreChannels {
 		r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) {
 			if failure == nil {
-				if got := c.do(newCall(c.p.trial(request{r.spec, [][]byte{r.argv[0], r.argv[arg]}}), int(hashslot.Slot(r.argv[arg])))); got != nil && got.failed() {
+				if got := c.do(newCall(c.p.trial(request{r.spec, [][]byte{r.argv[0], r.argv[arg]}}), int(hashslot.Slot(r.argv[arg])))); got.failed() {
 					failure = got
 				}
 			}

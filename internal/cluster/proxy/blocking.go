@@ -1,73 +1,157 @@
 package proxy
 
 import (
+	"bytes"
 	"context"
 	"math"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// blocked is a command that may wait for long. It runs on a goroutine of its own, so that the connection
+// blocked is a command that may wait for long. Meanwhile the connection
 // goes on reading, and notices at once when the client leaves. Its methods accept a nil receiver.
 type blocked struct {
 	request
+	place  waitPlace
 	p      *Proxy
 	ctx    context.Context // ends when the command is to return as after its timeout
 	cancel context.CancelFunc
 	limit  timeLimit
+	since  lease.Reading // when the client connected
 	done   chan struct{}
 	reply  reply // once done
 
 	mu      sync.Mutex
-	errText string                // of CLIENT UNBLOCK ERROR
-	links   map[*link]func() bool // where it waits, and how to stop watching ctx for each
+	errText string // of CLIENT UNBLOCK ERROR
 }
 
-// block starts a blocking command. Feed gives its reply.
-func (c *Client) block(r request) {
-	r.argv = cloneArgs(r.argv)
-	b := &blocked{request: r, p: c.p, done: make(chan struct{}), links: map[*link]func() bool{}, limit: c.p.timeLimit(r)}
+// waitPlace says where a blocked command waits. A command that moves gets a new blocked.
+type waitPlace uint8
+
+const (
+	overLinks waitPlace = iota // other goroutines have the Client until done
+	inSession                  // it is parked as at the ordinary port, and collect ends it
+)
+
+func (c *Client) newBlocked(r request, limit timeLimit, place waitPlace) *blocked {
+	b := &blocked{request: r, place: place, p: c.p, done: make(chan struct{}), limit: limit, since: c.connected}
 	b.ctx, b.cancel = context.WithCancel(c.p.ctx)
 	c.blocked.Store(b)
-	c.p.spawn(func() {
-		b.reply = c.runBlocking(b)
+	return b
+}
+
+// block starts a blocking command. If that has to wait, Feed gives its reply.
+func (c *Client) block(batch engine.Batch, i int) {
+	spec, argv := batch.Command(i)
+	r := request{spec, cloneArgs(argv)}
+	limit := c.p.timeLimit(r)
+	if c.waitsHere(r) && !batch.Quiet() {
+		_, why := batch.Try(i, i+1, false)
+		if batch.Parked() {
+			c.newBlocked(r, limit, inSession)
+		}
+		if why == "" {
+			return
+		}
+	}
+	batch.Suspend()
+	c.blockOverLinks(r, limit)
+}
+
+// waitsHere reports whether a blocking command can do without a link. XREAD needs one for resolveLastIDs.
+func (c *Client) waitsHere(r request) bool {
+	v, slot := c.p.o.View(), c.slotOf(r)
+	return !r.repeatable() && c.caching == nil && (slot >= 0 || slot == manySlot && c.OneShard()) && v.Owner(max(slot, 0)) == v.Myself()
+}
+
+// collect takes the outcome of a command that has waited in the session. If that was declined and is still wanted, it goes on over links.
+func (c *Client) collect(b *blocked) {
+	if b.ctx.Err() != nil {
+		c.Session.Unblock("CLUSTERDOWN The command was withdrawn", false)
+	}
+	if b.reply != nil || c.Session.Parked() {
+		return
+	}
+	switch got := reply(c.TakeReply()); {
+	case len(got) > 0 && got[0] != engine.Declined:
+		b.reply = got
+	case len(got) == 0 || b.ctx.Err() != nil:
+		b.reply = noReply()
+	default:
+		b.cancel()
+		if !b.limit.end.IsZero() {
+			b.argv[b.limit.arg] = b.limit.left(c.p.o.Clock)
+		}
+		c.Session.Feed(nil) // releases the messages that were to follow the reply
+		c.pin = c.p.pinOf(c.db)
+		c.blockOverLinks(b.request, b.limit)
+		return
+	}
+	close(b.done)
+}
+
+func (c *Client) blockOverLinks(r request, limit timeLimit) {
+	b := c.newBlocked(r, limit, overLinks)
+	end := func(got reply) {
+		b.reply = got
 		close(b.done)
 		c.conn.Kick()
+	}
+	c.p.spawn(func() {
+		switch slot := c.slotOf(r); {
+		case c.p.policies[r.spec.ID].run != nil || slot == noSlot || limit.arg == 0 && limit.optional:
+			end(c.execute(r))
+		case slot == manySlot && !c.OneShard():
+			end(c.acrossSlots(b))
+		default:
+			one := c.blockingCall(b)
+			c.launch(one, func() { end(c.finishBlocking(b, one)) })
+		}
 	})
 }
 
-func (c *Client) runBlocking(b *blocked) reply {
-	p, slot := &c.p.policies[b.spec.ID], c.slotOf(b.request)
-	if p.run != nil || slot == noSlot || b.limit.arg == 0 && b.limit.optional {
-		return c.execute(b.request)
+// blockingCall returns the call for a command whose keys have one owner.
+func (c *Client) blockingCall(b *blocked) *call {
+	slot := max(c.slotOf(b.request), 0)
+	c.resolveLastIDs(b, slot)
+	one := newCall(request{b.spec, slices.Clone(b.argv)}, slot)
+	one.private = true
+	if !one.repeatable {
+		one.treatment = withdrawable
 	}
-	if slot != manySlot || c.OneShard() {
-		c.resolveLastIDs(b, max(slot, 0))
-		one := newCall(request{b.spec, cloneArgs(b.argv)}, max(slot, 0))
-		one.private = true
-		if c.do(one); one.state == answered {
-			c.p.release(one.link)
-		}
-		if one.state == failed && b.ctx.Err() != nil {
-			return c.nullArray()
-		}
-		if !one.crossed() {
-			return one.result()
-		}
+	return one
+}
+
+func (c *Client) finishBlocking(b *blocked, one *call) reply {
+	got := c.do(one)
+	switch {
+	case one.state == answered:
+		c.p.release(one.link)
+	case one.state == failed && b.ctx.Err() != nil:
+		return c.nullArray()
+	case one.crossed():
+		return c.acrossSlots(b)
 	}
-	if p.pop == nil {
-		return errorReply(errCrossSlot)
+	return got
+}
+
+func (c *Client) acrossSlots(b *blocked) reply {
+	if pop := c.p.policies[b.spec.ID].pop; pop != nil {
+		return c.popAny(b, pop)
 	}
-	return c.popAny(b, p.pop)
+	return errorReply(errCrossSlot)
 }
 
 // resolveLastIDs replaces $ in XREAD with each stream's last ID, so that no entry is missed if the command
-// has to be sent again.
+// has to be sent again. If the last entry cannot be read, the owner resolves $ itself.
 func (c *Client) resolveLastIDs(b *blocked, slot int) {
 	if !b.limit.optional || !b.repeatable() {
 		return
@@ -76,11 +160,13 @@ func (c *Client) resolveLastIDs(b *blocked, slot int) {
 	b.spec.EachKey(b.argv, func(arg int, _ command.KeyFlags) { keys = append(keys, arg) })
 	for _, key := range keys {
 		if id := key + len(keys); id < len(b.argv) && string(b.argv[id]) == "$" {
-			last := c.do(newCall(c.p.request("xrevrange", string(b.argv[key]), "+", "-", "COUNT", "1"), slot))
+			last, err := c.ask(slot, c.p.request("xrevrange", string(b.argv[key]), "+", "-", "COUNT", "1"))
+			if err != nil {
+				continue
+			}
+			b.argv[id] = []byte("0-0")
 			if entries := last.elems(); len(entries) > 0 && len(entries[0].elems()) > 0 {
-				b.argv[id] = entries[0].elems()[0].text()
-			} else if !last.failed() {
-				b.argv[id] = []byte("0-0")
+				b.argv[id] = bytes.Clone(entries[0].elems()[0].text())
 			}
 		}
 	}
@@ -89,6 +175,9 @@ func (c *Client) resolveLastIDs(b *blocked, slot int) {
 // Parked reports whether a command waits.
 func (c *Client) Parked() bool { return c.blocked.Load() != nil || c.Session.Parked() }
 
+// ParkedWithCopy reports whether that command no longer needs the input.
+func (c *Client) ParkedWithCopy() bool { return c.blocked.Load() != nil }
+
 // Feed runs the commands in the input, once a blocking command has its reply.
 func (c *Client) Feed(in []byte) (used int) {
 	if r := c.relay.Load(); r != nil && r.ended.Load() {
@@ -96,31 +185,37 @@ func (c *Client) Feed(in []byte) (used int) {
 		return 0
 	}
 	if b := c.blocked.Load(); b != nil {
+		if c.stalledLong(b) {
+			c.dismissed.Store(true)
+		}
+		if c.leaving() {
+			b.cancel()
+		}
+		if b.place == inSession {
+			c.collect(b)
+		}
 		select {
 		case <-b.done:
 		default:
-			if c.leaving() {
-				b.cancel()
-			}
 			return 0
 		}
 		if c.p.policies[b.spec.ID].pop != nil && c.conn.Gone() && b.took() {
 			c.CloseAfterReply() // and Close puts the elements back
 			return 0
 		}
-		if c.leaving() && b.ctx.Err() != nil && b.reply != nil && b.reply.null() {
-			b.reply = nil // it was withdrawn, and has not timed out
+		if c.leaving() && b.ctx.Err() != nil && b.reply.null() {
+			b.reply = noReply() // it was withdrawn, and has not timed out
 		}
 		c.blocked.Store(nil)
 		b.cancel()
 		b.mu.Lock()
-		if b.errText != "" && b.reply != nil && (b.reply.null() || !b.spec.HasKeys()) {
+		if b.errText != "" && !b.reply.missing() && (b.reply.null() || !b.spec.HasKeys()) {
 			b.reply = errorReply(b.errText)
 		}
 		b.mu.Unlock()
 		c.answer(b.spec, b.reply)
 	}
-	if c.leaving() && !c.Session.Parked() {
+	if (len(in) == 0 && c.outdated() || c.leaving()) && !c.Session.Parked() {
 		c.leave()
 		return 0
 	}
@@ -130,12 +225,15 @@ func (c *Client) Feed(in []byte) (used int) {
 	return used
 }
 
-func (b *blocked) took() bool { return b.reply != nil && len(b.reply.elems()) >= 2 }
+// undoes reports whether b only stands in while abandonBlocked puts elements back.
+func (b *blocked) undoes() bool { return b.spec == nil }
+
+func (b *blocked) took() bool { return len(b.reply.elems()) >= 2 }
 
 // Interrupt implements engine.Dispatcher.
 func (c *Client) Interrupt(errText string) bool {
 	b := c.blocked.Load()
-	if b == nil {
+	if b == nil || b.place == inSession {
 		return false
 	}
 	b.mu.Lock()
@@ -155,6 +253,9 @@ func (c *Client) abandonBlocked() {
 		return
 	}
 	b.cancel()
+	if b.place == inSession {
+		c.collect(b)
+	}
 	<-b.done
 	if pop := c.p.policies[b.spec.ID].pop; pop != nil && b.took() {
 		c.blocked.Store(&blocked{ctx: c.p.ctx, cancel: func() {}}) // so that pause does not ask for the client
@@ -169,9 +270,7 @@ func (b *blocked) enter(l *link) {
 	if b == nil {
 		return
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.links[l] = context.AfterFunc(b.ctx, func() {
+	l.unwatch = context.AfterFunc(b.ctx, func() {
 		defer l.close(net.ErrClosed)
 		end := time.Now().Add(b.p.timeout())
 		for delay := time.Millisecond; l.open() && time.Now().Before(end); delay = min(2*delay, checkEvery) {
@@ -188,12 +287,10 @@ func (b *blocked) leave(l *link) {
 	if b == nil {
 		return
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.links[l]() {
+	if !l.unwatch() {
 		l.close(net.ErrClosed) // a late UNBLOCK must not hit the link's next user
 	}
-	delete(b.links, l)
+	l.unwatch = nil
 }
 
 // resume shortens the timeout of a call that is sent again, and reports whether it is still wanted.

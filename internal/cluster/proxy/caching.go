@@ -1,14 +1,11 @@
 package proxy
 
 import (
-	"bufio"
-	"cmp"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
@@ -207,32 +204,19 @@ func (p *Proxy) checkCaches(old, v *model.View) {
 	}
 }
 
-// readInvalidations passes on the pushes at the front of a link's input. It returns once a reply has begun to arrive.
-func (p *Proxy) readInvalidations(in *bufio.Reader) error {
-	for {
-		if next, err := in.Peek(1); err != nil || next[0] != byte(resp.Push) {
-			return err
-		}
-		push, err := appendReply(nil, in)
-		if err != nil || len(push.elems()) != 2 {
-			return cmp.Or(err, errMalformed)
-		}
-		parts := push.elems()
-		value, ok := p.caches.Load(parts[0].int())
-		if !ok {
-			continue
-		}
-		k, message := value.(*caching), parts[1].elems()
-		if len(message) != 2 { // see standIn.Kill
-			k.invalidate(nil)
-			continue
-		}
-		var keys [][]byte
+// passInvalidation gives a client the message from its stand-in.
+func (p *Proxy) passInvalidation(id int64, message []reply) {
+	k, ok := p.caches.Load(id)
+	if !ok {
+		return
+	}
+	var keys [][]byte
+	if len(message) == 2 { // otherwise see standIn.Kill
 		for _, key := range message[1].elems() {
 			keys = append(keys, key.text())
 		}
-		k.invalidate(keys)
 	}
+	k.(*caching).invalidate(keys)
 }
 
 // invalidate tells the client that keys have changed; none mean all. Any goroutine may call it.

@@ -3,14 +3,17 @@ package proxy
 import (
 	"encoding/binary"
 	"strings"
+	"time"
 
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/tracking"
 )
 
 // The owner learns whose commands it runs from CLUSTER FORWARD CALLERS, which precedes each write on a link.
-// It keeps no state for a client, so any link can carry any client's command. Its argument is a list of:
+// It keeps no state for a client, so any link can carry any client's command. Its first argument is a list of:
 //
 //	| commands u32 | treatment u8 | length u32 | client ID u64 | address | ' ' | name |
 //
@@ -26,6 +29,9 @@ const (
 	tracked                            // the client has a stand-in (caching.go)
 	remembered                         // and may cache the reply
 	needsScripts                       // a transaction is declined if the owner lacks one of its scripts
+	fenced                             // it is declined after a time limit (fence.go)
+	patient                            // that limit is proxy-timeout
+	withdrawable                       // it blocks to take something, and is declined if the lease lapses
 )
 
 // signature names a client. It is immutable.
@@ -77,21 +83,51 @@ func appendCallers(dst []byte, g *group) []byte {
 	return dst
 }
 
+// appendHead adds CLUSTER FORWARD CALLERS for the unsent groups. The caller holds mu.
+func (l *link) appendHead(dst []byte) []byte {
+	const name = "$7\r\nCLUSTER\r\n$7\r\nFORWARD\r\n$7\r\nCALLERS\r\n"
+	far := l.peer.Load()
+	if !far.current {
+		return dst
+	}
+	if far.clock == nil {
+		return resp.AppendBulk(append(dst, "*4\r\n"+name...), l.callers)
+	}
+	oldest, timeout := l.unsent[0].since, l.p.timeout()
+	for _, g := range l.unsent {
+		oldest = min(oldest, g.since)
+		g.timeout = timeout
+	}
+	dst = resp.AppendBulk(append(dst, "*6\r\n"+name...), l.callers)
+	dst = resp.AppendBulkInt(dst, int64(far.clock.At(l.p.born.Add(oldest))))
+	return resp.AppendBulkInt(dst, int64(timeout))
+}
+
 // callers is the owner's place in that list.
 type callers struct {
 	list, unread []byte
 	commands     int // that the present entry has left
 	treatment    treatment
 	from         signature
+	sent         lease.Reading
+	timeout      time.Duration // proxy-timeout of the sender
 }
 
 // takeCallers reports whether a command is CLUSTER FORWARD CALLERS, and runs it.
 func (o *owner) takeCallers(spec *command.Spec, argv [][]byte) bool {
-	if spec != o.forward || len(argv) != 4 || string(argv[2]) != "CALLERS" {
+	if spec != o.forward || len(argv) < 4 || string(argv[2]) != "CALLERS" {
 		return false
 	}
 	list := append(o.list[:0], argv[3]...)
 	o.callers = callers{list: list, unread: list}
+	if len(argv) >= 6 && o.fence != nil {
+		sent, _ := command.ParseInt(argv[4])
+		timeout, _ := command.ParseInt(argv[5])
+		o.sent, o.timeout = lease.Reading(sent), time.Duration(timeout)
+		if o.fence.lease != nil {
+			o.fence.lease.Heard(o.sent)
+		}
+	}
 	return true
 }
 
@@ -103,6 +139,9 @@ func (o *owner) nextCaller(b engine.Batch) {
 	head, rest := o.unread, o.unread[callerHead:]
 	n := min(int(binary.LittleEndian.Uint32(head[5:])), len(rest))
 	o.commands, o.treatment, o.from, o.unread = int(binary.LittleEndian.Uint32(head)), treatment(head[4]), rest[:n], rest[n:]
+	if takes := o.treatment&withdrawable != 0; o.fence != nil && takes != o.fence.takes.Load() {
+		o.fence.takes.Store(takes)
+	}
 	var cache *tracking.Client
 	if o.treatment&tracked != 0 {
 		cache = o.p.standIns.find(o.from.id())

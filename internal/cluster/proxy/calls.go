@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
@@ -69,10 +70,13 @@ func (c *call) settled() bool { return c.state >= answered }
 
 func (c *call) fail(text string) { c.state, c.reply = failed, errorReply(text) }
 
-// result returns the reply of a settled call, or nil if its outcome is unknown.
+// result returns the reply of a settled call. That is an error unless the call was answered, and never nil.
 func (c *call) result() reply {
+	if !c.settled() {
+		panic(fmt.Sprintf("proxy: %s has no result in state %d", c.spec, c.state))
+	}
 	if c.state == unknown {
-		return nil
+		return noReply()
 	}
 	if len(c.before) > 0 && c.state == answered && c.reply.failed() && !c.queued.failed() { // the client was told that all commands were queued
 		for line := range bytes.Lines(c.queued) {
@@ -96,7 +100,7 @@ func (c *call) read(l *link, r *bufio.Reader) (err error) {
 		}
 	}
 	for range len(c.before) + 1 {
-		if err = l.p.readInvalidations(r); err != nil {
+		if err = l.readPushes(r); err != nil {
 			return err
 		}
 		c.queued = append(c.queued, c.reply...)
@@ -112,6 +116,8 @@ func (c *call) read(l *link, r *bufio.Reader) (err error) {
 	c.state = declined
 	if code, _ := c.refusal(); code == engine.CodeTooLong {
 		c.state = unknown // which closes the client
+	} else if code == engine.CodeLate {
+		c.treatment |= patient
 	} else if code == codeEnded {
 		l.retired.Store(true)
 		l.p.cachesDue.Store(true)
@@ -166,14 +172,14 @@ func (c *Client) settle(calls []*call) {
 			}
 		case code == "NOSCRIPT" && len(head.before) > 0:
 			head.treatment &^= needsScripts
-			c.inlineScripts(head.before)
+			c.inlineScripts(head.before, head.slot)
 		case code == "NOSCRIPT":
 			if !c.inlineScript(&head.request) {
 				head.fail(code + " " + rest)
 				return
 			}
 		default:
-			if id, ok := model.ParseID(rest); ok && hops < maxHops && peers.Reachable(v.Node(id)) && c.blocked.Load().resume(head) {
+			if id, ok := model.ParseID(rest); ok && hops < maxHops && peers.Reachable(v.Node(id)) && !c.outdated() && c.blocked.Load().resume(head) {
 				hops++
 				c.redirect(head, id, code == "ASK")
 				continue
@@ -189,6 +195,10 @@ func (c *Client) settle(calls []*call) {
 			}
 			v = c.p.o.View()
 		}
+		if c.outdated() {
+			head.state = unknown // which closes the client
+			return
+		}
 		c.blocked.Load().resume(head)
 		c.sendAll(v, calls[:min(len(calls), maxCalls)])
 	}
@@ -201,6 +211,15 @@ func (c *Client) settle(calls []*call) {
 func (c *Client) do(one *call) reply {
 	c.settle([]*call{one})
 	return one.result()
+}
+
+// ask runs a read that the proxy needs for itself. A refusal, a broken link and an oversized reply are all errors.
+func (c *Client) ask(slot int, r request) (reply, error) {
+	got := c.do(&call{request: r, slot: slot, repeatable: true})
+	if got.failed() {
+		return nil, resp.ReplyError(got.text())
+	}
+	return got, nil
 }
 
 // redirect sends a call to the node that its owner has named. It goes alone, so nothing overtakes it.
@@ -252,10 +271,9 @@ func (c *Client) sendAll(v *model.View, calls []*call) {
 		}
 		if i == len(groups) {
 			groups = groups[:i+1]
-			groups[i] = group{link: c.linkFor(n.ID, one), calls: groups[i].calls[:0], done: &c.replied}
+			groups[i] = group{link: c.linkFor(n.ID, one), calls: groups[i].calls[:0], done: &c.replied, since: c.checked}
 		}
-		c.sign(one, c.marked)
-		one.state, one.treatment = underWay, one.treatment|retried
+		c.prepare(one)
 		groups[i].calls = append(groups[i].calls, one)
 	}
 	for i := range groups {
@@ -267,6 +285,27 @@ func (c *Client) sendAll(v *model.View, calls []*call) {
 		clear(groups[i].calls)
 	}
 	c.groups = groups
+}
+
+func (c *Client) prepare(one *call) {
+	c.sign(one, c.marked)
+	one.state = underWay
+	one.treatment |= retried | fenced
+}
+
+// launch makes the first attempt at a private call, if it can, and then calls next. No goroutine waits in between.
+func (c *Client) launch(one *call, next func()) {
+	n := c.p.o.View().Owner(one.slot)
+	if !c.reaches(n) || c.outdated() {
+		next()
+		return
+	}
+	l := c.linkFor(n.ID, one)
+	c.prepare(one)
+	l.send(&group{link: l, calls: []*call{one}, done: &c.replied, since: c.checked, then: func() {
+		c.sent(l, one)
+		next()
+	}})
 }
 
 func (c *Client) linkFor(node model.NodeID, one *call) *link {
@@ -315,7 +354,7 @@ func (c *Client) pause() bool {
 	if b := c.blocked.Load(); b != nil {
 		return b.ctx.Err() == nil
 	}
-	if c.p.ctx.Err() != nil || c.conn.Gone() {
+	if c.p.ctx.Err() != nil || c.outdated() || c.conn.Gone() {
 		c.CloseAfterReply()
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -24,6 +25,8 @@ type Conn interface {
 	Resumed()
 	// Exempt takes a link out of the count for maxclients.
 	Exempt()
+	// Connected returns when the client connected or, unless exact is set, when it was accepted.
+	Connected() (at time.Time, exact bool)
 }
 
 // Client is a session at the proxy port. The connection calls it in place of the session.
@@ -34,6 +37,8 @@ type Client struct {
 	lane int
 	identity
 	pin int // the slot of the selected database, or noSlot if that is sharded
+
+	connected, checked lease.Reading // see outdated
 
 	// For the pipeline that is under way.
 	forwarded []forwarded
@@ -72,7 +77,7 @@ func (p *Proxy) Open(conn engine.Conn) *engine.Session { return p.o.Engine.OpenA
 // Serve makes a session from Open a client of the proxy port.
 func (p *Proxy) Serve(s *engine.Session, conn Conn) *Client {
 	p.start()
-	c := &Client{Session: s, p: p, conn: conn, lane: int(s.ID) % p.lanes}
+	c := &Client{Session: s, p: p, conn: conn, lane: int(s.ID) % p.lanes, connected: p.connectedAt(conn)}
 	s.SetDispatcher(c, engine.DispatchOptions{Caching: tracking.Remote{Exists: c.findRedirect}})
 	s.Subscriber().SetRole(pubsub.Proxied)
 	return c
@@ -112,7 +117,7 @@ func (c *Client) Dispatch(b engine.Batch) (i int) {
 		c.caching.hold(true)
 	}
 	for i < b.Len() && !b.Stopped() {
-		if c.dismissed.Load() || c.p.turnsAway(b) {
+		if c.dismissed.Load() || c.outdated() || c.p.turnsAway(b) {
 			c.CloseAfterReply()
 			break
 		}
@@ -243,8 +248,7 @@ func (c *Client) single(b engine.Batch, i int) {
 			return
 		}
 		if spec.Flags&command.Blocking != 0 {
-			c.block(r)
-			b.Suspend()
+			c.block(b, i)
 		} else {
 			c.answer(spec, c.execute(r))
 		}
@@ -265,8 +269,10 @@ func (c *Client) execute(r request) reply {
 	case slot != manySlot:
 		return c.do(newCall(r, slot))
 	case c.p.o.View().SoleOwner() != nil:
-		if whole := newCall(r, 0); c.do(whole) == nil || !whole.crossed() {
-			return whole.result()
+		whole := newCall(r, 0)
+		got := c.do(whole)
+		if !whole.crossed() {
+			return got
 		}
 	}
 	if p.split != nil {
@@ -288,9 +294,9 @@ func (c *Client) home() int {
 
 func (c *Client) atHome(r request) reply { return c.do(newCall(r, c.home())) }
 
-// answer gives the client a reply. If there is none, it closes the connection after the earlier ones.
+// answer gives the client a reply. If that is missing, it closes the connection after the earlier ones.
 func (c *Client) answer(spec *command.Spec, r reply) {
-	if r == nil {
+	if r.missing() {
 		c.CloseAfterReply()
 	} else {
 		c.Answer(spec, r)

@@ -31,7 +31,7 @@ func lists(s *engine.Session, ordinary bool) bool {
 		return ordinary
 	case *Client:
 		r := d.relay.Load()
-		return r == nil || !r.current // otherwise the primary lists it
+		return r == nil || !r.far.current // otherwise the primary lists it
 	}
 	return false
 }
@@ -47,7 +47,7 @@ func (o *owner) Describe(*clientinfo.Info, bool) {}
 
 // Describe implements engine.Dispatcher.
 func (c *Client) Describe(i *clientinfo.Info, atProxyPort bool) {
-	if c.blocked.Load() != nil || c.heldBack.Load() {
+	if b := c.blocked.Load(); b != nil && b.place == overLinks || c.heldBack.Load() {
 		i.Flags = strings.TrimPrefix(i.Flags, "N") + "b"
 	}
 	if c.monitors.Load() {
@@ -141,8 +141,8 @@ func (c *Client) sitOutPause() bool {
 // findCursor runs a command where its search cursor is. That may have been opened through another node.
 func (c *Client) findCursor(r request) reply {
 	home := c.atHomeAlone(r)
-	if home == nil || !home.failed() {
+	if home.missing() || !home.failed() {
 		return home
 	}
-	return pick(append(c.askSome(r, c.p.timeout(), func(n *model.NodeView) bool { return n.Flags.Has(model.FlagPrimary) }), home), false, nil)
+	return pick(append(c.askSome(r, c.p.timeout(), func(n *model.NodeView) bool { return n.Flags.Has(model.FlagPrimary) }), home), false, home)
 }

@@ -28,7 +28,7 @@ func (p *Proxy) Drain() (resume func()) {
 	for end, left := time.Now().Add(limit), true; left && time.Now().Before(end); {
 		left = false
 		for _, s := range p.o.Engine.Clients() {
-			if c, ok := s.Dispatcher().(*Client); ok && !c.relayed && !s.Parked() { // a parked one has sent SHUTDOWN
+			if c, ok := s.Dispatcher().(*Client); ok && !c.relayed && (!s.Parked() || c.blocked.Load() != nil) { // any other parked one has sent SHUTDOWN
 				found, left = true, true
 				c.conn.Kick()
 			}

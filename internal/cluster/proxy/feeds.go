@@ -146,7 +146,7 @@ func (f *feeds) connect(node model.NodeID) bool {
 		return true
 	}
 	ctx, cancel := context.WithCancel(f.ctx)
-	conn, _, err := f.c.p.connect(ctx, linkKey{node, identity{user: f.c.user, db: f.c.db, resp3: true, standing: f.c.standing}, feedLane}, linkName)
+	conn, _, err := f.c.p.connect(ctx, linkKey{node, identity{user: f.c.user, db: f.c.db, resp3: true, standing: f.c.standing}, feedLane}, linkName, nil)
 	if err != nil {
 		cancel()
 		return false

@@ -5,18 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
 	"github.com/skeindb/skein/internal/command/acl"
 )
 
@@ -44,26 +43,28 @@ const (
 // linkName is the name of a link in CLIENT LIST. A relay has the name of its client.
 const linkName = "skein-proxy"
 
-// keepBuffer is the largest buffer that is kept for reuse.
-const keepBuffer = 64 << 10
-
 // link is a connection on which this node forwards commands. Replies come in the order of the groups.
 type link struct {
 	p         *Proxy
 	key       linkKey
 	ctx       context.Context
 	close     context.CancelCauseFunc
-	wake      chan struct{} // for the writer
+	wake      chan struct{} // for the writer of a shared link
 	peer      atomic.Pointer[peer]
 	connected chan struct{} // closed once peer is set
 	retired   atomic.Bool   // its login has ended, or it is about to be closed as unused
 
 	mu      sync.Mutex
-	out     []byte   // the requests of unsent
+	phase   phase
+	out     requests // those of unsent
 	callers []byte   // and their clients
 	unsent  []*group // the writer has not taken them yet
 	sent    []*group // the reader has not taken them yet
-	stopped bool     // both have ended
+
+	conn       net.Conn // once it is connected
+	writer     sync.WaitGroup
+	publishers publishers
+	unwatch    func() bool // for the blocked command that has borrowed it
 
 	waiting atomic.Int32 // groups without their replies
 	moved   atomic.Bool  // bytes have arrived, or a wait has begun, since the last check
@@ -72,12 +73,25 @@ type link struct {
 	silent  time.Duration
 }
 
-// peer is the other end of a link.
-type peer struct {
-	session string // its client ID
-	runID   string
-	current bool     // it is newer than release 0.4.0
-	raw     net.Conn // without the login's protection of messages
+// phase is the state of a link's sending side.
+type phase uint8
+
+const (
+	connecting phase = iota
+	resting          // it has no writer, and nothing to write
+	writing          // a shared link keeps its writer
+	stopped          // it takes no more groups
+)
+
+// enter changes the phase. The caller holds mu.
+func (l *link) enter(next phase) {
+	if l.phase == stopped || next == l.phase || next == connecting || next == resting && len(l.unsent) > 0 {
+		panic(fmt.Sprintf("proxy: a link with %d unsent groups goes from phase %d to %d", len(l.unsent), l.phase, next))
+	}
+	l.phase = next
+	if next == writing {
+		l.writer.Go(l.write)
+	}
 }
 
 // group is the calls that one client sends to one node at a time.
@@ -86,6 +100,19 @@ type group struct {
 	calls []*call
 	flags string // see CLUSTER FORWARD GROUP
 	done  *sync.WaitGroup
+	then  func() // runs on a new goroutine after done; usually nil
+
+	since   lease.Reading // of this node, from which the time limits of its calls count
+	timeout time.Duration // proxy-timeout when it was written
+}
+
+// finish returns the group to its client.
+func (g *group) finish() {
+	p, then := g.link.p, g.then
+	g.done.Done()
+	if then != nil {
+		p.spawn(then)
+	}
 }
 
 var (
@@ -126,13 +153,19 @@ func (l *link) send(g *group) {
 		l.moved.Store(true)
 	}
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.stopped {
+	if l.phase == stopped {
+		l.mu.Unlock()
 		l.abandon(g, unsent)
 		return
 	}
-	l.out, l.callers = l.p.appendGroup(l.out, g), appendCallers(l.callers, g)
-	if l.unsent = append(l.unsent, g); len(l.unsent) == 1 {
+	defer l.mu.Unlock()
+	l.p.addGroup(&l.out, g)
+	l.callers = appendCallers(l.callers, g)
+	l.unsent = append(l.unsent, g)
+	if l.phase == resting {
+		l.enter(writing)
+	}
+	if len(l.unsent) == 1 {
 		select {
 		case l.wake <- struct{}{}:
 		default:
@@ -147,92 +180,135 @@ func (l *link) start(flags string, calls ...*call) *group {
 	for _, c := range calls {
 		c.state = underWay
 	}
-	g := &group{link: l, calls: calls, flags: flags, done: new(sync.WaitGroup)}
+	g := &group{link: l, calls: calls, flags: flags, done: new(sync.WaitGroup), since: l.p.now()}
 	l.send(g)
 	return g
 }
 
-// run is the life of a link.
+// run connects a link, and starts its writer and its reader.
 func (l *link) run() {
-	var unanswered []*group
-	conn, peer, err := l.p.connect(l.ctx, l.key, linkName)
-	if err == nil {
-		l.peer.Store(peer)
-		close(l.connected)
-		var writer sync.WaitGroup
-		writer.Go(func() { l.close(l.write(conn)) })
-		unanswered, err = l.read(bufio.NewReaderSize(progress{conn, &l.moved}, 16<<10))
-		l.close(err)
-		writer.Wait()
+	conn, far, err := l.p.connect(l.ctx, l.key, linkName, nil)
+	if err != nil {
+		l.stop(nil, err)
+		return
 	}
-	l.close(err)
-	l.p.forget(l)
+	l.conn = conn
+	l.peer.Store(far)
+	close(l.connected)
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, g := range append(unanswered, l.sent...) {
-		l.abandon(g, unknown)
-	}
-	for _, g := range l.unsent {
-		l.abandon(g, unsent)
-	}
-	l.stopped, l.out, l.sent, l.unsent = true, nil, nil, nil
+	l.enter(writing)
+	l.mu.Unlock()
+	l.p.spawn(func() { l.stop(l.read()) }) // without the large stack that the login has needed
 }
 
-// abandon ends the calls of a group that have no reply. Reads may be repeated, unless a write may have
-// run after them. So may commands on keys, if the owner says that they have changed nothing.
-func (l *link) abandon(g *group, outcome state) {
-	writes, unchanged := false, context.Cause(l.ctx) == errNothingWritten
+// stop closes the link, and returns all groups to their clients.
+func (l *link) stop(unanswered []*group, cause error) {
+	l.close(cause)
+	l.p.forget(l)
+	l.mu.Lock()
+	l.enter(stopped)
+	unanswered = append(unanswered, l.sent...)
+	queued := l.unsent
+	l.out, l.sent, l.unsent = requests{}, nil, nil
+	l.mu.Unlock()
+	l.writer.Wait()
+	l.publishers.release(math.MaxInt64)
+	for _, g := range queued {
+		l.abandon(g, unsent)
+	}
+	for _, g := range unanswered {
+		if l.mayHaveWritten(g) {
+			l.p.spawn(func() { l.giveUp(g) })
+		} else {
+			l.abandon(g, unsent)
+		}
+	}
+}
+
+// mayHaveWritten reports whether a group's calls without a reply must not be sent again. Reads may be, unless a write
+// may have run after them. So may commands on keys, if the owner says that they have changed nothing.
+func (l *link) mayHaveWritten(g *group) bool {
+	unchanged := context.Cause(l.ctx) == errNothingWritten
 	for _, c := range g.calls {
-		writes = writes || c.state == underWay && !c.repeatable && !(unchanged && c.onlyOnKeys())
+		if c.state == underWay && !c.repeatable && !(unchanged && c.onlyOnKeys()) {
+			return true
+		}
 	}
-	if !writes {
-		outcome = unsent
+	return false
+}
+
+// giveUp abandons a group that may have written, as soon as its calls can no longer begin.
+func (l *link) giveUp(g *group) {
+	var all treatment
+	for _, c := range g.calls {
+		all |= c.treatment
 	}
+	if far := l.peer.Load(); far.clock != nil && all&fenced != 0 {
+		l.p.contact(l.key.node).outlast(far, func() bool { return l.p.now()-g.since > all.limit(g.timeout) })
+	}
+	l.abandon(g, unknown)
+}
+
+// abandon ends the calls of a group that have no reply.
+func (l *link) abandon(g *group, outcome state) {
 	for _, c := range g.calls {
 		if c.state == underWay {
 			c.state, c.link, c.err = outcome, l, context.Cause(l.ctx)
 		}
 	}
-	g.done.Done()
+	g.finish()
 }
 
-func (l *link) write(conn net.Conn) error {
-	var buf, head []byte
-	for {
-		select {
-		case <-l.wake:
-		case <-l.ctx.Done():
-		}
-		if l.key.lane >= 0 {
+// write sends what is queued. It runs during the phase writing.
+func (l *link) write() {
+	var out requests
+	var head []byte
+	for shared := l.key.lane >= 0; ; {
+		if shared {
+			select {
+			case <-l.wake:
+			case <-l.ctx.Done():
+			}
 			runtime.Gosched() // other clients are about to add their requests
 		}
-		if !l.open() {
-			return nil
-		}
 		l.mu.Lock()
-		buf, l.out = l.out, buf[:0]
-		if head = head[:0]; l.current() {
-			head = resp.AppendBulk(append(head, "*4\r\n$7\r\nCLUSTER\r\n$7\r\nFORWARD\r\n$7\r\nCALLERS\r\n"...), l.callers)
+		if !l.open() || len(l.unsent) == 0 {
+			if l.phase == writing && len(l.unsent) == 0 {
+				l.enter(resting)
+			}
+			l.mu.Unlock()
+			return
 		}
+		out, l.out = l.out, out
+		head = l.appendHead(head[:0])
 		l.callers = l.callers[:0]
 		l.sent = append(l.sent, l.unsent...)
 		clear(l.unsent)
 		l.unsent = l.unsent[:0]
 		l.mu.Unlock()
-		buf = slices.Insert(buf, 0, head...)
-		if _, err := conn.Write(buf); err != nil {
-			return err
-		}
-		if cap(buf) > keepBuffer {
-			buf = nil
+		if err := out.flush(l.conn, head); err != nil {
+			l.close(err)
 		}
 	}
 }
 
 // read passes replies to their calls until the link fails.
-func (l *link) read(r *bufio.Reader) (unanswered []*group, err error) {
+func (l *link) read() (unanswered []*group, err error) {
+	in := &input{conn: l.conn, moved: &l.moved}
+	for err == nil {
+		if err = in.await(); err == nil {
+			r := l.p.borrowReader(in)
+			unanswered, err = l.readReplies(r)
+			l.p.returnReader(r)
+		}
+	}
+	return unanswered, err
+}
+
+// readReplies is read with a buffer. On a private link, it returns whenever that is empty.
+func (l *link) readReplies(r *bufio.Reader) (unanswered []*group, err error) {
 	for groups := []*group(nil); ; clear(groups) {
-		if err := l.p.readInvalidations(r); err != nil {
+		if err := l.readPushes(r); err != nil {
 			return nil, err
 		}
 		l.mu.Lock()
@@ -249,20 +325,35 @@ func (l *link) read(r *bufio.Reader) (unanswered []*group, err error) {
 				c.link = l
 			}
 			l.waiting.Add(-1)
-			g.done.Done()
+			l.publishers.finish(g)
+		}
+		if l.key.lane < 0 && r.Buffered() == 0 {
+			return nil, nil
 		}
 	}
 }
 
-// progress notes that bytes arrive.
-type progress struct {
-	net.Conn
-	moved *atomic.Bool
-}
-
-func (p progress) Read(b []byte) (int, error) {
-	defer p.moved.Store(true)
-	return p.Conn.Read(b)
+// readPushes takes the pushes at the front of the input. It returns once a reply has begun to arrive.
+func (l *link) readPushes(r *bufio.Reader) error {
+	for {
+		if next, err := r.Peek(1); err != nil || next[0] != byte(resp.Push) {
+			return err
+		}
+		push, err := appendReply(nil, r)
+		if err != nil {
+			return err
+		}
+		switch parts := push.elems(); {
+		case len(parts) != 2:
+			return errMalformed
+		case string(parts[0].text()) == pushHeld:
+			l.publishers.needed = parts[1].int()
+		case string(parts[0].text()) == pushDelivered:
+			l.publishers.release(parts[1].int())
+		default:
+			l.p.passInvalidation(parts[0].int(), parts[1].elems())
+		}
+	}
 }
 
 // check closes the link if its replies cannot be expected, or if it is shared and unused. Only Proxy.supervise calls it.
@@ -272,57 +363,17 @@ func (l *link) check(v *model.View) {
 		l.silent = 0
 	}
 	l.stalled.Store(waits && l.silent >= patience)
+	unheard := min(l.silent, l.peer.Load().silence())
 	switch n := v.Node(l.key.node); {
 	case n == nil || n.Flags.Has(model.FlagFail):
 		l.close(errFailed)
 	case waits && l.silent > l.p.timeout() && (l.key.lane >= 0 || l.limited.Load() || !peers.Reachable(n)):
 		l.close(errSilent)
+	case unheard > l.p.leaseTerm() && (!waits || unheard > l.p.timeout()):
+		l.close(errSilent) // the owner closes it too, but that may never be heard here
 	case !waits && l.key.lane >= 0 && l.silent > keepIdle:
 		if l.retired.Store(true); l.silent > keepIdle+endedTime { // a client may have chosen it just before
 			l.close(net.ErrClosed)
 		}
 	}
-}
-
-// connect opens a connection for forwarded commands. It is closed when ctx ends. name is the end of HELLO.
-func (p *Proxy) connect(ctx context.Context, key linkKey, name ...string) (conn net.Conn, _ *peer, err error) {
-	setup, cancel := context.WithTimeout(ctx, min(p.timeout(), p.o.Config.NodeTimeout()))
-	defer cancel()
-	v := p.o.View()
-	n := v.Node(key.node)
-	switch {
-	case n == nil:
-		err = nodelogin.ErrNotMember
-	case n == v.Myself():
-		conn, err = p.o.DialSelf()
-	default:
-		conn, err = p.o.Peers.Dial(setup, n.ID, peers.Internal)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	conn = p.o.Tune(conn)
-	raw := conn
-	context.AfterFunc(ctx, func() { raw.Close() })
-	defer context.AfterFunc(setup, func() { raw.Close() })()
-	if n != v.Myself() {
-		conn, err = p.o.Peers.LogInAs(setup, raw, n.ID, key.user)
-		// A node that does not answer on the bus may have been replaced, or may not know this one yet.
-		if n.Answers && !client.Is(err, client.TooManyClients) && (nodelogin.Unauthorized(err) || errors.Is(err, nodelogin.ErrUnsupported)) {
-			err = refusedError{fmt.Errorf("cannot log in as user %s: %w", key.user, err)}
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-	}
-	reply, err := resp.NewReader(conn).Do(conn, append(hello(key), name...)...)
-	switch {
-	case err != nil:
-		return nil, nil, err
-	case reply.Err() != nil:
-		return nil, nil, refusedError{fmt.Errorf("it does not accept forwarded commands: %w", reply.Err())}
-	case len(reply.Elems) < 2:
-		return nil, nil, errMalformed
-	}
-	return conn, &peer{reply.Elems[0].Text(), reply.Elems[1].Text(), len(reply.Elems) > 2, raw}, nil
 }

@@ -86,7 +86,7 @@ func (c *Client) enqueue(r request) reply {
 		c.tx.bytes += int64(len(arg) + perArgument)
 	}
 	if c.tx.bytes > c.p.o.Config.ClientQueryBufferLimit.Get() {
-		return nil
+		return noReply()
 	}
 	c.tx.queue = append(c.tx.queue, request{r.spec, cloneArgs(r.argv)})
 	c.ShowQueue(len(c.tx.queue), c.tx.bytes)
@@ -127,6 +127,7 @@ func (c *Client) onWatcher(one *call) (sent bool) {
 	if c.tx.changed || owner == nil || l.key != (linkKey{owner.ID, c.identity, privateLane}) {
 		return false
 	}
+	one.treatment |= fenced | patient
 	l.do("", c.sign(one, c.marked))
 	return true
 }
@@ -158,10 +159,10 @@ func (c *Client) exec(request) reply {
 			}
 		}
 	}
-	c.inlineScripts(t.queue)
+	c.inlineScripts(t.queue, slot)
 	if slot != manySlot || c.OneShard() {
 		if whole := c.execWhole(slot, selects); !whole.crossed() {
-			return whole.result()
+			return c.asStandalone(t.queue, whole.result())
 		}
 	}
 	switch split := c.p.o.Config.ProxySplitMulti.Get(); {
@@ -213,8 +214,8 @@ func (c *Client) execWatchedFirst() reply {
 	if len(first) == 0 {
 		return others
 	}
-	if others == nil || others.failed() {
-		return nil // it has run in part
+	if others.failed() {
+		return noReply() // it has run in part
 	}
 	results := others.elems()
 	for i, e := range guarded.reply.elems() {
@@ -233,8 +234,11 @@ func (c *Client) needs(pin int, r request) int {
 }
 
 // inlineScripts replaces the hashes of the scripts that their shard lacks. Within a transaction, the owner
-// cannot decline a single command.
-func (c *Client) inlineScripts(queue []request) {
+// cannot decline a single command. slot is that of the transaction.
+func (c *Client) inlineScripts(queue []request, slot int) {
+	if slot < 0 {
+		slot = c.home()
+	}
 	type script struct {
 		hash string
 		slot int
@@ -244,12 +248,17 @@ func (c *Client) inlineScripts(queue []request) {
 		if c.p.policies[r.spec.ID].inline == "" {
 			continue
 		}
-		if s := (script{string(r.argv[1]), max(c.slotOf(r), 0)}); !present[s] {
-			exists := newCall(c.p.request("script", "exists", s.hash), s.slot)
-			exists.repeatable, present[s] = true, true
-			if e := c.do(exists).elems(); len(e) == 1 && e[0].int() == 0 {
-				c.inlineScript(&queue[i])
-			}
+		s := script{string(r.argv[1]), c.slotOf(r)}
+		if s.slot < 0 {
+			s.slot = slot
+		}
+		if present[s] {
+			continue
+		}
+		present[s] = true
+		exists, err := c.ask(s.slot, c.p.request("script", "exists", s.hash))
+		if err == nil && len(exists.elems()) == 1 && exists.elems()[0].int() == 0 {
+			c.inlineScript(&queue[i])
 		}
 	}
 }
@@ -318,7 +327,7 @@ func (c *Client) execSplit(queue []request) reply {
 		}
 		var piece reply
 		if len(parts) == 0 {
-			if one := c.execute(queue[len(results)]); one != nil {
+			if one := c.execute(queue[len(results)]); !one.missing() {
 				piece = arrayReply(one)
 			}
 		} else if failure, ok := c.settleAll(parts); ok {
@@ -327,7 +336,7 @@ func (c *Client) execSplit(queue []request) reply {
 			return failure
 		}
 		if piece == nil || c.Closing() {
-			return nil
+			return noReply()
 		}
 		results = append(results, piece.elems()...)
 	}

@@ -2,8 +2,6 @@ package proxy
 
 import (
 	"bytes"
-	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -75,7 +73,7 @@ func (c *Client) refusedElsewhere(r request) reply {
 // onAllNodes runs a command on all shards, and on the replicas that answer.
 func (c *Client) onAllNodes(r request) reply {
 	result := c.onAllShards(r)
-	if result != nil && !result.failed() {
+	if !result.failed() {
 		c.askSome(r, patience, func(n *model.NodeView) bool { return n.Flags.Has(model.FlagReplica) })
 	}
 	return result
@@ -109,54 +107,4 @@ func (c *Client) scriptExists(r request) reply {
 		}
 	}
 	return arrayReply(found...)
-}
-
-// info returns the INFO of the primary of this node's shard, in standalone mode, with the keys of all shards.
-func (c *Client) info(r request) reply {
-	if len(r.argv) == 2 && bytes.EqualFold(r.argv[1], []byte("proxy")) {
-		return c.entrance()
-	}
-	home := c.atHome(r)
-	if home.failed() {
-		return home
-	}
-	var text []byte
-	inKeyspace := false
-	for line := range bytes.Lines(bytes.TrimPrefix(home.text(), []byte("txt:"))) {
-		switch string(line) {
-		case "redis_mode:cluster\r\n", "server_mode:cluster\r\n":
-			line = bytes.Replace(line, []byte("cluster"), []byte("standalone"), 1)
-		case "cluster_enabled:1\r\n":
-			line = []byte("cluster_enabled:0\r\n")
-		case "# Keyspace\r\n":
-			if inKeyspace = c.p.o.View().SoleOwner() == nil; inKeyspace {
-				text = c.appendKeyspace(append(text, line...))
-			}
-		case "\r\n":
-			inKeyspace = false
-		}
-		if !inKeyspace {
-			text = append(text, line...)
-		}
-	}
-	return c.textReply(text)
-}
-
-func (c *Client) appendKeyspace(dst []byte) []byte {
-	type count struct{ keys, expires, ttl float64 }
-	sums := map[int]count{}
-	for _, one := range c.askSome(c.p.request("info", "keyspace"), patience, hasSlots) {
-		for line := range bytes.Lines(one.text()) {
-			var db int
-			var n count
-			if _, err := fmt.Sscanf(string(line), "db%d:keys=%f,expires=%f,avg_ttl=%f", &db, &n.keys, &n.expires, &n.ttl); err == nil {
-				sums[db] = count{sums[db].keys + n.keys, sums[db].expires + n.expires, sums[db].ttl + n.ttl*n.expires}
-			}
-		}
-	}
-	for _, db := range slices.Sorted(maps.Keys(sums)) {
-		n := sums[db]
-		dst = fmt.Appendf(dst, "db%d:keys=%.0f,expires=%.0f,avg_ttl=%.0f\r\n", db, n.keys, n.expires, n.ttl/max(n.expires, 1))
-	}
-	return dst
 }

@@ -40,7 +40,7 @@ func (c *Client) changeFunctions(r request) reply {
 				return errorReply("CLUSTERDOWN The command was not run, because a shard is paused")
 			}
 		}
-		if home := c.atHomeAlone(r); home == nil || !home.failed() || !client.Is(resp.ReplyError(home.text()), client.NoSuchLibrary) { // another shard may have it
+		if home := c.atHomeAlone(r); !home.failed() || !client.Is(resp.ReplyError(home.text()), client.NoSuchLibrary) { // another shard may have it
 			return home
 		}
 	}

@@ -16,15 +16,19 @@ import (
 
 // A link carries ordinary commands, and these forms of CLUSTER FORWARD:
 //
-//	HELLO user db flags name [signature]
+//	HELLO user db flags name [signature [holder]]
 //	                      begins the link, after the login. Replies with the client ID, the run ID and,
 //	                      except in release 0.4.0, a version. That release lacks the next five forms.
+//	                      After 0.5.0, the sender's run ID asks for a lease, and the reply ends with a lease.Reading.
 //	PAUSED                1 during CLIENT PAUSE, otherwise 0
-//	CALLERS list          the clients of the next commands (callers.go). No reply.
+//	CALLERS list [sent timeout]
+//	                      the clients of the next commands (callers.go), and their time limits (fence.go). No reply.
 //	TRACK id <ON | NOLOOP | OFF> [prefix...]
 //	                      registers or removes a stand-in for a caching client (standins.go)
 //	FIND id               the node's ID if it has that client of the proxy port, otherwise null
 //	TELL id [key...]      likewise, and gives the client a redirected invalidation
+//	RENEW reading term [id...]
+//	                      closes the holder's links with these IDs, renews its lease, and replies with a new reading
 //	GROUP n flags         the next n commands are a group. No reply. Any other command is a group by itself.
 //	DENIED                on a relay: stands for a command that the user may not run at the other end
 //	SLOTS [command...]    the slots that the node serves, and those that move key by key, as bitmaps.
@@ -65,32 +69,41 @@ func hello(key linkKey) []string {
 	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags}
 }
 
-func (p *Proxy) appendGroup(dst []byte, g *group) []byte {
-	n := 0
+// addGroup encodes a group. If that is long, it makes its calls patient.
+func (p *Proxy) addGroup(q *requests, g *group) {
+	n, before := 0, q.size
 	for _, c := range g.calls {
 		n += len(c.before) + 1
 	}
 	if n > 1 || g.flags != "" {
-		dst = append(dst, "*5\r\n$7\r\nCLUSTER\r\n$7\r\nFORWARD\r\n$5\r\nGROUP\r\n"...)
-		dst = resp.AppendBulkString(resp.AppendBulkInt(dst, int64(n)), g.flags)
+		q.buf = append(q.buf, "*5\r\n$7\r\nCLUSTER\r\n$7\r\nFORWARD\r\n$5\r\nGROUP\r\n"...)
+		q.buf = resp.AppendBulkString(resp.AppendBulkInt(q.buf, int64(n)), g.flags)
 	}
 	for _, c := range g.calls {
 		for _, r := range c.before {
-			dst = p.appendRequest(dst, r.argv)
+			q.add(p.renamed(r.argv))
 		}
-		dst = p.appendRequest(dst, c.argv)
+		q.add(p.renamed(c.argv))
 	}
-	return dst
+	if q.size-before > longRequest {
+		for _, c := range g.calls {
+			c.treatment |= patient
+		}
+	}
 }
 
-// appendRequest encodes a command under the name that rename-command has given it.
 func (p *Proxy) appendRequest(dst []byte, argv [][]byte) []byte {
+	return resp.AppendCommand(dst, p.renamed(argv)...)
+}
+
+// renamed returns a command under the name that rename-command has given it.
+func (p *Proxy) renamed(argv [][]byte) [][]byte {
 	if t := p.o.Engine.Table; t.Renamed() {
 		if name, ok := t.NameFor(strings.ToLower(string(argv[0]))); ok {
 			argv = append(words(name), argv[1:]...)
 		}
 	}
-	return resp.AppendCommand(dst, argv...)
+	return argv
 }
 
 // owner is the engine.Dispatcher at the far end of a link.
@@ -103,7 +116,11 @@ type owner struct {
 	self     bool // the link comes from this node
 	current  bool // see flagCurrent
 	ended    atomic.Bool
+	fence    *fence // nil for release 0.5.0 and older
 	callers
+
+	receipts int64 // the number of the last one
+	mark     []byte
 
 	// The present group.
 	left    int
@@ -124,7 +141,8 @@ func (o *owner) Dispatch(b engine.Batch) (i int) {
 	for i < b.Len() && !b.Stopped() {
 		spec, argv := b.Command(i)
 		if o.left == 0 {
-			if o.asking, o.began, o.refusal = false, b.Replied(), nil; o.takeCallers(spec, argv) || o.beginGroup(spec, argv) {
+			o.asking, o.began, o.refusal = false, b.Replied(), nil
+			if o.takeCallers(spec, argv) || o.beginGroup(spec, argv) || o.renew(spec, argv) {
 				i++
 				continue
 			}
@@ -306,7 +324,22 @@ func (p *Proxy) accept(c *command.Ctx) {
 	if has(flagFeed) {
 		s.Subscriber().SetRole(pubsub.Feed)
 	}
-	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), standing: standing, forward: c.Spec, self: self, current: has(flagCurrent)}
+	o := &owner{p: p, s: s, user: s.User(), standing: standing, forward: c.Spec, self: self, current: has(flagCurrent)}
+	options := engine.DispatchOptions{Forwarded: true, Link: has(flagCurrent), NoBlock: has(flagShared), NoTouch: has(flagNoTouch), RESP3: has(flagRESP3)}
+	if len(c.Argv) > 8 && !has(flagFeed) {
+		o.fence = &fence{Session: s, p: p}
+		options.Fence = o.fence
+		if !self {
+			o.fence.lease = p.grants.Add(string(c.Arg(8)), s.ID, o.fence, p.now(), p.leaseTerm())
+		}
+		if !has(flagRelay) {
+			o.fence.callers = &o.callers
+		}
+		if has(flagShared) {
+			options.Receipts = o
+		}
+	}
+	var d engine.Dispatcher = o
 	if has(flagRelay) {
 		s.Subscriber().SetRole(pubsub.Proxied)
 		s.LogOffset = p.o.LogOffset() // WAIT covers the client's earlier writes
@@ -319,12 +352,12 @@ func (p *Proxy) accept(c *command.Ctx) {
 		s.Conn().SetClass(engine.ClassLink)
 	}
 	s.SetName(c.Arg(6))
-	s.SetDispatcher(d,
-		engine.DispatchOptions{Forwarded: true, Link: has(flagCurrent), NoBlock: has(flagShared), NoTouch: has(flagNoTouch), RESP3: has(flagRESP3)})
-	c.Array(3)
+	s.SetDispatcher(d, options)
+	c.Array(4)
 	c.Int(s.ID)
 	c.BulkString(p.o.RunID)
-	c.Int(1)
+	c.Int(2)
+	c.Int(int64(p.now()))
 }
 
 // serve runs the other forms. Each tells no more than the user could find out with ordinary commands.

@@ -142,7 +142,11 @@ func (c *Client) plainSlot(b engine.Batch, i int) int {
 	if !spec.ArityOK(len(argv)) {
 		return noSlot
 	}
-	return c.slotOf(request{spec, argv})
+	slot := c.slotOf(request{spec, argv})
+	if slot == noSlot && spec.Program != nil {
+		return c.home()
+	}
+	return slot
 }
 
 // plainTransaction is plainSlot for the transaction that begins at an index. It also returns the index after its EXEC.
@@ -198,8 +202,8 @@ func (c *Client) finish(b engine.Batch, f forwarded, calls []*call) {
 	case len(one.before) == 0:
 		c.answer(one.spec, one.result())
 	case one.state == answered && !one.queued.failed():
-		one.queued = append(one.queued, one.reply...)
-		c.answer(one.spec, one.queued)
+		c.answer(nil, one.queued)
+		c.answer(one.spec, one.reply)
 	default:
 		c.answerQueued(b, f.from, f.to-1)
 		c.answer(one.spec, one.result())

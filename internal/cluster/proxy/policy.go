@@ -7,7 +7,7 @@ import "github.com/skeindb/skein/internal/command"
 type policy struct {
 	local     bool                                     // it is about the connection, and runs on this node
 	refuse    string                                   // the error reply
-	run       func(*Client, request) reply             // runs it in another way; a nil reply closes the connection
+	run       func(*Client, request) reply             // runs it in another way; noReply closes the connection
 	split     func(parts []*call, order []place) reply // merges the replies, if it may be split by slot
 	pop       *pop
 	step      step   // in a transaction
@@ -86,6 +86,7 @@ func newPolicies(t *command.Table) []policy {
 		command.ChangesSettings:  {anyNode: true, run: (*Client).configSet},
 		command.SavesFiles:       {anyNode: true, run: (*Client).saveFiles},
 		command.DescribesServer:  {standalone: true, run: (*Client).info},
+		command.DescribesRole:    {standalone: true, run: (*Client).role},
 		command.AwaitsWrites:     {run: (*Client).wait},
 
 		command.Publishes:         {anyNode: true, run: (*Client).publish},

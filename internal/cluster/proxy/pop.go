@@ -68,7 +68,7 @@ func (c *Client) popAny(b *blocked, p *pop) reply {
 	}
 	for first := true; first || b.ctx.Err() == nil; first = false {
 		if c.troubled, c.pin = (time.Time{}), c.p.pinOf(c.db); c.pin != noSlot {
-			return c.runBlocking(b)
+			return c.finishBlocking(b, c.blockingCall(b))
 		}
 		for _, key := range keys {
 			r := request{b.spec, p.single(b.argv[0], key, options)}
@@ -76,7 +76,7 @@ func (c *Client) popAny(b *blocked, p *pop) reply {
 			one := newCall(r, int(hashslot.Slot(key)))
 			if c.do(one); one.state == failed && b.ctx.Err() != nil {
 				break
-			} else if got := one.result(); got == nil || !got.null() {
+			} else if got := one.result(); !got.null() {
 				return got
 			}
 		}

@@ -9,19 +9,21 @@
 // on a connection, and repeats it after a failure. A link pipelines the writes of many clients, must know
 // which of them have left, and has state at its other end: a user, a database, watched and tracked keys.
 //
-// Two rules keep a write from running twice or out of order:
+// Three rules keep a write from running twice or out of order:
 //
 //   - A write is sent again only if it never left, or if the owner has declined it (engine.Declined). If
 //     its link breaks, nobody knows whether it has run, and the client's connection is closed.
 //   - A client has at most one group of calls under way to a node. Once the owner declines a call, it
 //     declines the rest of the group, so no later command overtakes the one that is sent again.
+//   - A write that was given up does not run later. The owner enforces time limits and a lease (fence.go,
+//     contact.go), and a node that wakes from a stall drops what has waited in its sockets (stall.go).
 //
 // Read client.go, pipeline.go, calls.go (sending and resending), link.go, owner.go (the other end of a link,
 // and the protocol), callers.go (whose command it is), policy.go (how each command is treated), drain.go.
 // The other files each serve some commands.
 //
-// A Client belongs to its connection's goroutine, which waits for the replies. While a command blocks, it
-// belongs to that command's goroutine (blocking.go). Each link has a reader and a writer. No lock of this
+// A Client belongs to its connection's goroutine, which waits for the replies. While a command blocks on a link, it
+// belongs to that command (blocking.go). A link has a reader and at most one writer. No lock of this
 // package is held while waiting, and Proxy.mu is taken before link.mu.
 package proxy
 
@@ -39,6 +41,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/courier"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -79,6 +82,12 @@ type Proxy struct {
 	watches map[watchKey]*keyWatch
 	viewers map[viewer]struct{}
 
+	born     time.Time
+	stalls   lease.Stalls
+	grants   lease.Grants
+	contacts sync.Map  // model.NodeID → *contact
+	readers  sync.Pool // of *bufio.Reader
+
 	idBase    int64
 	draining  atomic.Int32              // calls of Drain in force
 	resetAt   atomic.Pointer[time.Time] // see NoteReset
@@ -110,6 +119,8 @@ func New(ctx context.Context, o Options) *Proxy {
 		idle: map[linkKey][]*link{}, watches: map[watchKey]*keyWatch{}, viewers: map[viewer]struct{}{}}
 	p.idBase, p.standIns.byID = newIDBase(), map[int64]*standIn{}
 	p.ctx, p.stop = context.WithCancel(ctx)
+	p.born = time.Now()
+	p.spawn(p.watchStalls)
 	return p
 }
 
@@ -137,8 +148,10 @@ func (p *Proxy) timeout() time.Duration {
 	if ms := p.o.Config.ProxyTimeout.Get(); ms > 0 {
 		return time.Duration(ms) * time.Millisecond
 	}
-	return 2*p.o.Config.NodeTimeout() + 5*time.Second
+	return failoverTime(p.o.Config.NodeTimeout())
 }
+
+func failoverTime(nodeTimeout time.Duration) time.Duration { return 2*nodeTimeout + 5*time.Second }
 
 // oneShard reports whether a command may use several slots. A migration copies the writes of some slots
 // only, so none may be under way.
@@ -250,6 +263,10 @@ func (p *Proxy) supervise() {
 		}
 		p.mu.RUnlock()
 		p.checkCaches(old, v)
+		if ticks%int(lease.RenewEvery/checkEvery) == 0 {
+			p.grants.Sweep(p.now(), lease.RenewEvery)
+			p.checkContacts(v)
+		}
 		if old = v; ticks%10 == 0 {
 			p.standIns.sweep(p.o.Engine)
 		}

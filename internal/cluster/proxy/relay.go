@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
@@ -25,12 +24,14 @@ import (
 // relay is the forwarding node's end of that connection.
 type relay struct {
 	process
-	conn, raw net.Conn
-	cancel    context.CancelFunc
-	out       []byte
-	current   bool        // see peer
-	streams   atomic.Bool // the client is a replica
-	ended     atomic.Bool // the last reply has been passed on
+	p       *Proxy
+	far     *peer
+	conn    net.Conn
+	ctx     context.Context
+	cancel  context.CancelFunc
+	out     requests
+	streams atomic.Bool // the client is a replica
+	ended   atomic.Bool // the last reply has been passed on
 }
 
 // needsSession reports whether a command works only through a relay.
@@ -67,7 +68,8 @@ func (c *Client) startRelay() bool {
 	repeated := 0
 	if c.tx.open {
 		for _, queued := range c.newTransaction(noSlot, c.tx.queue...).before {
-			r.out, repeated = c.p.appendRequest(r.out, queued.argv), repeated+1
+			r.out.add(c.p.renamed(queued.argv))
+			repeated++
 		}
 		c.endTransaction()
 	}
@@ -75,6 +77,9 @@ func (c *Client) startRelay() bool {
 	c.p.watchView(r)
 	c.p.spawn(func() {
 		c.passReplies(r, repeated)
+		if r.ctx.Err() != nil && r.far.leased { // the primary has not closed it
+			c.p.contact(r.node).outlast(r.far, r.expired)
+		}
 		r.cancel()
 		c.p.unwatchView(r)
 		r.ended.Store(true)
@@ -89,12 +94,12 @@ func (c *Client) connectRelay() *relay {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(c.p.ctx)
-	conn, peer, err := c.p.connect(ctx, linkKey{n.ID, c.identity, relayLane}, c.Name(), string(c.signed()))
+	conn, peer, err := c.p.connect(ctx, linkKey{n.ID, c.identity, relayLane}, c.Name(), c.signed())
 	if err != nil {
 		cancel()
 		return nil
 	}
-	return &relay{process: process{node: n.ID, runID: peer.runID}, conn: conn, raw: peer.raw, cancel: cancel, current: peer.current}
+	return &relay{process: process{node: n.ID, runID: peer.runID}, p: c.p, far: peer, conn: conn, ctx: ctx, cancel: cancel}
 }
 
 // passCommands sends the rest of a batch to the primary. It returns the index after the last.
@@ -102,12 +107,12 @@ func (c *Client) passCommands(r *relay, b engine.Batch, i int) int {
 	for ; i < b.Len(); i++ {
 		switch spec, argv := b.Command(i); {
 		case spec == nil:
-			r.out = resp.AppendCommand(r.out, argv...)
+			r.out.add(argv)
 		case spec.Flags&command.NoAuth == 0 && spec.ArityOK(len(argv)) && !c.Permits(spec, argv):
 			// The primary gives the reply, so that it keeps its place and fails an open transaction.
-			r.out = resp.AppendCommandStrings(r.out, "CLUSTER", "FORWARD", "DENIED")
+			r.out.add(words("CLUSTER", "FORWARD", "DENIED"))
 		default:
-			r.out = c.p.appendRequest(r.out, argv)
+			r.out.add(c.p.renamed(argv))
 			if p := &c.p.policies[spec.ID]; p.logsIn || p.selects { // the rights on this node depend on both
 				b.RunSilently(i)
 			} else if p.streams {
@@ -115,10 +120,7 @@ func (c *Client) passCommands(r *relay, b engine.Batch, i int) int {
 			}
 		}
 	}
-	r.conn.Write(r.out) // if it fails, so does passReplies
-	if r.out = r.out[:0]; cap(r.out) > keepBuffer {
-		r.out = nil
-	}
+	r.out.flush(r.conn, nil) // if it fails, so does passReplies
 	return i
 }
 
@@ -167,7 +169,7 @@ func (c *Client) KeepAlive() {
 func (c *Client) endRelay(r *relay) {
 	const limit = 5 * time.Second
 	defer r.cancel()
-	if half, ok := r.raw.(interface{ CloseWrite() error }); !ok || c.Closing() || half.CloseWrite() != nil {
+	if half, ok := r.far.raw.(interface{ CloseWrite() error }); !ok || c.Closing() || half.CloseWrite() != nil {
 		return
 	}
 	for end := time.Now().Add(limit); (!r.ended.Load() || c.conn.OutputPending() > 0) && c.p.ctx.Err() == nil && time.Now().Before(end); {
@@ -175,9 +177,11 @@ func (c *Client) endRelay(r *relay) {
 	}
 }
 
-// check ends the relay once its node no longer has all slots.
+func (r *relay) expired() bool { return r.far.silence() > r.p.leaseTerm() }
+
+// check ends the relay once its node no longer has all slots, or the lease has ended.
 func (r *relay) check(v *model.View) {
-	if n := v.SoleOwner(); !peers.Reachable(n) || n.ID != r.node {
+	if n := v.SoleOwner(); !peers.Reachable(n) || n.ID != r.node || r.expired() {
 		r.cancel()
 	}
 }

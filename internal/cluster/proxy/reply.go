@@ -10,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // reply is one value as it goes over the wire. Most replies are passed on without being decoded.
@@ -33,7 +34,7 @@ func appendReply(dst reply, r *bufio.Reader) (reply, error) {
 			return dst, errMalformed
 		}
 		for left += children; body > 0; {
-			n := int(min(body, int64(max(len(dst), 1<<20)))) // memory grows with what has arrived
+			n := int(min(body, int64(max(64*(len(dst)-start), len(dst), 1<<20)))) // memory grows with what has arrived
 			dst = slices.Grow(dst, n)[:len(dst)+n]
 			if _, err := io.ReadFull(r, dst[len(dst)-n:]); err != nil {
 				return dst, err
@@ -86,7 +87,15 @@ func shape(line []byte) (body, children int64, ok bool) {
 
 func (r reply) line() []byte { return r[:bytes.IndexByte(r, '\n')+1] }
 
-func (r reply) failed() bool { return r[0] == byte(resp.Error) || r[0] == byte(resp.BulkError) }
+func (r reply) failed() bool {
+	return r[0] == byte(resp.Error) || r[0] == byte(resp.BulkError) || r.missing()
+}
+
+// noReply is the error of a command whose outcome is unknown. Like any error reply it can be inspected and passed on,
+// but Client.answer closes the connection instead of sending it.
+func noReply() reply { return reply(string(engine.Declined) + "the outcome is unknown\r\n") }
+
+func (r reply) missing() bool { return r[0] == engine.Declined }
 
 func (r reply) null() bool {
 	return r[0] == byte(resp.Null) || string(r) == "$-1\r\n" || string(r) == "*-1\r\n"

@@ -26,6 +26,7 @@ type share struct {
 // askShard runs a command on a primary. Several may run at a time.
 func (c *Client) askShard(node model.NodeID, r request) *share {
 	s := &share{call: c.sign(newCall(r, noSlot), c.marked), node: node}
+	s.treatment |= fenced | patient
 	slots := c.p.request("cluster", "forward", "slots")
 	before, after, l := newCall(slots, noSlot), newCall(slots, noSlot), c.sharedLink(node)
 	if l.do("", before, s.call, after); s.state == answered && after.state == declined { // after a long reply
@@ -54,7 +55,10 @@ func (c *Client) failure(s *call) (r reply, ends bool) {
 	if c.noteSilence(s); c.lockedOut(s) {
 		return s.result(), true
 	}
-	return s.result(), s.state == unknown || s.state == answered && s.reply.failed()
+	if s.settled() && s.result().failed() {
+		return s.result(), true
+	}
+	return nil, false
 }
 
 // askPrimaries runs a command on the reachable primaries that which selects, at the same time.
@@ -113,7 +117,7 @@ func (c *Client) writeAll(r request) (replies []reply, failure reply) {
 	for left, first := allSlots(), true; ; first = false {
 		for _, s := range c.askPrimaries(r, func(n *model.NodeView) bool { return first || n.Slots.Overlaps(left) }) {
 			if s.state == unknown {
-				return nil, nil
+				return nil, noReply()
 			}
 			if s.state == answered {
 				left, replies = left.Without(&s.served), append(replies, s.reply)

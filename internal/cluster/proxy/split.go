@@ -53,7 +53,7 @@ func (c *Client) settleAll(parts []*call) (failure reply, ok bool) {
 		}
 		for _, other := range parts {
 			if other.state == unknown || other.state == answered && !other.repeatable && !other.reply.failed() {
-				return nil, false
+				return noReply(), false
 			}
 		}
 		return part.result(), false
@@ -79,7 +79,7 @@ func mergeValues(parts []*call, order []place) reply {
 	values := make([]reply, len(order))
 	for i, at := range order {
 		if at.index >= len(elems[at.part]) {
-			return nil
+			return noReply()
 		}
 		values[i] = elems[at.part][at.index]
 	}

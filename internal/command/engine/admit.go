@@ -121,6 +121,10 @@ func (s *Session) admit(spec *command.Spec, queue bool) (ok bool) {
 			s.tally.idle = true
 			return false
 		}
+		if s.fence() != nil && !queue && s.declineLate(spec) {
+			l.unlock(e.Store)
+			return false
+		}
 		if v.Safe && s.special&specialPrimary == 0 {
 			s.noteEra()
 			if len(c.Keys) == 0 && !queue {

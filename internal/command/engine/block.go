@@ -101,6 +101,9 @@ func (s *Session) park(b *command.Block) bool {
 	s.shown.lastCmd.Store(c.Spec)
 	s.shown.active.Store(s.began)
 	s.releasePushes()
+	if s.Dispatcher() != nil { // see ParkedWithCopy
+		c.Argv, s.argv = argv, nil
+	}
 	bs.left = true
 	s.e.waiters.add(p, b.Args)
 	s.countBlocked(p.size())

@@ -45,6 +45,7 @@ type dispatch struct {
 	trying    bool // see Batch.Try
 	declined  int  // the length of the Declined reply that ends the buffer, or 0
 	suspended bool
+	marked    bool  // the batch has used Receipts.Mark
 	retried   bool  // see Batch.ActFor
 	watchedAt int64 // when the first of the present watches began
 }
@@ -57,6 +58,8 @@ type DispatchOptions struct {
 	NoTouch   bool // as CLIENT NO-TOUCH
 	RESP3     bool
 	Caching   tracking.Remote
+	Fence     Fence    // may be nil
+	Receipts  Receipts // may be nil
 }
 
 // SetDispatcher makes d dispatch the session's commands, from the next batch on. Call it at most once.
@@ -168,6 +171,9 @@ func (b Batch) Stopped() bool {
 	return s.closing || s.blocked.arming || b.d.suspended
 }
 
+// Parked reports whether the last command has been parked. It may have ended since.
+func (b Batch) Parked() bool { return b.s.blocked.left }
+
 // Suspend makes Feed return after this batch, even if more commands have arrived.
 func (b Batch) Suspend() { b.d.suspended = true }
 
@@ -253,11 +259,21 @@ func (b Batch) Flush() { b.s.endBatch() }
 // BeforeWait puts the batch's writes into the change log.
 func (b Batch) BeforeWait() { b.s.flushDeferred() }
 
+// KeptReply is the size from which Answer takes over a reply instead of copying it.
+const KeptReply = 1 << 20
+
 // Answer gives the reply to a command that the session has not run itself. Call it during Dispatch, or
 // before Feed.
 func (s *Session) Answer(spec *command.Spec, reply []byte) {
-	if s.flags&(flagReplyOff|flagReplySkip) == 0 {
+	switch {
+	case s.flags&(flagReplyOff|flagReplySkip) != 0:
+	case len(reply) < KeptReply || s.closing:
 		s.out.Raw(reply)
+	default:
+		s.sendReplies()
+		if !s.closing {
+			s.out.Buf = reply
+		}
 	}
 	if s.special&specialReply != 0 {
 		s.afterSpecial(&planned{spec: spec}, false)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/tracking"
@@ -147,4 +148,40 @@ func (s *Session) Dismiss() {
 	} else {
 		s.Kill()
 	}
+}
+
+// Receipts takes over the wait for the delivery of messages from a link, where it would hold up other clients.
+type Receipts interface {
+	// Mark returns what precedes the reply of a command that has caused messages.
+	Mark() []byte
+	// Queued says that the messages of all marked commands are on their way. It does not block.
+	Queued()
+}
+
+// markPublisher marks the reply that begins at an offset. If a part of that has left, the session waits itself.
+func (s *Session) markPublisher(d *dispatch, at int64) {
+	if at >= s.flushed && at < s.replied() {
+		s.out.Buf = slices.Insert(s.out.Buf, int(at-s.flushed), d.Receipts.Mark()...)
+		s.touched &^= command.PubSubFlag
+		d.marked = true
+	}
+}
+
+// ParkedWithCopy reports whether a link's parked command no longer needs the input.
+func (s *Session) ParkedWithCopy() bool {
+	bs := &s.blocked
+	bs.own.Lock()
+	defer bs.own.Unlock()
+	return s.isLink() && bs.cmd != nil && bs.cmd.custom == nil
+}
+
+// TakeReply returns the reply of a command that Batch.Try has left parked, and that has ended, instead of sending it.
+// It waits as a link would, and like a link's reply it may be Declined. It is empty if the outcome is unknown.
+func (s *Session) TakeReply() []byte {
+	closing := s.closing
+	s.awaitReplies(true)
+	reply := s.out.Buf
+	s.out.Buf = nil
+	s.closing, s.blocked.thenClose = closing, false
+	return reply
 }

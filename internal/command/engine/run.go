@@ -86,6 +86,9 @@ func (s *Session) runBatch(from, cmds int) int {
 		if s.special&(specialReply|specialTracking|specialImport) != 0 {
 			s.afterSpecial(p, quiet)
 		}
+		if d != nil && d.Receipts != nil && s.touched&command.PubSubFlag != 0 {
+			s.markPublisher(d, mark)
+		}
 		if s.pushes.holding {
 			s.mergePushes()
 		}

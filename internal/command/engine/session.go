@@ -466,14 +466,22 @@ func (s *Session) Answered() <-chan struct{} {
 // sendReplies sends the replies so far, once their writes are as durable and as confirmed as the
 // settings demand. If they never will be, it drops them and closes the session. The caller holds no locks.
 func (s *Session) sendReplies() {
+	s.awaitReplies(s.isLink())
+	s.flush()
+}
+
+// awaitReplies is sendReplies without the sending. repeats says that their reader understands NothingWritten.
+func (s *Session) awaitReplies(repeats bool) {
 	s.flushDeferred()
+	d := s.dispatch.Load()
+	marked := d != nil && d.marked
 	wrote, ok := s.wrote, true
 	if s.e.Ack != nil && (wrote || s.e.holdAll.Load() != 0 && s.touched&(command.ReadOnly|command.Write|command.MayReplicate) != 0) {
 		ok = s.e.Ack.AwaitLocal(s, wrote)
 	}
 	if !ok || s.era != 0 && !s.awaitConfirmed(wrote) {
 		s.out.Buf = s.out.Buf[:0]
-		if ok && !wrote && !s.dirtied && s.touched&command.PubSubFlag == 0 && !s.closing && s.isLink() {
+		if ok && !wrote && !s.dirtied && !marked && s.touched&command.PubSubFlag == 0 && !s.closing && repeats {
 			s.out.Buf = append(s.out.Buf, NothingWritten...)
 		}
 		s.closing = true
@@ -481,8 +489,11 @@ func (s *Session) sendReplies() {
 	if s.touched&command.PubSubFlag != 0 {
 		s.awaitOtherNodes()
 	}
+	if marked {
+		d.marked = false
+		d.Receipts.Queued()
+	}
 	s.wrote, s.dirtied, s.touched = false, false, 0
-	s.flush()
 }
 
 // endBatch does the work that is due once for each batch.

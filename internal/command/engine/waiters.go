@@ -393,13 +393,13 @@ func (e *Engine) serveList(l *held, list *waitList, t *terms) {
 	}
 }
 
-// serve runs a parked command again, under l, if it still waits and its client is not being
-// disconnected.
+// serve runs a parked command again, under l, if it still waits and its client is neither being
+// disconnected nor behind a silent node.
 func (s *Session) serve(p *parked, l *held, t *terms) {
 	bs := &s.blocked
 	bs.own.Lock()
 	defer bs.own.Unlock()
-	if bs.cmd != p || s.kill.Load() {
+	if bs.cmd != p || s.kill.Load() || s.fence() != nil && s.fence().Absent() {
 		return
 	}
 	answered := s.retry(p, l, t)

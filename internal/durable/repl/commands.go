@@ -41,7 +41,7 @@ func (r *Repl) Specs() []*command.Spec {
 			Summary: "Makes the server a replica of another, or a primary.", Flags: setsRole | command.NoAsyncLoading, Run: r.replicaof},
 		{Name: "slaveof", Group: command.Server, Since: "1.0.0", Deprecated: "5.0.0 REPLICAOF", Arity: 3, Proxy: command.ChangesRole, Complexity: "O(1)", Syntax: "<args: {host-port: host port} | {no-one: NO ONE}>",
 			Summary: "Old name of REPLICAOF.", Flags: setsRole | command.NoAsyncLoading, Run: r.replicaof},
-		{Name: "role", Group: command.Server, Since: "2.8.12", Arity: 1, Complexity: "O(1)",
+		{Name: "role", Group: command.Server, Since: "2.8.12", Arity: 1, Proxy: command.DescribesRole, Complexity: "O(1)",
 			Summary: "Returns the server's replication role.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast,
 			Categories: []string{"admin", "dangerous"}, Run: r.roleCommand},
 		{Name: "wait", Group: command.Generic, Since: "3.0.0", Arity: 3, Proxy: command.AwaitsWrites, Complexity: "O(1)", Syntax: "numreplicas timeout",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"syscall"
 	"time"
@@ -26,6 +27,7 @@ func PingCommand() *cobra.Command {
 		user, password string
 		tls            client.TLS
 		ready          bool
+		proxyPort      uint16
 		allow          health.Tolerance
 	)
 	cmd := &cobra.Command{
@@ -39,6 +41,9 @@ With --ready the node must also serve clients. Its data must be loaded, a primar
 must accept reads and writes, and a replica must be in sync. In cluster mode the
 node must be a member of a cluster and report cluster_state:ok. Only --ready
 needs --user and --pass.
+
+With --proxy-port, that port of the node must be able to serve too. A replica then
+stays ready during a failover, because its clients wait there for the new primary.
 
 The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`,
 		Example: `  skein ping :7000
@@ -56,6 +61,9 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 			answer := "PONG"
 			if ready {
 				err = health.Ready(cmd.Context(), health.Options{Dial: dial, Auth: func() (string, string) { return user, password }}, addr, allow)
+				if proxyPort != 0 {
+					err = proxyReady(cmd.Context(), dial, addr, proxyPort, user, password, err)
+				}
 			} else {
 				answer, err = ping(cmd.Context(), dial, addr)
 			}
@@ -71,6 +79,7 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 	cmd.Flags().BoolVar(&ready, "ready", false, "require that the node serves clients")
 	cmd.Flags().BoolVar(&allow.ReadOnly, "allow-read-only", false, "with --ready, accept a primary that serves reads but refuses writes")
 	cmd.Flags().BoolVar(&allow.LostShard, "allow-lost-shard", false, "with --ready, accept a node that answers CLUSTERDOWN while another shard has failed")
+	cmd.Flags().Uint16Var(&proxyPort, "proxy-port", 0, "with --ready, also check the node's proxy port with this number")
 	cmdline.AuthFlags(cmd.Flags(), &user, &password)
 	cmdline.TLSFlags(cmd.Flags(), &tls)
 	return cmd
@@ -94,4 +103,43 @@ func ping(ctx context.Context, dial client.DialFunc, addr string) (answer string
 		return err.Error(), nil
 	}
 	return v.Text(), err
+}
+
+// proxyReady combines the health of a node's proxy port with ordinary, the result of health.Ready.
+func proxyReady(ctx context.Context, dial client.DialFunc, addr string, port uint16, user, password string, ordinary error) error {
+	ctx, cancel := context.WithTimeout(ctx, pingTime)
+	defer cancel()
+	info := func(addr, section string) (map[string]string, error) {
+		conn, err := dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		c, err := client.On(conn, user, password, pingTime)
+		if err != nil {
+			return nil, err
+		}
+		defer c.Close()
+		v, err := c.Ask(pingTime, "INFO", section)
+		return client.Fields(v.Text()), err
+	}
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return err
+	}
+	fields, err := info(net.JoinHostPort(host, fmt.Sprint(port)), "proxy-health")
+	switch {
+	case err != nil:
+		return err
+	case fields["proxy_ready"] == "":
+		return fmt.Errorf("port %d is not the proxy port of a cluster node newer than 0.5.0", port)
+	case fields["proxy_ready"] != "yes":
+		return fmt.Errorf("the proxy port cannot serve clients (%s)", fields["proxy_state"])
+	case fields["proxy_state"] == "failover":
+		// A replica that has never been in sync must not let a rolling update go on.
+		link, err := info(addr, "replication")
+		if err == nil && link["master_link_down_since_seconds"] != "-1" && link["master_sync_in_progress"] == "0" {
+			return nil
+		}
+	}
+	return ordinary
 }

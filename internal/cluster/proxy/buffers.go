@@ -1,0 +1,102 @@
+package proxy
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"slices"
+	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// keepBuffer is the largest buffer that is kept for reuse.
+const keepBuffer = 64 << 10
+
+// requests are encoded commands. Long arguments are not copied, so they must not change until they are written.
+type requests struct {
+	buf  []byte
+	long []longArgument
+	size int // of all arguments
+}
+
+type longArgument struct {
+	at   int // its place in buf
+	data []byte
+}
+
+func (q *requests) add(argv [][]byte) {
+	q.buf = resp.AppendHeader(q.buf, resp.Array, int64(len(argv)))
+	for _, arg := range argv {
+		q.size += len(arg)
+		if len(arg) <= keepBuffer {
+			q.buf = resp.AppendBulk(q.buf, arg)
+			continue
+		}
+		q.buf = resp.AppendHeader(q.buf, resp.Bulk, int64(len(arg)))
+		q.long = append(q.long, longArgument{len(q.buf), arg})
+		q.buf = append(q.buf, "\r\n"...)
+	}
+}
+
+// flush writes head and the requests, and empties q.
+func (q *requests) flush(w io.Writer, head []byte) error {
+	buf, long, from := slices.Insert(q.buf, 0, head...), q.long, 0
+	*q = requests{}
+	if cap(buf) <= keepBuffer {
+		q.buf = buf[:0]
+	}
+	for _, arg := range long {
+		to := len(head) + arg.at
+		for _, part := range [][]byte{buf[from:to], arg.data} {
+			if _, err := w.Write(part); err != nil {
+				return err
+			}
+		}
+		from = to
+	}
+	_, err := w.Write(buf[from:])
+	return err
+}
+
+// input is the reading side of a link. It notes that bytes arrive.
+type input struct {
+	conn  net.Conn
+	moved *atomic.Bool
+	first [128]byte
+	ahead []byte // the unread part of first
+}
+
+// await waits for input without a read buffer, which thousands of blocked commands would each hold.
+func (in *input) await() error {
+	n, err := in.Read(in.first[:])
+	in.ahead = in.first[:n]
+	if n > 0 {
+		return nil
+	}
+	return err
+}
+
+func (in *input) Read(b []byte) (int, error) {
+	if len(in.ahead) > 0 {
+		n := copy(b, in.ahead)
+		in.ahead = in.ahead[n:]
+		return n, nil
+	}
+	defer in.moved.Store(true)
+	return in.conn.Read(b)
+}
+
+func (p *Proxy) borrowReader(from io.Reader) *bufio.Reader {
+	r, ok := p.readers.Get().(*bufio.Reader)
+	if !ok {
+		return bufio.NewReaderSize(from, 16<<10)
+	}
+	r.Reset(from)
+	return r
+}
+
+func (p *Proxy) returnReader(r *bufio.Reader) {
+	r.Reset(nil)
+	p.readers.Put(r)
+}

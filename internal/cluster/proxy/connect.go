@@ -1,0 +1,103 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
+)
+
+// peer is the other end of a link.
+type peer struct {
+	identity
+	session string // its client ID
+	runID   string
+	current bool         // it is newer than release 0.4.0
+	clock   *lease.Clock // nil unless it is newer than 0.5.0
+	raw     net.Conn     // without the login's protection of messages
+
+	leased  bool        // see contact.hold
+	revoked atomic.Bool // it has confirmed that the connection is closed
+}
+
+// maxLogins is how many private links connect to a node at a time. Thousands of workers that start together
+// would overflow the queue of its listener.
+const maxLogins = 64
+
+func (p *Proxy) connectTime() time.Duration { return min(p.timeout(), p.o.Config.NodeTimeout()) }
+
+// connect opens a connection for forwarded commands, and holds a lease for it. It is closed when ctx ends.
+func (p *Proxy) connect(ctx context.Context, key linkKey, name string, from signature) (net.Conn, *peer, error) {
+	k := p.contact(key.node)
+	if key.lane == privateLane {
+		select {
+		case k.logins <- struct{}{}:
+			defer func() { <-k.logins }()
+		case <-time.After(p.connectTime()): // those hang, or the way is long
+		}
+	}
+	conn, far, err := p.greet(ctx, key, name, from)
+	k.note(err)
+	if err == nil && far.clock != nil && key.lane != feedLane && key.node != p.o.View().Myself().ID {
+		k.hold(ctx, far)
+	}
+	return conn, far, err
+}
+
+// greet connects, logs in and sends HELLO.
+func (p *Proxy) greet(ctx context.Context, key linkKey, name string, from signature) (conn net.Conn, _ *peer, err error) {
+	setup, cancel := context.WithTimeout(ctx, p.connectTime())
+	defer cancel()
+	v := p.o.View()
+	n := v.Node(key.node)
+	switch {
+	case n == nil:
+		err = nodelogin.ErrNotMember
+	case n == v.Myself():
+		conn, err = p.o.DialSelf()
+	default:
+		conn, err = p.o.Peers.Dial(setup, n.ID, peers.Internal)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	conn = p.o.Tune(conn)
+	raw := conn
+	context.AfterFunc(ctx, func() { raw.Close() })
+	defer context.AfterFunc(setup, func() { raw.Close() })()
+	if n != v.Myself() {
+		conn, err = p.o.Peers.LogInAs(setup, raw, n.ID, key.user)
+		// A node that does not answer on the bus may have been replaced, or may not know this one yet.
+		if n.Answers && !client.Is(err, client.TooManyClients) && (nodelogin.Unauthorized(err) || errors.Is(err, nodelogin.ErrUnsupported)) {
+			err = refusedError{fmt.Errorf("cannot log in as user %s: %w", key.user, err)}
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	asked := time.Now()
+	in := p.borrowReader(conn)
+	defer p.returnReader(in)
+	reply, err := resp.NewReader(in).Do(conn, append(hello(key), name, string(from), p.o.RunID)...)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case reply.Err() != nil:
+		return nil, nil, refusedError{fmt.Errorf("it does not accept forwarded commands: %w", reply.Err())}
+	case len(reply.Elems) < 2:
+		return nil, nil, errMalformed
+	}
+	far := &peer{identity: key.identity, session: reply.Elems[0].Text(), runID: reply.Elems[1].Text(), current: len(reply.Elems) > 2, raw: raw}
+	if len(reply.Elems) > 3 {
+		far.clock = p.contact(key.node).observe(far.runID, lease.Reading(reply.Elems[3].Int), asked)
+	}
+	return conn, far, nil
+}

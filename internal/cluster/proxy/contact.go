@@ -1,0 +1,194 @@
+package proxy
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
+)
+
+// leaseName is the name in CLIENT LIST of the connection on which a node renews its lease.
+const leaseName = "skein-lease"
+
+// contact is what this node knows of another that it forwards to. It renews the lease there while it has links.
+type contact struct {
+	p      *Proxy
+	node   model.NodeID
+	wake   chan struct{} // asks for a renewal now
+	logins chan struct{} // see maxLogins
+
+	mu        sync.Mutex // a leaf
+	runID     string
+	clock     *lease.Clock // of that process
+	open      map[*peer]struct{}
+	givenUp   []*peer // closed here, but perhaps not there
+	renewing  bool
+	failing   time.Time // since when connections or renewals have failed; zero if the last one has worked
+	suspected time.Time // since when the bus has not reached it, or zero
+}
+
+func (p *Proxy) contact(node model.NodeID) *contact {
+	k, ok := p.contacts.Load(node)
+	if !ok {
+		k, _ = p.contacts.LoadOrStore(node, &contact{p: p, node: node, wake: make(chan struct{}, 1), logins: make(chan struct{}, maxLogins), open: map[*peer]struct{}{}})
+	}
+	return k.(*contact)
+}
+
+// observe takes a reading of the node's clock that has just arrived, and returns that clock.
+func (k *contact) observe(runID string, r lease.Reading, asked time.Time) *lease.Clock {
+	k.mu.Lock()
+	if k.runID != runID || k.clock == nil {
+		k.runID, k.clock = runID, new(lease.Clock)
+	}
+	clock := k.clock
+	k.mu.Unlock()
+	missed := clock.Observe(r, asked, time.Now())
+	k.p.afterStall(k.p.stalls.Note(k.p.now(), missed, k.p.o.Config.NodeTimeout()))
+	return clock
+}
+
+// hold keeps the lease for a connection until ctx ends. The next renewal then names it, because its closing may not arrive.
+func (k *contact) hold(ctx context.Context, far *peer) {
+	far.leased = true
+	k.mu.Lock()
+	k.open[far] = struct{}{}
+	running := k.renewing
+	k.renewing = true
+	k.mu.Unlock()
+	if !running {
+		k.p.spawn(k.keepLease)
+	}
+	context.AfterFunc(ctx, func() {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		delete(k.open, far)
+		k.givenUp = append(k.givenUp, far)
+	})
+}
+
+// keepLease renews the lease for as long as that is needed.
+func (k *contact) keepLease() {
+	for k.p.ctx.Err() == nil {
+		k.mu.Lock()
+		far := k.needing()
+		k.renewing = far != nil
+		k.mu.Unlock()
+		if far == nil {
+			return
+		}
+		if err := k.renewAs(far.identity); err != nil {
+			k.note(err)
+			select {
+			case <-k.p.ctx.Done():
+			case <-time.After(lease.RenewEvery):
+			}
+		}
+	}
+}
+
+// needing returns any connection that needs renewals, or nil. The caller holds mu.
+func (k *contact) needing() *peer {
+	for far := range k.open {
+		return far
+	}
+	if n := len(k.givenUp); n > 0 && k.givenUp[n-1].silence() < k.p.leaseTerm() {
+		return k.givenUp[n-1]
+	}
+	return nil
+}
+
+// renewAs renews the lease on one connection. That has the user of a link, so it needs no further rights.
+func (k *contact) renewAs(id identity) error {
+	ctx, cancel := context.WithCancel(k.p.ctx)
+	defer cancel()
+	conn, far, err := k.p.greet(ctx, linkKey{k.node, identity{user: id.user, standing: id.standing}, privateLane}, leaseName, nil)
+	if err != nil {
+		return err
+	}
+	if far.clock == nil { // it has been downgraded
+		return errMalformed
+	}
+	for in := resp.NewReader(conn); ; {
+		k.mu.Lock()
+		needed, givenUp := k.needing() != nil, slices.Clone(k.givenUp)
+		k.mu.Unlock()
+		if !needed {
+			return nil
+		}
+		_, heard := far.clock.Last()
+		if err := k.renew(conn, in, far, givenUp); err != nil {
+			return err
+		}
+		if time.Since(heard) > 2*lease.RenewEvery { // the returned reading was old
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-k.wake:
+		case <-time.After(lease.RenewEvery):
+		}
+	}
+}
+
+// renew sends one renewal. givenUp is the beginning of k.givenUp.
+func (k *contact) renew(conn net.Conn, in *resp.Reader, far *peer, givenUp []*peer) error {
+	last, _ := far.clock.Last()
+	args := []string{"CLUSTER", "FORWARD", "RENEW", strconv.FormatInt(int64(last), 10), strconv.FormatInt(int64(k.p.leaseTerm()), 10)}
+	for _, old := range givenUp {
+		if old.runID == far.runID {
+			args = append(args, old.session)
+		}
+	}
+	asked := time.Now()
+	conn.SetDeadline(asked.Add(lease.Lapse))
+	answer, err := in.Do(conn, args...)
+	if err != nil {
+		return err
+	}
+	if answer.Kind != resp.Integer {
+		return errMalformed
+	}
+	k.observe(far.runID, lease.Reading(answer.Int), asked)
+	k.note(nil)
+	for _, old := range givenUp {
+		old.revoked.Store(true)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.givenUp = slices.Delete(k.givenUp, 0, len(givenUp))
+	return nil
+}
+
+func (p *Proxy) leaseTerm() time.Duration { return lease.Term(p.o.Config.NodeTimeout()) }
+
+// silence returns how long the other node has not answered about the lease. It is 0 without one, or if far is nil.
+func (far *peer) silence() time.Duration {
+	if far == nil || !far.leased {
+		return 0
+	}
+	_, heard := far.clock.Last()
+	return time.Since(heard)
+}
+
+// outlast waits until the writes on a closed connection can no longer begin: the owner has confirmed that it is closed,
+// has no slots any more, or expired is true. Only then may their client be disconnected, and repeat them elsewhere.
+func (k *contact) outlast(far *peer, expired func() bool) {
+	for !far.revoked.Load() && !expired() && k.p.ctx.Err() == nil {
+		if n := k.p.o.View().Node(k.node); n == nil || !hasSlots(n) {
+			return
+		}
+		select {
+		case k.wake <- struct{}{}:
+		default:
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}

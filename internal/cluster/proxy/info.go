@@ -1,0 +1,103 @@
+package proxy
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/skeindb/skein/internal/command"
+)
+
+// INFO and ROLE describe a standalone primary. They name no replicas, whose addresses would lead a client to a cluster
+// node. connected_slaves stays, because lock libraries pass it to WAIT.
+
+// info returns the INFO of the primary of this node's shard, with the keys of all shards.
+func (c *Client) info(r request) reply {
+	switch {
+	case len(r.argv) == 2 && command.Word(r.argv[1], "proxy"):
+		return c.entrance()
+	case len(r.argv) == 2 && bytes.EqualFold(r.argv[1], []byte("proxy-health")):
+		return c.health()
+	}
+	return c.standaloneInfo(c.atHome(r))
+}
+
+func (c *Client) standaloneInfo(home reply) reply {
+	if home.failed() {
+		return home
+	}
+	var text []byte
+	inKeyspace := false
+	for line := range bytes.Lines(bytes.TrimPrefix(home.text(), []byte("txt:"))) {
+		switch string(line) {
+		case "redis_mode:cluster\r\n", "server_mode:cluster\r\n":
+			line = bytes.Replace(line, []byte("cluster"), []byte("standalone"), 1)
+		case "cluster_enabled:1\r\n":
+			line = []byte("cluster_enabled:0\r\n")
+		case "# Keyspace\r\n":
+			if inKeyspace = c.p.o.View().SoleOwner() == nil; inKeyspace {
+				text = c.appendKeyspace(append(text, line...))
+			}
+		case "\r\n":
+			inKeyspace = false
+		}
+		if !inKeyspace && !namesReplica(line) {
+			text = append(text, line...)
+		}
+	}
+	return c.textReply(text)
+}
+
+func namesReplica(line []byte) bool {
+	rest, ok := bytes.CutPrefix(line, []byte("slave"))
+	return ok && bytes.HasPrefix(bytes.TrimLeft(rest, "0123456789"), []byte(":"))
+}
+
+func (c *Client) role(r request) reply { return standaloneRole(c.atHome(r)) }
+
+func standaloneRole(home reply) reply {
+	if parts := home.elems(); len(parts) == 3 {
+		return arrayReply(parts[0], parts[1], arrayReply())
+	}
+	return home
+}
+
+// asStandalone treats INFO and ROLE within the reply to a transaction in the same way.
+func (c *Client) asStandalone(queue []request, whole reply) reply {
+	if !slices.ContainsFunc(queue, func(r request) bool { return c.p.policies[r.spec.ID].standalone }) {
+		return whole
+	}
+	results := whole.elems()
+	if len(results) != len(queue) {
+		return whole
+	}
+	for i, r := range queue {
+		switch r.spec.Proxy {
+		case command.DescribesServer:
+			results[i] = c.standaloneInfo(results[i])
+		case command.DescribesRole:
+			results[i] = standaloneRole(results[i])
+		}
+	}
+	return arrayReply(results...)
+}
+
+func (c *Client) appendKeyspace(dst []byte) []byte {
+	type count struct{ keys, expires, ttl float64 }
+	sums := map[int]count{}
+	for _, one := range c.askSome(c.p.request("info", "keyspace"), patience, hasSlots) {
+		for line := range bytes.Lines(one.text()) {
+			var db int
+			var n count
+			if _, err := fmt.Sscanf(string(line), "db%d:keys=%f,expires=%f,avg_ttl=%f", &db, &n.keys, &n.expires, &n.ttl); err == nil {
+				sums[db] = count{sums[db].keys + n.keys, sums[db].expires + n.expires, sums[db].ttl + n.ttl*n.expires}
+			}
+		}
+	}
+	for _, db := range slices.Sorted(maps.Keys(sums)) {
+		n := sums[db]
+		dst = fmt.Appendf(dst, "db%d:keys=%.0f,expires=%.0f,avg_ttl=%.0f\r\n", db, n.keys, n.expires, n.ttl/max(n.expires, 1))
+	}
+	return dst
+}

@@ -1,0 +1,87 @@
+package proxy
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
+)
+
+// A client that gets no reply from a stalled node repeats its write elsewhere, and goes on. When the node wakes up, the
+// first attempt is still in its socket, and must not overwrite what came later.
+
+const (
+	wakeTime   = 50 * time.Millisecond  // that a node may take to notice the end of a stall
+	acceptTime = 250 * time.Millisecond // that it may take to accept the connections from that time
+)
+
+// now reads this node's clock for leases. A test that moves Options.Clock does not move it.
+func (p *Proxy) now() lease.Reading { return time.Since(p.born) }
+
+func (p *Proxy) watchStalls() {
+	tick := p.o.Clock.NewAlignedTicker(lease.TickEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-tick.C:
+			p.afterStall(p.stalls.Tick(p.now(), p.o.Config.NodeTimeout()))
+		}
+	}
+}
+
+// afterStall makes idle clients notice a long stall too, so that their pools need not find out with a command.
+func (p *Proxy) afterStall(kind lease.Stall) {
+	if kind != lease.LongStall || len(p.o.View().Nodes) == 1 {
+		return
+	}
+	clients := 0
+	for _, s := range p.o.Engine.Clients() {
+		if c, ok := s.Dispatcher().(*Client); ok && !c.relayed {
+			c.conn.Kick()
+			clients++
+		}
+	}
+	if clients > 0 {
+		p.o.Engine.Log.Warn("This node has not run for a node timeout. It disconnects the clients of its proxy port, whose requests may be outdated", "clients", clients)
+	}
+}
+
+// connectedAt returns the time from which stalls concern a new client.
+func (p *Proxy) connectedAt(conn Conn) lease.Reading {
+	now := p.now()
+	if p.stalls.Since(now-time.Minute, now, p.o.Config.NodeTimeout()) == lease.NoStall {
+		return now
+	}
+	at, exact := conn.Connected()
+	if exact {
+		return at.Sub(p.born) + wakeTime
+	}
+	return at.Sub(p.born) - acceptTime
+}
+
+// outdated reports whether the client may have given up its unanswered commands during a stall of this node.
+// If so, it dismisses the client.
+func (c *Client) outdated() bool {
+	c.checked = c.p.now()
+	kind := c.p.stalls.Since(c.connected, c.checked, c.p.o.Config.NodeTimeout())
+	if kind == lease.NoStall || c.relayed {
+		return false
+	}
+	switch v, b := c.p.o.View(), c.blocked.Load(); {
+	case len(v.Nodes) == 1: // the client had nowhere else to go
+		c.connected = c.checked + wakeTime
+		return false
+	case b != nil && b.undoes():
+		return false
+	case kind == lease.ShortStall && (b != nil || v.SoleOwner() == v.Myself() || !c.conn.Gone()):
+		return false
+	}
+	c.dismissed.Store(true)
+	return true
+}
+
+// stalledLong is outdated for a connection whose blocking command has the Client.
+func (c *Client) stalledLong(b *blocked) bool {
+	return c.p.stalls.Since(b.since, c.p.now(), c.p.o.Config.NodeTimeout()) == lease.LongStall && len(c.p.o.View().Nodes) > 1
+}

@@ -1,0 +1,159 @@
+package e2e
+
+import (
+	"io"
+	"net"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/test/proc"
+)
+
+// proxyClient is a connection to a proxy port that can send without waiting for the reply.
+type proxyClient struct {
+	net.Conn
+	in *resp.Reader
+}
+
+func dialProxyPort(t *testing.T, n *proc.Node) proxyClient {
+	conn, err := net.Dial("tcp", n.ProxyAddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return proxyClient{conn, resp.NewReader(conn)}
+}
+
+func (c proxyClient) send(command string) { io.WriteString(c, command+"\r\n") }
+
+// next returns the text of a reply, or of its last element, or "none".
+func (c proxyClient) next(limit time.Duration) string {
+	c.SetReadDeadline(time.Now().Add(limit))
+	r, err := c.in.Next()
+	if err != nil {
+		return "none"
+	}
+	if len(r.Elems) > 0 {
+		r = r.Elems[len(r.Elems)-1]
+	}
+	return r.Text()
+}
+
+func (c proxyClient) do(command string) string {
+	c.send(command)
+	return c.next(proc.Patience)
+}
+
+func awaitWaiters(t *testing.T, n *proc.Node, want string) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, want+" blocked clients", func() string {
+		if got := n.Info("clients")["blocked_clients"]; got != want {
+			return got
+		}
+		return ""
+	})
+}
+
+func TestForwardingAfterAShortStall(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, "--proxy-port", proc.OwnProxyPort)
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	for _, n := range c.Nodes {
+		n.Must("CONFIG", "SET", "cluster-node-timeout", 600000)
+	}
+	worker, relayed, stays, leaves := dialProxyPort(t, replica), dialProxyPort(t, replica), dialProxyPort(t, replica), dialProxyPort(t, replica)
+	relayed.do("CLIENT TRACKING ON")
+	leaves.do("SET n 0")
+	worker.send("BRPOP q 0")
+	relayed.send("BRPOP q 0")
+	awaitWaiters(t, primary, "2")
+
+	replica.Freeze()
+	stays.send("INCR n")
+	leaves.send("INCRBY n 100")
+	leaves.Conn.(*net.TCPConn).CloseWrite()
+	awaitWaiters(t, primary, "1") // the relayed one is only passed over
+	time.Sleep(time.Second)
+	primary.Must("LPUSH", "q", "job", "job")
+	if n := primary.Must("LLEN", "q"); n != int64(2) {
+		t.Errorf("%v of 2 jobs are left", n)
+	}
+	replica.Signal(syscall.SIGCONT)
+	for client, want := range map[proxyClient]string{worker: "job", relayed: "job", stays: "1", leaves: "none"} {
+		if got := client.next(proc.Patience); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+
+	proc.WaitForSync(t, primary, replica)
+	primary.Kill()
+	_, port, _ := net.SplitHostPort(replica.ProxyAddr())
+	awaitSkein(t, 1, "not in sync", "ping", "--ready", replica.Addr())
+	awaitSkein(t, 0, "PONG", "ping", "--ready", "--proxy-port", port, replica.Addr()) // while a failover may come
+}
+
+// The clients keep their connections open, as a load balancer may. One of them is still in the listener's queue.
+func TestForwardingAfterALongStall(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, "--proxy-port", proc.OwnProxyPort)
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	plain, relayed := dialProxyPort(t, replica), dialProxyPort(t, replica)
+	plain.do("SET order new")
+	relayed.do("CLIENT TRACKING ON")
+	replica.Freeze()
+	clients := []proxyClient{plain, relayed, dialProxyPort(t, replica)}
+	for _, client := range clients {
+		client.send("SET order pending")
+	}
+	primary.WaitSet("order", "paid")
+	time.Sleep(max(proc.NodeTimeout, 2*time.Second))
+	replica.Signal(syscall.SIGCONT)
+	for i, client := range clients {
+		if got := client.next(proc.Patience); got != "none" {
+			t.Errorf("client %d got %q", i, got)
+		}
+	}
+	_, port, _ := net.SplitHostPort(replica.ProxyAddr())
+	awaitSkein(t, 0, "PONG", "ping", "--ready", "--proxy-port", port, replica.Addr())
+	if got := dialProxyPort(t, replica).do("GET order"); got != "paid" {
+		t.Errorf("the order is %q", got)
+	}
+	primary.Kill()
+	awaitSkein(t, 1, "the proxy port cannot serve", "ping", "--ready", "--proxy-port", port, replica.Addr())
+}
+
+// The publisher waits only for a while, so a slow machine may need several attempts.
+func TestForwardedPublisherWaitsAlone(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{2}, "--proxy-port", proc.OwnProxyPort)
+	for _, n := range c.Nodes {
+		n.Must("CONFIG", "SET", "cluster-node-timeout", 600000)
+	}
+	primary, entry, slow := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	var readers []proxyClient
+	for range 32 { // on every shared link
+		readers = append(readers, dialProxyPort(t, entry))
+	}
+	proc.Wait(t, proc.Patience, "reads beside a waiting publisher", func() string {
+		primary.Must("DEL", "published")
+		dialProxyPort(t, slow).do("SUBSCRIBE news")
+		slow.Freeze()
+		defer slow.Signal(syscall.SIGCONT)
+		publisher := dialProxyPort(t, entry)
+		publisher.send(`EVAL "redis.call('PUBLISH', 'news', 1) return redis.call('LPUSH', KEYS[1], 1)" 1 published`)
+		primary.Must("BRPOP", "published", 0)
+		for _, reader := range readers {
+			reader.do("GET page")
+		}
+		if publisher.next(200*time.Millisecond) != "none" {
+			return "the publisher had its reply as soon as the readers"
+		}
+		slow.Signal(syscall.SIGCONT)
+		if got := publisher.next(proc.Patience); got != "1" {
+			t.Errorf("the publisher got %q", got)
+		}
+		return ""
+	})
+}
