@@ -27,6 +27,9 @@ func (r *run) startProxyClients() {
 	if i < 0 {
 		return
 	}
+	if r.NoExcuses {
+		r.startImpatientClients(r.Config[i].Value)
+	}
 	for _, g := range r.groups {
 		var conn *connection
 		var at *node
@@ -72,7 +75,11 @@ func (c *client) pushThrough(at *node, conn *connection) bool {
 		items = append(items, &item{set: listSet, id: id, add: &write{command: command, outcome: unknown, sent: c.now()}})
 	}
 	c.g.items = append(c.g.items, items...)
-	replies, err := conn.exchange(proxyTimeout, pipeline...)
+	exchange := conn.exchange
+	if c.rnd.IntN(2) == 0 {
+		exchange = conn.exchangeInTransactions
+	}
+	replies, err := exchange(proxyTimeout, pipeline...)
 	c.sample()
 	// A primary that has not heard of its successor runs the commands itself, and is judged as at its ordinary port.
 	replaced := at != c.g.owner && at.shard == c.g.shard && at.process == conn.server && at.claims(c.g)
@@ -96,6 +103,23 @@ func (c *client) pushThrough(at *node, conn *connection) bool {
 		}
 	}
 	return err == nil
+}
+
+// exchangeInTransactions is exchange with each command in a transaction of its own.
+func (c *connection) exchangeInTransactions(timeout time.Duration, commands ...[]string) ([]resp.Reply, error) {
+	var pipeline [][]string
+	for _, command := range commands {
+		pipeline = append(pipeline, []string{"MULTI"}, command, []string{"EXEC"})
+	}
+	all, err := c.exchange(timeout, pipeline...)
+	replies := make([]resp.Reply, len(commands))
+	for i := range replies {
+		replies[i] = all[3*i+2]
+		if len(replies[i].Elems) == 1 {
+			replies[i] = replies[i].Elems[0]
+		}
+	}
+	return replies, err
 }
 
 // auditOrder checks that the list has the acknowledged writes of the proxy client in the order in which it sent them.
