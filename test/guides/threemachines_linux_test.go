@@ -93,8 +93,9 @@ func TestThreeMachines(t *testing.T) {
 	run(status, node3)
 
 	// The health check must notice a node that HAProxy reaches, but the other nodes do not.
-	app.until("grep 'node1 is UP' haproxy.log")
+	app.until("grep 'skein/node1 is' haproxy.log | tail -n 1 | grep 'is UP'")
 	node1.do("ip route add blackhole 10.0.0.2/31")
+	app.until("grep 'skein/node1 is' haproxy.log | tail -n 1 | grep 'is DOWN'")
 	app.until("for i in 1 2 3 4 5 6; do timeout 5 redis-cli -e -p 6380 -n 3 INCR probes; done")
 	q.runs("beside a node that is cut off")
 	node1.do("ip route del blackhole 10.0.0.2/31")

@@ -145,8 +145,8 @@ func (q *jobQueue) drain() {
 	})
 }
 
-// startHAProxy balances the proxy ports as in the guide for three machines, and returns its address. It checks only
-// the ordinary port, because the rules of a check cannot name two ports that differ from node to node.
+// startHAProxy balances the proxy ports, and returns its address. It checks the ordinary port, because the
+// nodes begin with a release that lacks INFO proxy-health.
 func startHAProxy(d *deployment) string {
 	addr := fmt.Sprint("127.0.0.1:", testport.Free(d.t))
 	conf := fmt.Sprintf(`listen skein

@@ -171,6 +171,9 @@ spec:
                 - --ready
                 - --allow-read-only
                 - --allow-lost-shard
+                {{- if and (.Values.proxy).enabled (not $witness) }}
+                - --proxy-port=6380
+                {{- end }}
                 {{- include "skein.login" . | nindent 16 }}
             periodSeconds: 5
             timeoutSeconds: 5
