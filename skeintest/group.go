@@ -381,7 +381,21 @@ func (w *group) knows(n *Node, v *model.View, hasData bool) bool {
 	case lost:
 		return true // whether it serves depends on the settings
 	}
-	return hasData && v.State == model.StateOK
+	return hasData && v.State == model.StateOK && w.safe(n, v)
+}
+
+// safe reports whether a primary with safe writes is confirmed by the voters, and each replica that it
+// reaches could replace it. It returns true for any other node.
+func (w *group) safe(n *Node, v *model.View) bool {
+	if !v.Safe.On || v.Safe.Mixed || v.Mine.Empty() {
+		return true
+	}
+	outside := func(r *Node) bool {
+		own := r.server().Bus().InForce()
+		member := slices.Contains(v.Safe.Must, model.Member{ID: r.id, Life: own.Safe.Life}) && !own.Myself().Health.Any(model.HealthNotInSync)
+		return !member && !r.paused() && !w.apart(n, r)
+	}
+	return v.Safe.Leads && n.server().Bus().WhyLeaseOver(v).IsZero() && !slices.ContainsFunc(n.Replicas(), outside)
 }
 
 // majority reports whether n and those that it reaches have most of the votes, by what n

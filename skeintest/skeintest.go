@@ -66,6 +66,8 @@ type Nodes struct{ w *group }
 // nodes have the given settings. It returns when every node serves. As in every cluster, most
 // of the primaries must live for a replica to take over, so that takes three.
 //
+// With cluster-safe-writes, it also waits until all replicas are in their in-sync sets.
+//
 // With requirepass, the nodes also log in to each other with that password, unless masterauth is set.
 func Cluster(t testing.TB, primaries, replicas int, settings ...Settings) *Nodes {
 	t.Helper()

@@ -49,6 +49,20 @@ func TestCluster(t *testing.T) {
 	breakAndCheck(t, c, clusterClient(t, c))
 }
 
+// With safe writes, no write has to be repeated after the start or after a failover.
+func TestClusterWithSafeWrites(t *testing.T) {
+	t.Parallel()
+	for _, shards := range []int{1, 3} {
+		c := skeintest.Cluster(t, shards, 2, skeintest.Settings{"cluster-safe-writes": "yes"})
+		for i, event := range []func(*skeintest.Node){func(*skeintest.Node) {}, (*skeintest.Node).Failover, (*skeintest.Node).Kill} {
+			event(c.Owner("k"))
+			if got, err := do(c.Owner("k"), "INCR", "k"); got != int64(i+1) {
+				t.Fatalf("%d shards, write %d: %v, %v", shards, i+1, got, err)
+			}
+		}
+	}
+}
+
 // requirepass alone is enough: the nodes log in to each other with it.
 func TestClusterWithPassword(t *testing.T) {
 	t.Parallel()
