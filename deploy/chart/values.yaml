@@ -79,6 +79,11 @@ proxy:
 config:
   appendonly: "yes"
   cluster-node-timeout: 5000
+  # By default a primary answers before its replicas have a write. If its pod crashes or is cut off, the
+  # failover can lose acknowledged writes: the last moments, or several seconds in a partition. Safe
+  # writes prevent that. Set replicas: 2 with them, or a shard refuses writes while a pod is down.
+  # For an existing release, follow "Turn safe writes on" in docs/guides/kubernetes.md.
+  # cluster-safe-writes: "yes"
 
 # Whether a NetworkPolicy restricts the cluster bus to the nodes of this release, and the
 # metrics to metrics.from. The network plugin must support network policies.
