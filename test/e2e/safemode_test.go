@@ -330,6 +330,42 @@ func TestSafeTruncatedLastCopy(t *testing.T) {
 	restartCounts("1")
 }
 
+// Goal: a primary that has restarted without its data does not overwrite a replica that returns late.
+// Method: the replica is frozen until it has left the set and the empty primary has begun to lead.
+func TestSafeLateReplicaKeepsItsData(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, "--cluster-safe-writes", "yes", "--save", "")
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	await := func(field, want string) {
+		t.Helper()
+		proc.Wait(t, proc.Patience, field+" with "+want, func() string {
+			if info, err := primary.ClusterInfo(); !strings.Contains(info[field], want) {
+				return fmt.Sprint(info, err)
+			}
+			return ""
+		})
+	}
+	primary.WaitSet("k", "v")
+	replica.Freeze()
+	primary.Must("CLIENT", "KILL", "TYPE", "replica")
+	await("cluster_safe_members", "0")
+	primary.Kill()
+	primary.Start()
+	await("cluster_safe_gaps", "1")
+	awaitSafe(t, "yes", primary)
+	replica.Signal(syscall.SIGCONT)
+	await("cluster_state_reason", "has newer data")
+	proc.Wait(t, proc.Patience, "the replica serves its data", func() string {
+		if got, _ := replica.Do("GET", "k"); got == "v" {
+			return ""
+		}
+		if !replica.IsPrimary() {
+			primary.Do("CLUSTER", "FAILOVER", "TAKEOVER")
+		}
+		return "not yet"
+	})
+}
+
 // Goal: SHUTDOWN FAILOVER does not choose a replica for which nobody would vote.
 func TestSafeShutdownSkipsNonMember(t *testing.T) {
 	t.Parallel()

@@ -112,6 +112,9 @@ func TestFaultSeeds(t *testing.T) {
 // TestFaultSmallClusters runs generated schedules for clusters in which replicas vote.
 func TestFaultSmallClusters(t *testing.T) { runSeeds(t, "1..16", "all,"+Small) }
 
+// TestFaultOneMachine runs generated schedules in which one machine of three falters.
+func TestFaultOneMachine(t *testing.T) { runSeeds(t, "1..16", OneMachine) }
+
 func runSeeds(t *testing.T, seeds, faults string) {
 	first, last := parseSeeds(t, seeds)
 	names, runner := parseFaults(t, faults), newRunner(t)

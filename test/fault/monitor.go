@@ -19,6 +19,7 @@ type observed struct {
 	state           server.State // the last sample; View is nil until the process has been seen
 	seenUp          time.Duration
 	suspectedAt     time.Duration // when a primary last had it as FAIL
+	cutOffAt        time.Duration // when it last said so, as a primary with safe writes during a cut
 	linkedSince     time.Duration // when its link to a primary last came up
 	promotedAt      time.Duration
 	shard           model.NodeID
@@ -46,13 +47,14 @@ const (
 // history has the last time at which each kind of fault was in effect.
 type history struct {
 	cutAt, pauseAt, diskAt, downAt time.Duration
+	suspendedAt                    time.Duration            // as pauseAt, without long commands
 	epochAt                        map[uint64]time.Duration // when each current epoch was first seen
 	epoch                          uint64
 	winners                        map[uint64]*node // of elections, by epoch
 }
 
 func newHistory() history {
-	return history{cutAt: longAgo, pauseAt: longAgo, diskAt: longAgo, downAt: longAgo, epochAt: map[uint64]time.Duration{},
+	return history{cutAt: longAgo, pauseAt: longAgo, suspendedAt: longAgo, diskAt: longAgo, downAt: longAgo, epochAt: map[uint64]time.Duration{},
 		winners: map[uint64]*node{}}
 }
 
@@ -70,6 +72,9 @@ func (r *run) noteFaults() {
 		r.cutAt = now
 	}
 	for _, n := range r.nodes {
+		if n.paused() {
+			r.suspendedAt = now
+		}
 		if n.paused() || r.longCommands > 0 {
 			r.pauseAt = now
 		}
@@ -177,6 +182,9 @@ func (r *run) update(n *node, state server.State) {
 		n.lacksWrite, n.mark = true, nil
 	}
 	n.unapplied = state.Unapplied
+	if r.safe && r.cut && me.Health.Any(model.HealthCutOff) {
+		n.cutOffAt = now
+	}
 	for ; r.epoch < state.View.CurrentEpoch; r.epoch++ {
 		r.epochAt[r.epoch+1] = now
 	}
@@ -294,7 +302,7 @@ func (r *run) judgePromotion(n *node) {
 	if !old.running() || !old.opened || old.openedAt >= began || !old.wasPrimary {
 		return // a primary that is starting may hand over, and one with an old nodes.conf may start as a replica
 	}
-	if old.suspectedAt < began && !r.handedOver(old, n) {
+	if max(old.suspectedAt, old.cutOffAt) < began && !r.handedOver(old, n) {
 		r.fail(checkDeposed, "%s replaced %s, which was running and which no voter had as FAIL during the election", n, old)
 	}
 	if r.calmSince(began - 4*r.longestTimeout() - 2*time.Second) {

@@ -136,7 +136,7 @@ func (r *run) nextIP(n *node) netip.Addr {
 
 // resetTimes makes what was observed of the node count as long ago.
 func (n *node) resetTimes() {
-	n.observed = observed{state: n.state, shard: n.shard, follows: n.follows, seenUp: longAgo, suspectedAt: longAgo, linkedSince: longAgo,
+	n.observed = observed{state: n.state, shard: n.shard, follows: n.follows, seenUp: longAgo, suspectedAt: longAgo, cutOffAt: longAgo, linkedSince: longAgo,
 		promotedAt: longAgo, order: order{at: longAgo}}
 	n.holdings = holdings{syncedAt: longAgo}
 	if n.process != nil {

@@ -72,11 +72,15 @@ func (g *generator) falter(n string) (end string) {
 	return "repair"
 }
 
-// crashAfter stops a machine, takes the step that ends its fault, and starts it again: perhaps from
-// an older disk image, and perhaps before its network is up.
+// crashAfter stops a machine, and starts it again: perhaps from an older disk image, and perhaps before
+// its network is up. The step that ends its fault may come before or after that.
 func (g *generator) crashAfter(n, end string) {
 	g.step(0, g.one("crash", "power-loss"), n)
-	if end != "" {
+	switch {
+	case end == "":
+	case g.rnd.IntN(3) == 0:
+		defer g.step(g.upTo(4*g.timeout), end)
+	default:
 		g.step(0, end)
 	}
 	if g.rnd.IntN(3) == 0 {

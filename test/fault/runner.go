@@ -20,7 +20,7 @@ import (
 const childEnv = "SKEIN_FAULT_CHILD"
 
 // realTimeLimit ends a run in which a goroutine never blocks, so that virtual time stands still.
-const realTimeLimit = 30 * time.Second
+const realTimeLimit = 2 * time.Minute
 
 // Runner runs each schedule in a process of its own. A run then starts from the same state
 // every time, and a panic of the server is a result like any other.

@@ -13,13 +13,14 @@ type takeoverRequest struct {
 }
 
 // noteHandOver catches that request in a primary's log. Of the faults here, only a failing disk
-// keeps a primary from serving.
+// keeps a primary from serving, and with safe writes whatever stalls its stream. A long command does not.
 func (r *run) noteHandOver(primary *node, record slog.Record) {
 	if record.Message != "This primary cannot serve, and asks a replica to take over" {
 		return
 	}
-	if !primary.disk.hasFailed {
-		r.fail(checkDeposed, "%s asks to be replaced, although its disk has never failed", primary)
+	stalled := r.safe && max(r.cutAt, r.diskAt, r.suspendedAt) > r.now()-2*primary.timeout()
+	if !primary.disk.hasFailed && !stalled {
+		r.fail(checkDeposed, "%s asks to be replaced, although its disk has never failed and nothing has stalled its stream", primary)
 	}
 	record.Attrs(func(a slog.Attr) bool {
 		for _, n := range r.nodes {

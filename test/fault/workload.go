@@ -99,7 +99,13 @@ func (r *run) stayWith(n *node) {
 	}(n.process)
 }
 
-func (r *run) thinkTime() time.Duration { return time.Duration(r.rnd.IntN(250_000)) * time.Microsecond }
+func (r *run) thinkTime() time.Duration {
+	d := time.Duration(r.rnd.IntN(250_000)) * time.Microsecond
+	if r.NoExcuses { // these runs are long, and all clients use one shard
+		return 4 * d
+	}
+	return d
+}
 
 // hurry makes the group's client send some commands at once.
 func (g *group) hurry() {

@@ -95,6 +95,7 @@ type Replication interface {
 	// those that have caught up or fallen behind. Silence stops or resumes this replica's confirmations.
 	SetSafe(insync.State)
 	SafeReport() (joined []insync.Member, failing [][40]byte, number uint64)
+	SafeProgress() insync.Progress
 	Silence(yes bool)
 }
 

@@ -91,6 +91,9 @@ func (f *fakeRepl) EndRecovery()             {}
 func (f *fakeRepl) Generation(string) uint64 { return 0 }
 func (f *fakeRepl) Position() model.Position { return model.Position{} }
 func (f *fakeRepl) Silence(bool)             {}
+func (f *fakeRepl) SafeProgress() insync.Progress {
+	return insync.Progress{}
+}
 func (f *fakeRepl) SafeReport() ([]insync.Member, [][40]byte, uint64) {
 	return nil, nil, 0
 }

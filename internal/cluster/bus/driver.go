@@ -176,6 +176,7 @@ func (b *Bus) drive() {
 // the node is stopping.
 func (b *Bus) endTurn(waiting []event, good int64) bool {
 	b.limitLease() // before any message goes out that relies on the new settings
+	b.endLeaseWithTerm()
 	err := b.obey()
 	if good != 0 {
 		b.lastTick.Store(min(good, b.safeEnd()))
@@ -269,6 +270,8 @@ func (b *Bus) local() model.Local {
 			l.Failing = append(l.Failing, id)
 		}
 		l.Report = number
+		p := b.opt.Repl.SafeProgress()
+		l.NeedsReplica, l.Unconfirmed, l.Applying = p.NeedsReplica, model.Millis(p.UnconfirmedMs), p.Applying
 	}
 	l.Unsaved, l.Trouble, l.LogsWrites = b.owed.Load(), b.trouble(), b.opt.LogsWrites != nil && b.opt.LogsWrites()
 	return l

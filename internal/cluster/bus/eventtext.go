@@ -28,7 +28,6 @@ var logTexts = map[string]string{
 	"the voters do not confirm this primary's term, asking for another":    "The other primaries do not confirm this primary, so it asks for their votes again",
 	"the voters know a later in-sync set of this shard":                    "The other primaries know a newer in-sync set of this shard",
 	"started without all acknowledged data, hands over":                    "This primary has restarted without all acknowledged writes, and asks a replica to take over",
-	"the primary has lost data that is here":                               "The primary has lost data that this replica has, so this replica takes over",
 }
 
 const slotWhole = "The keys of a slot are no longer divided between two nodes"

@@ -15,6 +15,8 @@ type leaseState struct {
 	// The settings by which it was last renewed, for the driver only.
 	timeout model.Millis
 	safe    bool
+
+	granted bool // the voters have given a lease in this term; for the driver only
 }
 
 // leaseEnd returns the time, on the engine's clock, after which the engine must not serve
@@ -72,6 +74,22 @@ func (b *Bus) limitLease() {
 		b.lastTick.Store(until)
 		b.opt.Engine.Lease.Limit(until)
 	}
+}
+
+// endLeaseWithTerm ends the engine's lease when the primary has given up its term. That must precede the
+// message which lets a successor be elected, and the view may be shown only later.
+func (b *Bus) endLeaseWithTerm() {
+	l := &b.lease
+	until, needed := b.m.SafeUntil()
+	ended := l.granted && needed && until == 0
+	l.granted = until != 0
+	if !ended {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b.lastTick.Store(0)
+	b.opt.Engine.Lease.Drop()
 }
 
 // WhyLeaseOver returns why this primary refuses clients although its view does not say so, if it does.

@@ -73,6 +73,8 @@ func (cl *Cluster) collectClusterInfo(s *stats.Set) {
 		}
 		s.Gauge("cluster_safe_members", stats.Int(len(safe.Must)), "Size of the in-sync set.")
 		s.Counter("cluster_safe_gaps", stats.Uint(uint64(safe.Gaps)), "Times that the shard may have lost acknowledged writes.")
+		s.Gauge("cluster_safe_last_gap_time", stats.Int(int64(safe.LastGap/1000)), "Unix time of the last gap since the node started, or 0.")
+		s.Gauge("cluster_safe_stalled", stats.Flag(safe.Unconfirmed), "1 while this primary has had no write confirmed for a node timeout.")
 	}
 	cl.collectDiagnosis(s, v)
 	cl.collectVoters(s, v)

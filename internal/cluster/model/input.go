@@ -93,6 +93,10 @@ type Local struct {
 	Joined  []Member
 	Failing []NodeID
 	Report  uint64
+	// NeedsReplica, Unconfirmed and Applying are as in insync.Progress.
+	NeedsReplica bool
+	Unconfirmed  Millis
+	Applying     bool
 	// Trouble has the bits of HealthCannotServe that apply.
 	Trouble Health
 	// LogsWrites says that the append-only file has the data, and takes its changes.

@@ -31,6 +31,10 @@ const (
 	SafeUnchecked                  // a primary to its replicas: the former members whose data is still to be compared (AppendUnchecked)
 	SafeRefusing                   // a primary to its replicas: why it refuses clients; empty when that ends
 	SafeMixed                      // a primary to its replicas: a voter takes no part in safe writes
+	SafeAskMember                  // a leader whose writes are not confirmed, to the voters and the member: the member's ID
+	SafeMember                     // the answer: that ID, and one byte for the member's condition
+	SafePassOn                     // SafeHandOver by way of a voter: the IDs of leader and member, and the leader's configEpoch
+	SafeRelay                      // a replica repeats the last set of its primary
 )
 
 // PeerModule marks a MODULE message as a question between Skein nodes, which needs no ACL user.

@@ -240,7 +240,8 @@ type SafeLead struct {
 	Heeded uint64   // Must takes account of Local up to this Report
 	// Gaps counts how often this node began to lead although no node was known to have all
 	// acknowledged writes.
-	Gaps int
+	Gaps    int
+	LastGap Millis // Unix time of the last one; 0: there was none since the node started
 	// Mixed says that a voter takes no part in safe writes, so that they are not in force.
 	Mixed bool
 	Life  uint64     // of this node's data
@@ -250,6 +251,8 @@ type SafeLead struct {
 	Refusal Reason
 	Stuck   bool
 	Barred  []NodeID // replicas that must not synchronize yet
+	// Unconfirmed says that this leader has had no write confirmed for a node timeout.
+	Unconfirmed bool
 }
 
 // Holds reports whether writes are safe.

@@ -6,7 +6,8 @@ import "github.com/skeindb/skein/internal/cluster/model"
 // it is still a replica, and its predecessor hears of the election. The shard then has no
 // primary, and no node has failed, so no election helps. When that has lasted too long to be
 // explained by late messages, the node with more data takes over. If it must not, both wait for an
-// operator, because the other one would erase that data.
+// operator, because the other one would erase that data. With safe writes, a complete member is elected
+// before that (safewrites/vacancy.go).
 
 // circle says since when self's primary has claimed, without a break, to follow self.
 type circle struct {

@@ -431,7 +431,7 @@ func (m *Machine) vote(r *node, msg *model.Message) {
 	m.out.ViewChanged = true
 	p.Voted = m.env.Now.Mono
 	m.out.Save(true)
-	m.safe.Voter.TellRecords(r)
+	m.safe.Voter.TellRecords(r.Out)
 	m.links.Send(r.Out, m.links.Header(model.TypeAuthAck))
 	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "vote granted", Epoch: m.nodes.CurrentEpoch(), Slot: -1, Other: p.ID}, r)
 }

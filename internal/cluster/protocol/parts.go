@@ -71,6 +71,8 @@ func (m *Machine) connectParts() {
 		Voters:   &m.quorum.Voters,
 		Recovery: &m.recovery,
 		Shard:    &m.safe.Shard,
+		Stall:    &m.safe.Stall,
+		Yield:    &m.safe.Yield,
 		Host:     host{m},
 	})
 }
@@ -92,3 +94,8 @@ func (h host) PrimaryIsBack()                              { h.m.primaryIsBack()
 func (h host) PrimaryReleased(epoch uint64)                { h.m.primaryReleased(epoch) }
 func (h host) StartManual(mode model.FailoverMode)         { h.m.startManual(mode) }
 func (h host) TakeOver(answeredAt model.Millis)            { h.m.takeOver(answeredAt) }
+
+func (h host) Rank() int {
+	rank, _ := h.m.rank()
+	return rank
+}

@@ -123,7 +123,7 @@ func (m *Machine) recv(in model.Recv) {
 		m.slots.Claims.RecvUpdate(sender, msg)
 	case model.TypeModule:
 		if msg.Module != nil && msg.Module.ID == model.SafeModule {
-			m.safe.Shard.Recv(sender, msg)
+			m.safe.Shard.Recv(l, sender, msg)
 		} else if msg.Module != nil && msg.Module.ID == model.PeerModule && sender != nil {
 			m.recvPeer(l, sender, msg)
 		} else if msg.Module != nil && msg.Module.ID == model.VotersModule && sender != nil {

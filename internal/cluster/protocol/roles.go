@@ -193,6 +193,9 @@ func (m *Machine) shardCanSpareSelf() bool {
 // takeRole applies a role change seen in the header of a known sender. It returns true when
 // the message is stale and the rest of it must be ignored.
 func (m *Machine) takeRole(sender *node, msg *model.Message) (stale bool) {
+	if sender == m.self.Primary {
+		m.safe.Vacancy.NoteRole(msg)
+	}
 	if sender == m.circleWith && msg.ReplicaOf != m.self.ID {
 		m.circleWith = nil
 	}

@@ -47,6 +47,7 @@ var kinds = []faultKind{
 	{"bump", "CLUSTER BUMPEPOCH on several primaries at once, so that epochs collide", (*faults).bump},
 	{"disk", "a disk refuses writes", (*faults).refuse},
 	{"sick", "a node answers on the bus but cannot serve, as with a full disk or an endless script", (*faults).sick},
+	{"stall", "with --safe: replication from or to a node stands still, while its bus works", (*faults).stall},
 	{"meet", "CLUSTER MEET with a member, or with an unused address", (*faults).meet},
 	{"setslot", "CLUSTER SETSLOT opens, closes and moves slots, sometimes on only one side", (*faults).setslot},
 	{"replicate", "CLUSTER REPLICATE sends a replica to another primary", (*faults).replicate},
@@ -73,7 +74,7 @@ func AllFaults(safe bool) []string {
 	moves := []string{"moveslots", "movekeys"}
 	var names []string
 	for _, k := range kinds {
-		if !slices.Contains(moves, k.name) && k.name != "voters" && k.name != "sick" {
+		if !slices.Contains(moves, k.name) && k.name != "voters" && k.name != "sick" && k.name != "stall" {
 			names = append(names, k.name)
 		}
 	}
@@ -107,6 +108,9 @@ func (f *faults) begin(w *Simulation, until int64) {
 	}
 	if w.cfg.ShareHealth && slices.Contains(f.names, "disk") {
 		f.names = append(slices.Clip(f.names), "sick", "sick", "sick")
+		if w.opt.Safe {
+			f.names = append(f.names, "stall", "stall", "stall")
+		}
 	}
 	if len(f.names) > 0 {
 		w.after(w.between(0, second), f.strike)

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
@@ -50,8 +51,9 @@ type node struct {
 	// Faults that wait for the right moment.
 	dieAtSave     dying
 	writesPaused  bool
-	dropped       uint64       // bytes in the stream since then, for keys that nobody serves here
-	diskRefuses   bool         // writing nodes.conf fails
+	dropped       uint64 // bytes in the stream since then, for keys that nobody serves here
+	diskRefuses   bool   // writing nodes.conf fails
+	stream        streamFault
 	trouble       model.Health // why it cannot serve
 	resumedAt     int64        // when the last pause ended
 	pings         model.LinkID // the link on which the PING or MEET being handled came
@@ -493,6 +495,9 @@ func (n *node) task(e model.Task) {
 	w := n.w
 	switch e := e.(type) {
 	case model.Event:
+		if w.cfg.SafeWrites && e.What == "forced manual failover" { // the node may have begun it without an operator
+			n.failover = model.FailoverForce
+		}
 		if w.opt.Trace != nil && (e.Level > model.LevelDebug || w.opt.Messages) {
 			w.tracef(n, "%v", e)
 		}
@@ -553,7 +558,7 @@ func (n *node) replicate() {
 	}
 	p := r.from
 	reach := p.hostUp && !w.net.blocked(n, p) && !w.net.blocked(p, n)
-	if !reach || !p.up || p.paused || p.view.Safe.Behind {
+	if !reach || !p.up || p.paused || p.view.Safe.Behind || p.stream == streamUnsent || n.stream == streamBusy {
 		// The end of a process is noticed at once, silence after a minute.
 		if r.up && (reach && !p.up || w.now-r.lastByte > 60*second) {
 			r.up, r.lastByte = false, w.now
@@ -567,6 +572,9 @@ func (n *node) replicate() {
 	first := !r.up
 	if first && p.repl.from != nil && !p.repl.up && w.cfg.SafeWrites {
 		return // a replica without its primary serves none
+	}
+	if first && slices.Contains(p.view.Safe.Barred, n.id) {
+		return
 	}
 	if first {
 		switch {

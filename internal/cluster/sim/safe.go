@@ -24,6 +24,7 @@ type safeData struct {
 	v, disk [samples]uint32 // versions, now and on the disk
 	diskOff uint64
 	tracker insync.Tracker
+	waited  int64    // the last result of tracker.Unconfirmed
 	pending []answer // that clients wait for, by place in the stream
 	silent  bool     // it confirms nothing
 	closed  [samples]closing
@@ -139,7 +140,7 @@ func (n *node) tickSafe() {
 		d.disk, d.diskOff = d.v, n.repl.offset
 	}
 	if !n.view.Myself().Flags.Has(model.FlagPrimary) {
-		d.pending, d.leads = nil, false
+		d.pending, d.leads, d.waited = nil, false, 0
 		return
 	}
 	if leads := n.view.Safe.Leads; leads != d.leads {
@@ -154,6 +155,7 @@ func (n *node) tickSafe() {
 		}
 	}
 	d.tracker.Tick(now, int64(n.repl.offset))
+	d.waited = d.tracker.Unconfirmed(now, int64(n.repl.offset), int64(n.repl.offset))
 	n.serveClients()
 }
 
@@ -262,6 +264,8 @@ func (n *node) localSafe(l *model.Local) {
 		l.Failing = append(l.Failing, id)
 	}
 	l.Report = number
+	// The other runs stand for cluster-safe-alone.
+	l.NeedsReplica, l.Unconfirmed, l.Applying = n.w.cfg.ShareHealth, model.Millis(n.safe.waited), n.stream == streamBusy
 }
 
 // restartSafe begins a process with what is on its disk.

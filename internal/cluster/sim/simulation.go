@@ -193,7 +193,7 @@ func newSimulation(seed uint64, opt Options) *Simulation {
 		w.cfg.SetElectionDelay(100)
 	}
 	w.cfg.WatchPrimary = seed%3 == 0 || opt.Voters && seed%3 == 1
-	w.cfg.ShareHealth = seed%4 == 0 || seed%4 == 3 || slices.Contains(opt.Faults, "sick")
+	w.cfg.ShareHealth = seed%4 == 0 || seed%4 == 3 || slices.Contains(opt.Faults, "sick") || slices.Contains(opt.Faults, "stall")
 	w.cfg.CompactBus = seed%5 != 4
 	w.cfg.EarlyElection = w.seed%4 != 3
 	if opt.Safe {

@@ -33,6 +33,13 @@ type State struct {
 // Holds reports whether answers are held back.
 func (s *State) Holds() bool { return s.On && !s.Loose }
 
+// Progress tells the cluster whether writes get confirmed, and if not, whose turn it is.
+type Progress struct {
+	NeedsReplica  bool  // as a primary, the node accepts no write without a replica in sync
+	UnconfirmedMs int64 // on a primary, the result of Tracker.Unconfirmed
+	Applying      bool  // a replica is busy with data that it has received and not yet confirmed
+}
+
 // ReadOnlyReason explains a primary that refuses safe writes for lack of replicas.
 const ReadOnlyReason = "this primary refuses writes because too few replicas are in sync. Start or add a replica, or set cluster-safe-alone yes"
 
@@ -51,6 +58,8 @@ const (
 type Tracker struct {
 	peers map[[40]byte]*peer
 	ends  []mark // where the stream ended at the last ticks, oldest first
+
+	awaited mark // see Unconfirmed
 
 	patience int64 // 0: Patience
 
@@ -208,6 +217,22 @@ func (t *Tracker) Tick(now, end int64) bool {
 	t.joined, t.failing = joined, failing
 	t.report++
 	return true
+}
+
+// Unconfirmed returns for how many milliseconds a write has been waiting for the fastest member, or for
+// this node's disk. It must be called at each tick. end is the end of the stream, and stored is how much
+// of it the node could confirm itself.
+func (t *Tracker) Unconfirmed(now, end, stored int64) int64 {
+	fastest := int64(-1)
+	for _, m := range t.must {
+		if p := t.peers[m.ID]; p != nil && p.life == m.Life {
+			fastest = max(fastest, p.ack)
+		}
+	}
+	if t.awaited.at == 0 || !t.leads || len(t.must) == 0 || min(fastest, stored) >= t.awaited.end {
+		t.awaited = mark{now, end}
+	}
+	return now - t.awaited.at
 }
 
 // Report returns the last report: replicas that have caught up and may be counted, those that

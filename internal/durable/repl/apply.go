@@ -55,7 +55,9 @@ func (l *link) streamSession() error {
 			announced := min(len(buf)+s.Need(), maxUnit) + streamBuffer // doubling up to a big value would take twice its size
 			buf = append(make([]byte, 0, max(2*cap(buf), announced)), buf...)
 		}
+		r.safe.applying.Store(false)
 		n, err := l.br.Read(buf[len(buf):cap(buf)])
+		r.safe.applying.Store(true)
 		buf = buf[:len(buf)+n]
 		if !r.role.Await(l.abandoned(), notStopping) {
 			return errClosed

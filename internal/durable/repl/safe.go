@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/insync"
+	"github.com/skeindb/skein/internal/durable/role"
 )
 
 // safeWrites holds clients' answers back. Its lock is a leaf.
@@ -23,6 +24,9 @@ type safeWrites struct {
 	silent atomic.Bool                  // this replica confirms nothing
 	spoken atomic.Int64                 // what it confirmed last
 	live   atomic.Pointer[link]         // to the primary, while its stream is applied
+
+	applying      atomic.Bool  // the goroutine of that link is not waiting for input
+	unconfirmedMs atomic.Int64 // as of the last tick
 
 	readOnlyTicks int // for the ticking goroutine
 
@@ -98,6 +102,7 @@ func (w *safeWrites) roleChanged() {
 	defer w.mu.Unlock()
 	w.t.Reset()
 	w.confirmed.Store(-1)
+	w.unconfirmedMs.Store(0)
 	w.failWaits()
 }
 
@@ -282,6 +287,28 @@ func (r *Repl) SafeReport() (joined []insync.Member, failing [][40]byte, number 
 	return r.safe.t.Report()
 }
 
+// SafeProgress returns whether writes get confirmed. It waits for no command and no disk.
+func (r *Repl) SafeProgress() insync.Progress {
+	p := insync.Progress{NeedsReplica: !r.safeEnough(0), UnconfirmedMs: r.safe.unconfirmedMs.Load()}
+	switch phase := r.Role().Phase; {
+	case phase == role.Streaming:
+		end := r.log.Offset()
+		p.Applying = r.safe.applying.Load() || r.confirmable(end) < end
+	case phase.InFullSync():
+		p.Applying = r.clock.Since(r.follower.Load().lastIO.Time()) < probeAfter
+	}
+	return p
+}
+
+// confirmable returns how much of the stream up to end this node may confirm by its own settings.
+func (r *Repl) confirmable(end int64) int64 {
+	if !r.o.Settings().AwaitDisks {
+		return end
+	}
+	durable, _ := r.log.Durable()
+	return min(end, durable)
+}
+
 // Silence forbids this replica to confirm anything to its primary, or allows it again.
 func (r *Repl) Silence(yes bool) {
 	w := &r.safe
@@ -309,9 +336,12 @@ func (r *Repl) tickSafe() {
 	}
 	if state.On {
 		end, timeout := r.log.Offset(), r.o.Settings().SafeTimeout
+		stored := r.confirmable(end)
 		w.mu.Lock()
 		w.t.SetPatience(timeout.Milliseconds())
-		w.t.Tick(r.clock.Now().Sub(r.born).Milliseconds(), end)
+		now := r.clock.Now().Sub(r.born).Milliseconds()
+		w.t.Tick(now, end)
+		w.unconfirmedMs.Store(w.t.Unconfirmed(now, end, stored))
 		r.updateConfirmed()
 		w.mu.Unlock()
 	}
@@ -409,11 +439,7 @@ func (l *link) speak() {
 	if !w.state.Load().On {
 		return
 	}
-	off := l.r.log.Offset()
-	if l.r.o.Settings().AwaitDisks {
-		durable, _ := l.r.log.Durable()
-		off = min(off, durable)
-	}
+	off := l.r.confirmable(l.r.log.Offset())
 	if w.spoken.Swap(off) != off || l.life.Load() != w.state.Load().Life {
 		l.ack(l.r.log.Offset())
 	}

@@ -521,7 +521,7 @@ func (h *file) Sync() error {
 		}
 		return err
 	}
-	h.n.synced, h.n.writes = slices.Clone(h.n.data), nil
+	h.n.synced, h.n.writes = append(h.n.synced[:0], h.n.data...), nil
 	h.n.loseTo(h.n.synced)
 	return nil
 }

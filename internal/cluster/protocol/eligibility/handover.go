@@ -4,7 +4,8 @@ import "github.com/skeindb/skein/internal/cluster/model"
 
 // A hand-over is a coordinated failover: the primary pauses, and the replica stands for election only
 // when it has the primary's whole stream. So it loses no acknowledged write, and cannot promote a
-// worse copy. If the replica does not catch up, nothing changes.
+// worse copy. If the replica does not catch up, nothing changes. A primary whose safe writes are stalled
+// yields to a member of its in-sync set instead, which need not catch up.
 
 const (
 	// restTimeouts is how many node timeouts pass before a node that has handed over is chosen for a
@@ -42,7 +43,7 @@ func (ho *HandOver) tick() {
 		}
 		ho.restUntil = now + restTimeouts*cfg.NodeTimeout<<min(ho.handOvers, maxDoublings)
 		ho.handOvers++
-	} else if ho.host.InManualFailover() {
+	} else if ho.host.InManualFailover() || ho.yield.Active() {
 		return
 	}
 	trouble := ho.self.Health & model.HealthCannotServe
@@ -54,10 +55,9 @@ func (ho *HandOver) tick() {
 	if ho.env.Since(ho.sickSince) < ho.patience(trouble) || now < ho.retryAt || ho.recovery.Active() || !ho.majority.Reached() {
 		return
 	}
-	healthy := func(r *node) bool { return r.Health == model.HealthKnown }
-	r := ho.best(ho.self, func(r *node) bool { return healthy(r) && r != ho.lastAsked })
-	if r == nil {
-		r = ho.best(ho.self, healthy)
+	r, handTo := ho.healthyReplica(), func(r *node) { ho.Ask(r, false) }
+	if trouble.Any(model.HealthWritesStalled) {
+		r, handTo = ho.yield.Successor(), ho.yield.To
 	}
 	event := model.Event{Level: model.LevelWarn, Slot: -1, Info: trouble.String()}
 	switch {
@@ -65,7 +65,7 @@ func (ho *HandOver) tick() {
 		ho.retryAt = now + max(cfg.NodeTimeout, 2*cfg.ManualFailoverTimeout)<<min(ho.attempts, maxDoublings)
 		ho.attempts++
 		ho.lastAsked = r
-		ho.Ask(r, false)
+		handTo(r)
 		event.What = "This primary cannot serve, and asks a replica to take over"
 		ho.out.LogEvent(event, r)
 	case len(ho.self.Replicas) > 0 && ho.env.Since(ho.loggedAt) >= logPeriod:
@@ -75,11 +75,22 @@ func (ho *HandOver) tick() {
 	}
 }
 
+// healthyReplica returns the replica to ask next, or nil.
+func (ho *HandOver) healthyReplica() *node {
+	healthy := func(r *node) bool { return r.Health == model.HealthKnown }
+	if r := ho.best(ho.self, func(r *node) bool { return healthy(r) && r != ho.lastAsked }); r != nil {
+		return r
+	}
+	return ho.best(ho.self, healthy)
+}
+
 // patience returns for how long self may have a trouble before it hands over. That discards the
 // commands that are running, so a slow one gets more time.
 func (ho *HandOver) patience(trouble model.Health) model.Millis {
 	cfg := &ho.env.Cfg
 	switch {
+	case trouble.Any(model.HealthWritesStalled): // it has lasted for a node timeout already
+		return 0
 	case trouble&^model.HealthBlocked != 0:
 		return cfg.NodeTimeout
 	case ho.voters.State().Mode.Auto() && ho.self.SlotCount == model.SlotCount:

@@ -33,7 +33,8 @@ func (mo *Monitor) health() model.Health {
 	add(model.HealthLoading, local.Loading || mo.recovery.Active())
 	add(model.HealthConfUnsaved, local.Unsaved)
 	if !mo.self.IsReplica() {
-		add(model.HealthCutOff, mo.self.ServesSlots() && mo.env.State != model.StateOK && !mo.majority.Reached())
+		add(model.HealthCutOff, mo.self.ServesSlots() && mo.env.State != model.StateOK && !mo.majority.Reached() || mo.shard.CutOff())
+		add(model.HealthWritesStalled, mo.stall.OwnFault())
 		return h
 	}
 	add(model.HealthLinkDown, !local.PrimaryLinkUp)

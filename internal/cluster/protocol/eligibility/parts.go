@@ -38,8 +38,21 @@ type Recovery interface {
 // Shard is what this package needs from safewrites.Shard.
 type Shard interface {
 	Complete() bool
+	CutOff() bool
 	Excludes(r *node) bool
 	InSet() bool
+}
+
+// Stall is what this package needs from safewrites.Stall.
+type Stall interface {
+	OwnFault() bool
+}
+
+// Yield is what this package needs from safewrites.Yield.
+type Yield interface {
+	Active() bool
+	Successor() *node
+	To(r *node)
 }
 
 // Host is what this package needs from protocol.Machine.
@@ -55,6 +68,8 @@ type Neighbours struct {
 	Voters   Voters
 	Recovery Recovery
 	Shard    Shard
+	Stall    Stall
+	Yield    Yield
 	Host     Host
 }
 
@@ -76,6 +91,8 @@ type deps struct {
 	voters   Voters
 	recovery Recovery
 	shard    Shard
+	stall    Stall
+	yield    Yield
 	host     Host
 }
 
@@ -91,7 +108,7 @@ func (p *Parts) Init(env *step.Env, out *step.Effects, nodes *membership.Table, 
 	d := &deps{
 		env: env, out: out, self: nodes.Self(), nodes: nodes, links: links,
 		handOver: &p.HandOver, freshness: &p.Freshness,
-		gossip: n.Gossip, majority: n.Majority, voters: n.Voters, recovery: n.Recovery, shard: n.Shard, host: n.Host,
+		gossip: n.Gossip, majority: n.Majority, voters: n.Voters, recovery: n.Recovery, shard: n.Shard, stall: n.Stall, yield: n.Yield, host: n.Host,
 	}
 	p.Monitor.deps, p.HandOver.deps, p.Freshness.deps = d, d, d
 }

@@ -36,6 +36,7 @@ func (cd *Candidate) Stand(released uint64) {
 	if p := cd.self.Primary; p != nil && p.IsFail() && cd.stoodAt < p.FailTime {
 		cd.stoodAt = cd.env.Now.Mono
 	}
+	cd.shard.relaySet(cd.voters.IsVoter)
 	cd.tellRelease(released)
 }
 
@@ -84,9 +85,9 @@ func (cd *Candidate) Won(p *node, term uint64) {
 // FollowsAgain notes a Follow task, after which replication confirms writes again.
 func (cd *Candidate) FollowsAgain() { cd.silent = false }
 
-// hearHandOver handles the request of a primary that has lost data that self take over.
-func (cd *Candidate) hearHandOver(sender *node, msg *model.Message) {
-	set, _ := model.ParseInSync(msg.Module.Payload)
+// hearHandOver handles the request of a primary that self take over. That primary serves nobody in
+// the terms up to epoch. set is the one that it has learned from the voters, or nil.
+func (cd *Candidate) hearHandOver(sender *node, set *model.InSync, epoch uint64) {
 	if own := cd.shard.OwnSet(); set != nil && own != nil && sender == cd.self.Primary && set.Leader == sender.ID && own.Leader == cd.self.ID && own.Term > set.Term {
 		cd.shard.keep(set) // self's TAKEOVER has come to nothing
 	}
@@ -98,10 +99,10 @@ func (cd *Candidate) hearHandOver(sender *node, msg *model.Message) {
 	case !cd.host.InManualFailover() && cd.env.OwnStatus().NoFailover:
 	default:
 		if !cd.host.InManualFailover() { // else an operator has told it already
-			cd.out.Log(model.LevelInfo, "the primary has lost data that is here", sender)
+			cd.out.Log(model.LevelInfo, "The primary cannot lead, and asks this replica to take over", sender)
 			cd.host.StartManual(model.FailoverForce)
 		}
-		cd.host.PrimaryReleased(msg.ConfigEpoch)
+		cd.host.PrimaryReleased(epoch)
 	}
 }
 

@@ -24,5 +24,6 @@
 // whenever data may have been lost.
 //
 // A node plays several roles, and each is a type. Read shard.go, voter.go, leader.go with lease.go, and
-// candidate.go; then moves.go for slot migrations and restart.go for restarts.
+// candidate.go; then stall.go and yield.go for replicas that do not confirm, moves.go for slot migrations and
+// restart.go for restarts.
 package safewrites

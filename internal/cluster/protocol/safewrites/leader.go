@@ -87,6 +87,9 @@ func (ld *Leader) Tick() {
 		ld.seated = ld.seated && ld.self.IsPrimary()
 		defer ld.status.noteWaiting()
 		ld.shard.noteIdle()
+		ld.yield.tick()
+		ld.stall.tick()
+		ld.vacancy.tick()
 	}
 	if !ld.env.Cfg.SafeWrites || !ld.shard.leadsShard() {
 		ld.StepDown()
@@ -208,25 +211,26 @@ func (ld *Leader) offer(set *model.InSync) {
 	ld.countRecorded()
 }
 
-// propose adds the replicas that have caught up to the set, and removes those that are failing.
+// propose adds the replicas that have caught up to the set, and removes those that Stall gives up.
 func (ld *Leader) propose() {
 	l := &ld.lead
 	if l.set == nil {
 		return // the first set of a term is recorded before it changes
 	}
 	now := cmp.Or(l.next, l.set)
-	if ld.removalWaits(now) {
+	leaving := ld.stall.leaving(now)
+	if ld.removalWaits(len(leaving) > 0) {
 		return
 	}
 	if ld.heeded != ld.env.Local.Report {
 		ld.heeded, ld.out.ViewChanged = ld.env.Local.Report, true
 	}
-	if len(ld.env.Local.Failing)+len(ld.env.Local.Joined) == 0 {
+	if len(leaving)+len(ld.env.Local.Joined) == 0 {
 		return
 	}
 	var members []model.Member
 	for _, o := range now.Members {
-		if !slices.Contains(ld.env.Local.Failing, o.ID) || o.ID == ld.self.ID {
+		if !slices.Contains(leaving, o.ID) {
 			members = append(members, o)
 		}
 	}
@@ -250,12 +254,12 @@ func (ld *Leader) propose() {
 	ld.tellSet()
 }
 
-// removalWaits reports whether a member of set is failing, and no majority has answered self since.
+// removalWaits reports whether a member is to be removed, and no majority has answered self since.
 // A leader that can send but not receive finds all its replicas failing. If it removed them, the
 // voters would record that, and no node could be elected in its place.
-func (ld *Leader) removalWaits(set *model.InSync) bool {
+func (ld *Leader) removalWaits(due bool) bool {
 	l := &ld.lead
-	if slices.ContainsFunc(ld.env.Local.Failing, set.Has) {
+	if due {
 		if l.failedAt == 0 {
 			l.failedAt = ld.env.Now.Mono
 			ld.tellSet()
@@ -419,13 +423,17 @@ func (ld *Leader) handOver() {
 	if l.term != 0 {
 		ld.resign()
 	}
-	l.handed = ld.env.Now.Mono
 	var able []*node
 	for id, r := range ld.shard.holders() {
 		if _, lost := ld.lost[id]; !lost && r != nil && r.Primary == ld.self && !r.IsFail() && r.Out != nil {
 			able = append(able, r)
 		}
 	}
+	if slices.ContainsFunc(able, ld.copies.mayStillAnswer) {
+		return
+	}
+	l.handed = ld.env.Now.Mono
+	able = ld.copies.newestOf(able)
 	slices.SortFunc(able, membership.CompareID)
 	var to *node
 	if len(able) > 0 {

@@ -80,3 +80,20 @@ func (ld *Leader) DefendLead(s *node) {
 		ld.links.Send(s.Out, ld.setMessage(ld.lead.set))
 	}
 }
+
+// MajorityAnswers reports whether a majority of the voters answers on self's own links.
+func (sh *Shard) MajorityAnswers() bool {
+	count := 0
+	for _, n := range sh.nodes.All {
+		if sh.voters.IsVoter(n) && (n == sh.self || sh.nodes.Answers(n)) {
+			count++
+		}
+	}
+	return count >= sh.voters.Quorum()
+}
+
+// CutOff reports whether self is a primary that has no lease, and cannot ask for one. It need not suspect
+// the voters, whose own links to it may work.
+func (sh *Shard) CutOff() bool {
+	return sh.InForce() && sh.self.ServesSlots() && sh.env.Now.Mono >= sh.leader.lead.until && !sh.MajorityAnswers()
+}

@@ -239,7 +239,7 @@ func (mv *Mover) tellOther(h *model.SlotMove, kind uint8) {
 	for _, n := range mv.nodes.All {
 		if n != mv.self && n.IsPrimary() && n.Shard == h.Other {
 			if kind == model.SafeYours && mv.voter.seatLeaves(model.NodeID{}) {
-				mv.voter.TellRecords(n)
+				mv.voter.TellRecords(n.Out)
 			}
 			mv.links.Send(n.Out, mv.shard.safeMessage(kind, h.Append(nil)))
 		}

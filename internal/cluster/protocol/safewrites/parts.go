@@ -75,6 +75,7 @@ type Host interface {
 	BecomeReplica(p *node, closeSlots, fullResync bool)
 	InManualFailover() bool
 	PrimaryReleased(epoch uint64)
+	Rank() int
 	StartManual(mode model.FailoverMode)
 	TakeOver(answeredAt model.Millis)
 }
@@ -111,6 +112,9 @@ type deps struct {
 	mover     *Mover
 	copies    *Copies
 	status    *Status
+	stall     *Stall
+	yield     *Yield
+	vacancy   *Vacancy
 
 	gossip   Gossip
 	majority Majority
@@ -131,6 +135,9 @@ type Parts struct {
 	Mover     Mover
 	Copies    Copies
 	Status    Status
+	Stall     Stall
+	Yield     Yield
+	Vacancy   Vacancy
 }
 
 // Init connects the parts to each other and to their neighbours.
@@ -138,6 +145,7 @@ func (p *Parts) Init(env *step.Env, out *step.Effects, nodes *membership.Table, 
 	d := &deps{
 		env: env, out: out, self: nodes.Self(), nodes: nodes, links: links,
 		shard: &p.Shard, voter: &p.Voter, candidate: &p.Candidate, leader: &p.Leader, mover: &p.Mover, copies: &p.Copies, status: &p.Status,
+		stall: &p.Stall, yield: &p.Yield, vacancy: &p.Vacancy,
 		gossip: n.Gossip, majority: n.Majority, voters: n.Voters, recovery: n.Recovery,
 		claims: n.Claims, markers: n.Markers, slots: n.Slots, host: n.Host,
 	}
@@ -148,4 +156,5 @@ func (p *Parts) Init(env *step.Env, out *step.Effects, nodes *membership.Table, 
 func (d *deps) clearState() {
 	*d.shard, *d.voter, *d.candidate, *d.leader = Shard{deps: d}, Voter{deps: d}, Candidate{deps: d}, Leader{deps: d}
 	*d.mover, *d.copies, *d.status = Mover{deps: d}, Copies{deps: d}, Status{deps: d}
+	*d.stall, *d.yield, *d.vacancy = Stall{deps: d}, Yield{deps: d}, Vacancy{deps: d}
 }

@@ -9,8 +9,9 @@ import (
 
 // Messages about safe writes.
 
-// Recv handles a message about safe writes.
-func (sh *Shard) Recv(sender *node, msg *model.Message) {
+// Recv handles a message about safe writes that has arrived on link from. Questions are answered there,
+// because a firewall may block the connections of only one side.
+func (sh *Shard) Recv(from *link, sender *node, msg *model.Message) {
 	b := msg.Module.Payload
 	if !sh.env.Cfg.SafeWrites || sender == nil {
 		return
@@ -20,7 +21,7 @@ func (sh *Shard) Recv(sender *node, msg *model.Message) {
 	case model.SafePropose:
 		if len(b) >= 8 {
 			if set, ok := model.ParseInSync(b[8:]); ok && set.Leader == sender.ID {
-				sh.voter.hearSet(sender, set, b[:8], sh.voters.SameVoters(msg))
+				sh.voter.hearSet(from, sender, set, b[:8], sh.voters.SameVoters(msg))
 			}
 		}
 	case model.SafeRecorded:
@@ -39,7 +40,7 @@ func (sh *Shard) Recv(sender *node, msg *model.Message) {
 	case model.SafeAsk:
 		if len(b) == 8 {
 			sh.leader.giveWay(sender, binary.BigEndian.Uint64(b))
-			sh.voter.grantLead(sender, msg, binary.BigEndian.Uint64(b))
+			sh.voter.grantLead(from, sender, msg, binary.BigEndian.Uint64(b))
 		}
 	case model.SafeGrant:
 		if l := &sh.leader.lead; len(b) == 8 && l.asked == binary.BigEndian.Uint64(b) && l.term == 0 && sh.voters.IsVoter(sender) && sh.voters.SameVoters(msg) {
@@ -47,7 +48,22 @@ func (sh *Shard) Recv(sender *node, msg *model.Message) {
 			sh.leader.countGrants()
 		}
 	case model.SafeHandOver:
-		sh.candidate.hearHandOver(sender, msg)
+		set, _ := model.ParseInSync(b)
+		sh.candidate.hearHandOver(sender, set, msg.ConfigEpoch)
+	case model.SafePassOn:
+		sh.yield.hearPassOn(sender, b)
+	case model.SafeAskMember:
+		if len(b) >= model.IDLen {
+			sh.stall.answer(from, sender, model.NodeID(b))
+		}
+	case model.SafeMember:
+		if len(b) > model.IDLen {
+			sh.stall.hearAnswer(sender, model.NodeID(b), condition(b[model.IDLen]))
+		}
+	case model.SafeRelay:
+		if set, ok := model.ParseInSync(b); ok && set.Leader == msg.ReplicaOf && sh.voters.SameVoters(msg) {
+			sh.hearRelayed(set)
+		}
 	case model.SafeRelease:
 		if len(b) == model.IDLen+8 && sender.IsReplica() {
 			sh.voter.release(model.NodeID(b), binary.BigEndian.Uint64(b[model.IDLen:]))
@@ -82,7 +98,7 @@ func (sh *Shard) Recv(sender *node, msg *model.Message) {
 			sh.mover.hearTake(sender, h)
 		}
 	case model.SafeAskCopy:
-		sh.copies.tellCopy(sender, model.DecodeReason(b))
+		sh.copies.tellCopy(from, sender, model.DecodeReason(b))
 	case model.SafeCopy:
 		sh.copies.hearCopy(sender, b)
 	case model.SafeBest:

@@ -19,8 +19,9 @@ import (
 //   - Before it leads or stands for election, it compares positions with the other members.
 //     If one is ahead, its life ends.
 //
-// A member that does not answer is given a few seconds. If the node then leads, that member may not
-// synchronize until it has told its position, so that a loss is at least reported (unchecked.go).
+// A member that does not answer is given a few seconds from when the node hears a majority, since its
+// own network may come up late. If the node then leads, that member may not synchronize until it has told
+// its position (unchecked.go).
 //
 // If no member is complete, the one with the most data leads and counts a gap. The shard waits for
 // an operator if a member that may be complete is silent, or if the best copy is outside the set.
@@ -42,12 +43,16 @@ type Copies struct {
 type restart struct {
 	own    model.Position
 	began  model.Millis
-	target uint64 // a replica is checked when it has reached this offset of its primary; 0: not known yet
+	online model.Millis // when a majority of the voters first answered; 0: it has not
+	target uint64       // a replica is checked when it has reached this offset of its primary; 0: not known yet
 }
 
 // loadedData is the position of a restarted primary's files, and that of its stream after the load.
 // The two differ by the deletion of expired keys, which is no write that another node could lack.
-type loadedData struct{ own, after model.Position }
+type loadedData struct {
+	own, after model.Position
+	outdated   bool // the node may have taken writes since, as a primary or as a replica
+}
 
 // copyStatus is what another node of the shard has said about its data.
 type copyStatus struct {
@@ -91,7 +96,7 @@ func (cp *Copies) TickRecovery() bool {
 	}
 	rc := cp.recovery.Progress()
 	if cp.loaded == nil {
-		cp.loaded = &loadedData{rc.Own, cp.env.Local.Position}
+		cp.loaded = &loadedData{own: rc.Own, after: cp.env.Local.Position}
 	}
 	switch {
 	case !cp.shard.leadsShard():
@@ -159,6 +164,13 @@ func (cp *Copies) tickCopies() {
 			cp.restart = nil
 		}
 	}
+	if rs := cp.restart; rs != nil && rs.online == 0 && cp.shard.MajorityAnswers() {
+		rs.online = cp.env.Now.Mono
+	}
+	if l := cp.loaded; l != nil && !l.outdated {
+		local := &cp.env.Local
+		l.outdated = p != nil || !local.NeedsReplica || cp.shard.loose() || cp.leader.lead.set != nil && (len(local.Joined) > 0 || len(cp.checkedHolders()) > 0)
+	}
 	cp.tickUnchecked()
 	stuck := !cp.shard.Complete() && cp.shard.leadsShard() || cp.primarySilent() || cp.primaryCannotLead()
 	if !stuck {
@@ -175,9 +187,34 @@ func (cp *Copies) tickCopies() {
 		waits = cp.status.waiting.Encode()
 	}
 	cp.tellShard(model.SafeAskCopy, waits)
+	if stuck {
+		cp.shard.relaySet(cp.self.SharesShard)
+	}
 	if cp.self.IsPrimary() && len(cp.unchecked) > 0 {
 		cp.tellShard(model.SafeUnchecked, model.AppendUnchecked(nil, cp.unchecked...))
 	}
+}
+
+// onlineFor returns for how long a restarted node has been able to ask the others.
+func (cp *Copies) onlineFor() model.Millis {
+	return cp.env.Since(cmp.Or(cp.restart.online, cp.env.Now.Mono))
+}
+
+// mayStillAnswer reports whether a restarted node must wait for n's position before it chooses a successor.
+func (cp *Copies) mayStillAnswer(n *node) bool {
+	return cp.restart != nil && cp.copyOf(n) == nil && cp.onlineFor() < recovery.MinReplicaWait
+}
+
+// newestOf leaves out the members that lack data which another has, if that one can be elected. Self's
+// set may be from an older nodes.conf, and name nodes that have left it since.
+func (cp *Copies) newestOf(members []*node) []*node {
+	return slices.DeleteFunc(slices.Clone(members), func(n *node) bool {
+		own := cp.copyOf(n)
+		return own != nil && own.complete && slices.ContainsFunc(members, func(o *node) bool {
+			c := cp.copyOf(o)
+			return c != nil && c.complete && !c.NoFailover && !o.Health.Any(model.HealthNotElectable) && !cp.leader.ruledOut(o.ID) && c.Ahead(&own.Position)
+		})
+	})
 }
 
 // tellShard sends a message to the other nodes of self's shard that are connected.
@@ -207,7 +244,7 @@ const (
 )
 
 // tellCopy answers SafeAskCopy. waits is why the sender, a primary, cannot lead; often zero.
-func (cp *Copies) tellCopy(sender *node, waits model.Reason) {
+func (cp *Copies) tellCopy(l *link, sender *node, waits model.Reason) {
 	if sender == cp.self.Primary {
 		cp.status.primaryWaits, cp.status.primaryWaitsAt = waits, cp.env.Now.Mono
 	}
@@ -220,7 +257,7 @@ func (cp *Copies) tellCopy(sender *node, waits model.Reason) {
 	if cp.restart != nil {
 		flags |= copyRestarted
 	}
-	cp.links.Send(sender.Out, cp.shard.safeMessage(model.SafeCopy, model.AppendStatus([]byte{flags}, cp.env.Now.Mono, status)))
+	cp.links.Send(l, cp.shard.safeMessage(model.SafeCopy, model.AppendStatus([]byte{flags}, cp.env.Now.Mono, status)))
 	if sender.Primary == cp.self { // it may have missed the end of the list
 		cp.links.Send(sender.Out, cp.shard.safeMessage(model.SafeUnchecked, model.AppendUnchecked(nil, cp.unchecked...)))
 	}
@@ -257,7 +294,7 @@ func (cp *Copies) ownPosition() model.Position {
 		return cp.recovery.Progress().Own
 	}
 	p := cp.env.Local.Position
-	if l := cp.loaded; l != nil && cp.self.IsReplica() && p.ID == l.after.ID && p.Offset == l.after.Offset {
+	if l := cp.loaded; l != nil && (!l.outdated || cp.self.IsReplica() && p.ID == l.after.ID && p.Offset == l.after.Offset) {
 		return l.own
 	}
 	p.HasKeys = cp.env.Cfg.KeyCount() > 0
@@ -298,6 +335,11 @@ func (cp *Copies) leadIncomplete() bool {
 			return false
 		}
 		cp.shard.countGap(noCompleteCopy, nil)
+		for _, r := range cp.self.Replicas {
+			if cp.copyOf(r) == nil {
+				cp.addUnchecked(r.ID)
+			}
+		}
 	}
 	set := cp.shard.OwnSet()
 	cp.shard.keep(set.With([]model.Member{{ID: cp.self.ID, Life: cp.shard.life}}, set.Settled)) // what it claims when it asks to lead
@@ -320,10 +362,10 @@ func (cp *Copies) awaitedMember() (first *node) {
 // yieldToBest reports whether a primary of a shard without a complete member must leave the lead
 // to a node with more data, or still has to find out. A member is asked to take over.
 func (cp *Copies) yieldToBest() bool {
-	if rc := cp.recovery.Progress(); rc != nil && cp.restart != nil {
+	if cp.recovery.Active() && cp.restart != nil {
 		// A replica outside the set may have far more than self, so it gets time to say so.
-		silent := func(r *node) bool { return cp.copyOf(r) == nil && cp.env.Since(rc.Began) < cp.recovery.ReplicaWait(r) }
-		if cp.env.Since(rc.Began) < recovery.ListenTime || slices.ContainsFunc(cp.self.Replicas, silent) {
+		silent := func(r *node) bool { return cp.copyOf(r) == nil && cp.onlineFor() < cp.recovery.ReplicaWait(r) }
+		if cp.onlineFor() < recovery.ListenTime || slices.ContainsFunc(cp.self.Replicas, silent) {
 			return true
 		}
 	}
@@ -348,7 +390,9 @@ func (cp *Copies) mayBeBest(n *node) bool {
 }
 
 // Comparing reports whether a restarted replica must not rely on its files yet.
-func (cp *Copies) Comparing() bool { return cp.restart != nil && !cp.compared(cp.restart.began) }
+func (cp *Copies) Comparing() bool {
+	return cp.restart != nil && !cp.compared(cmp.Or(cp.restart.online, cp.env.Now.Mono))
+}
 
 // HoldsRestoredFiles reports whether a primary with safe writes must not hand over, because its
 // files were restored while the whole shard was stopped.

@@ -13,6 +13,7 @@ type Shard struct {
 	lifeOffset uint64 // see NodesConf
 	records    model.Records
 	gaps       int          // see SafeLead
+	lastGap    model.Millis // likewise
 	mixed      bool         // a voter does not have safe writes, or is not known to
 	outside    *node        // that voter
 	dropsKeys  bool         // if self is idle, it may still have keys of writes that were lost
@@ -44,8 +45,8 @@ func (sh *Shard) View() model.SafeLead {
 	// Until its first sync, a replica may hold unconfirmed writes of the shard that it has left.
 	unchecked := sh.self.IsReplica() && (sh.oldPrimary || sh.OwnSet() == nil) && !sh.env.Local.Unsynced
 	s := model.SafeLead{On: true, Idle: idle, Loose: idle && sh.self.IsPrimary() && (!sh.dropsKeys || sh.env.Cfg.KeyCount() == 0) || sh.loose() || unchecked, Mixed: sh.mixed && sh.self.IsPrimary() || sh.status.primaryMixedAt != 0, Life: sh.life, Leads: sh.leads(),
-		Behind: sh.self.IsPrimary() && !idle && !sh.Complete() && !sh.loose(), Heeded: sh.leader.heeded, Gaps: sh.gaps,
-		Refusal: sh.status.refusalReason(), Barred: sh.copies.barred()}
+		Behind: sh.self.IsPrimary() && !idle && !sh.Complete() && !sh.loose(), Heeded: sh.leader.heeded, Gaps: sh.gaps, LastGap: sh.lastGap,
+		Refusal: sh.status.refusalReason(), Barred: sh.copies.barred(), Unconfirmed: sh.stall.long}
 	s.Stuck = !s.Refusal.IsZero() && s.Refusal == sh.status.waiting
 	if sh.self.IsPrimary() {
 		s.Moves = sh.mover.Moves()
@@ -260,9 +261,9 @@ func (sh *Shard) InForce() bool { return sh.env.Cfg.SafeWrites && !sh.mixed }
 
 // Reset forgets everything except the life of the data and the count of gaps.
 func (sh *Shard) Reset() {
-	life, gaps := sh.life, sh.gaps
+	life, gaps, lastGap := sh.life, sh.gaps, sh.lastGap
 	sh.clearState()
-	sh.life, sh.gaps = life, gaps
+	sh.life, sh.gaps, sh.lastGap = life, gaps, lastGap
 }
 
 // EndLife gives self's data a new life, which takes self out of the in-sync set. It is called when the
@@ -283,6 +284,7 @@ func (sh *Shard) EndLife() {
 // countGap reports that acknowledged writes may be lost.
 func (sh *Shard) countGap(what string, n *node) {
 	sh.gaps++
+	sh.lastGap = sh.env.Now.Wall
 	sh.out.ViewChanged = true
 	sh.out.Save(true)
 	sh.out.Log(model.LevelWarn, what, n)

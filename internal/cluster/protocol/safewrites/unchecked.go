@@ -63,16 +63,40 @@ func (cp *Copies) tickUnchecked() {
 	}
 }
 
-// checkReturned counts a gap if an unchecked node turns out to have had more than the leader.
+// checkReturned handles the position of an unchecked node. If that node has more than self has
+// loaded, self stops leading. If the shard has gone on meanwhile, it can only count a gap.
 func (cp *Copies) checkReturned(n *node, status *model.ReplicaStatus) {
 	i := cp.findUnchecked(n.ID)
 	if i < 0 || status.Loading || !cp.self.IsPrimary() {
 		return
 	}
 	if !status.Unsynced && status.Ahead(&cp.unchecked[i].From) {
+		if cp.mayStepBack(status) {
+			cp.out.Log(model.LevelWarn, "A node of this shard has returned with newer data than this primary has loaded, so this primary leaves the in-sync set", n)
+			cp.shard.EndLife()
+			cp.leader.StepDown()
+			cp.dropUnchecked(n.ID)
+			return
+		}
 		cp.shard.countGap("A member of the in-sync set has returned with newer data than the shard had when it resumed without that member. Acknowledged writes may be missing", n)
 	}
 	cp.dropUnchecked(n.ID)
+}
+
+// mayStepBack reports whether self can have acknowledged no write since its start, and has loaded less
+// than another node has.
+func (cp *Copies) mayStepBack(other *model.ReplicaStatus) bool {
+	l := cp.loaded
+	return l != nil && !l.outdated && cp.env.Local.NeedsReplica && len(cp.checkedHolders()) == 0 && other.Ahead(&l.own)
+}
+
+// checkedHolders returns the other members that may synchronize with self, and so confirm its writes.
+func (cp *Copies) checkedHolders() map[model.NodeID]*node {
+	members := cp.shard.holders()
+	for _, u := range cp.unchecked {
+		delete(members, u.ID)
+	}
+	return members
 }
 
 // barred returns the nodes that must not replace their data with self's yet.
@@ -80,5 +104,21 @@ func (cp *Copies) barred() (ids []model.NodeID) {
 	for _, u := range cp.unchecked {
 		ids = append(ids, u.ID)
 	}
+	if cp.mayOutbidSuccessor() {
+		for _, n := range cp.nodes.All {
+			if n != cp.self && n.SharesShard(cp.self) {
+				ids = append(ids, n.ID)
+			}
+		}
+	}
 	return ids
+}
+
+// mayOutbidSuccessor reports whether self is a primary that may have been replaced, and has a greater
+// epoch than it was elected in, as after CLUSTER BUMPEPOCH. Its successor may follow it because of that
+// epoch, and must keep its data until the voters have answered self.
+func (cp *Copies) mayOutbidSuccessor() bool {
+	set := cp.shard.OwnSet()
+	unconfirmed := cp.leader.lead.set == nil || cp.status.lapsed
+	return unconfirmed && cp.shard.InForce() && cp.self.ServesSlots() && set != nil && cp.self.ConfigEpoch > set.Term
 }

@@ -71,7 +71,7 @@ func (vt *Voter) release(shard model.NodeID, term uint64) {
 }
 
 // hearSet records the set that a leader proposes, if it may replace the recorded one, and answers.
-func (vt *Voter) hearSet(sender *node, set *model.InSync, request []byte, sameVoters bool) {
+func (vt *Voter) hearSet(l *link, sender *node, set *model.InSync, request []byte, sameVoters bool) {
 	length := model.Millis(binary.BigEndian.Uint64(request) >> model.LeaseShift)
 	if sender == vt.self.Primary && vt.shard.oldPrimary != (length == 0) {
 		vt.shard.oldPrimary, vt.out.ViewChanged = length == 0, true
@@ -80,7 +80,7 @@ func (vt *Voter) hearSet(sender *node, set *model.InSync, request []byte, sameVo
 		vt.nodes.TakeShard(sender, set.Shard) // no PING may have told its shard ID yet
 	}
 	if !sameVoters || vt.voters.Abstaining() || vt.seatLeaves(set.Shard) || vt.seatDoubted() && set.Shard != vt.self.Shard {
-		vt.abstain(sender)
+		vt.abstain(l)
 		return
 	}
 	r := vt.shard.records.Of(&set.Shard)
@@ -94,7 +94,7 @@ func (vt *Voter) hearSet(sender *node, set *model.InSync, request []byte, sameVo
 				vt.shard.keep(set)
 				known = set
 			}
-			vt.links.Send(sender.Out, vt.shard.safeMessage(model.SafeRefused, model.AppendInSync(binary.BigEndian.AppendUint64(nil, r.Vote), known)))
+			vt.links.Send(l, vt.shard.safeMessage(model.SafeRefused, model.AppendInSync(binary.BigEndian.AppendUint64(nil, r.Vote), known)))
 		} else if sender == vt.self.Primary && r.Follows(set) {
 			vt.shard.keep(set) // a vote that came to nothing must not keep a replica from knowing that it is a member
 		}
@@ -110,14 +110,14 @@ func (vt *Voter) hearSet(sender *node, set *model.InSync, request []byte, sameVo
 		return // only a former primary has to answer, to its successor's first set
 	}
 	if vt.env.Local.Unsaved {
-		vt.abstain(sender)
+		vt.abstain(l)
 		return
 	}
 	vt.giveLease(set.Shard, cmp.Or(length, min(vt.env.Cfg.NodeTimeout, model.MaxLease)))
 	b := append(make([]byte, 0, 64), set.Shard[:]...)
 	b = binary.BigEndian.AppendUint64(b, set.Term)
 	b = binary.BigEndian.AppendUint64(b, set.Number)
-	vt.links.Send(sender.Out, vt.shard.safeMessage(model.SafeRecorded, append(b, request...)))
+	vt.links.Send(l, vt.shard.safeMessage(model.SafeRecorded, append(b, request...)))
 }
 
 // giveLease promises not to vote about a shard for a time. nodes.conf has only the longest such
@@ -157,12 +157,12 @@ func (vt *Voter) deserted(set *model.InSync) bool {
 }
 
 // TellRecords sends what self has recorded to a node that it votes for.
-func (vt *Voter) TellRecords(to *node) {
+func (vt *Voter) TellRecords(to *link) {
 	if !vt.env.Cfg.SafeWrites {
 		return
 	}
 	b := model.AppendRecords(nil, vt.shard.savedRecords(nil))
-	vt.links.Send(to.Out, vt.shard.safeMessage(model.SafeKnown, binary.BigEndian.AppendUint64(b, uint64(vt.longestLease))))
+	vt.links.Send(to, vt.shard.safeMessage(model.SafeKnown, binary.BigEndian.AppendUint64(b, uint64(vt.longestLease))))
 }
 
 // learnOwnRecord takes a listed voter's record of self's shard, which comes with its vote. The first
@@ -213,9 +213,9 @@ func (vt *Voter) TellLater(p *node) {
 }
 
 // grantLead votes for a primary that asks to lead its own shard.
-func (vt *Voter) grantLead(p *node, msg *model.Message, epoch uint64) {
+func (vt *Voter) grantLead(l *link, p *node, msg *model.Message, epoch uint64) {
 	if !vt.voters.SameVoters(msg) || vt.voters.Abstaining() || vt.seatLeaves(p.Shard) || vt.env.Local.Unsaved {
-		vt.abstain(p)
+		vt.abstain(l)
 		return
 	}
 	if !vt.voters.IsVoter(vt.self) || !p.IsPrimary() || epoch != msg.CurrentEpoch || epoch < vt.nodes.CurrentEpoch() || vt.nodes.LastVoteEpoch >= epoch {
@@ -224,13 +224,13 @@ func (vt *Voter) grantLead(p *node, msg *model.Message, epoch uint64) {
 	if why := vt.RefuseVote(p, p); why != "" {
 		vt.out.LogEvent(model.Event{Level: model.LevelInfo, What: "lead refused: " + why, Epoch: epoch, Slot: -1}, p)
 		r := vt.shard.records.Of(&p.Shard)
-		vt.links.Send(p.Out, vt.shard.safeMessage(model.SafeRefused, model.AppendInSync(binary.BigEndian.AppendUint64(nil, r.Vote), r.Set)))
+		vt.links.Send(l, vt.shard.safeMessage(model.SafeRefused, model.AppendInSync(binary.BigEndian.AppendUint64(nil, r.Vote), r.Set)))
 		return
 	}
 	if owner := vt.outbidByFirstTerm(p, msg); owner != nil {
 		vt.out.LogEvent(model.Event{Level: model.LevelInfo, What: "lead refused: it claims a slot that has a newer owner", Epoch: epoch, Slot: -1}, p)
-		vt.claims.SendUpdate(p.Out, owner)
-		vt.abstain(p)
+		vt.claims.SendUpdate(l, owner)
+		vt.abstain(l)
 		return
 	}
 	vt.nodes.LastVoteEpoch = epoch
@@ -238,9 +238,9 @@ func (vt *Voter) grantLead(p *node, msg *model.Message, epoch uint64) {
 	vt.out.ViewChanged = true
 	vt.out.Save(true)
 	if !p.ServesSlots() && !vt.voters.Listed() { // it is about to become one
-		vt.TellRecords(p)
+		vt.TellRecords(l)
 	}
-	vt.links.Send(p.Out, vt.shard.safeMessage(model.SafeGrant, binary.BigEndian.AppendUint64(nil, epoch)))
+	vt.links.Send(l, vt.shard.safeMessage(model.SafeGrant, binary.BigEndian.AppendUint64(nil, epoch)))
 }
 
 // outbidByFirstTerm returns a node that would lose a slot to p by the epoch of p's first term, or nil. A
@@ -277,8 +277,8 @@ func (vt *Voter) seatDoubted() bool {
 
 // abstain sends a leader an answer that neither confirms nor refuses. Without any answer, the leader
 // would conclude that self does not have safe writes.
-func (vt *Voter) abstain(leader *node) {
-	vt.links.Send(leader.Out, vt.shard.safeMessage(model.SafeRefused, make([]byte, 8)))
+func (vt *Voter) abstain(leader *link) {
+	vt.links.Send(leader, vt.shard.safeMessage(model.SafeRefused, make([]byte, 8)))
 }
 
 // AbstainsFor reports whether self must not answer candidate r, because its own seat may pass to another node.

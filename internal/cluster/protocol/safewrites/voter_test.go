@@ -44,7 +44,7 @@ func (l *voterLab) propose(number uint64, members string) (*model.InSync, bool) 
 		set.Members = append(set.Members, model.Member{ID: parttest.ID(name)})
 	}
 	payload := model.AppendInSync(binary.BigEndian.AppendUint64(nil, testLease<<model.LeaseShift), set)
-	l.Shard.Recv(leader, &model.Message{Module: &model.Module{Kind: model.SafePropose, Payload: payload}})
+	l.Shard.Recv(leader.Out, leader, &model.Message{Module: &model.Module{Kind: model.SafePropose, Payload: payload}})
 	out := l.Take()
 	return set, out.SyncNow && out.Ready.Send[0].Msg.Confirms()
 }

@@ -1,0 +1,82 @@
+package safewrites
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// A leader whose stream does not reach its replicas cannot hand over by a coordinated failover, in
+// which the successor waits for the end of that stream. It need not either, since each member has all
+// acknowledged writes. So it ends its term, and tells one member to stand for election at once.
+
+// Yield hands the lead of a stalled shard to a member of its in-sync set.
+type Yield struct {
+	*deps
+	until model.Millis // when self asks to lead again if nobody has been elected; 0: it does not yield
+	tried *node        // the member that it has last yielded to in vain
+}
+
+// Active reports whether self has given up the lead, and waits for the election of its successor.
+func (yd *Yield) Active() bool { return yd.until != 0 }
+
+// Successor returns the fit member with the most data, so that the others can continue its stream. It
+// prefers one that has not failed at the last attempt, and returns nil if none is fit.
+func (yd *Yield) Successor() (best *node) {
+	set := yd.shard.OwnSet()
+	for _, r := range yd.self.Replicas {
+		heard := yd.stall.conditionOf(r, yd.self) == memberIdle || yd.stall.count(r, memberIdle) > 0 ||
+			yd.stall.flaps() && !r.Is(model.FlagPFail|model.FlagFail)
+		if set == nil || !set.Has(r.ID) || !heard || r.Health&^model.HealthLinkDown != model.HealthKnown || r.Is(model.FlagNoFailover) {
+			continue
+		}
+		if best == nil || best == yd.tried || r != yd.tried && r.Offset > best.Offset {
+			best = r
+		}
+	}
+	return best
+}
+
+// To ends self's term, and tells member r to take over. If r does not answer self, the voters pass that on.
+func (yd *Yield) To(r *node) {
+	yd.until, yd.tried = yd.env.Now.Mono+yd.env.Cfg.ManualFailoverTimeout, r
+	yd.leader.ReleaseLead()
+	yd.leader.resign()
+	yd.links.Send(r.Out, yd.shard.safeMessage(model.SafeHandOver, nil))
+	if yd.nodes.Answers(r) {
+		return
+	}
+	msg := yd.shard.safeMessage(model.SafePassOn, binary.BigEndian.AppendUint64(slices.Concat(yd.self.ID[:], r.ID[:]), yd.self.ConfigEpoch))
+	for _, n := range yd.nodes.All {
+		if n != yd.self && yd.voters.IsVoter(n) {
+			yd.links.Send(n.Out, msg)
+		}
+	}
+}
+
+// hearPassOn handles SafePassOn, at a voter or at the member.
+func (yd *Yield) hearPassOn(sender *node, b []byte) {
+	if len(b) < 2*model.IDLen+8 {
+		return
+	}
+	leader, member := yd.nodes.Get((*model.NodeID)(b)), yd.nodes.Get((*model.NodeID)(b[model.IDLen:]))
+	switch {
+	case leader == nil || member == nil:
+	case member == yd.self:
+		yd.candidate.hearHandOver(leader, nil, binary.BigEndian.Uint64(b[2*model.IDLen:]))
+	case sender == leader:
+		yd.links.Send(member.Out, yd.shard.safeMessage(model.SafePassOn, slices.Clone(b)))
+	}
+}
+
+// tick ends the wait when self has been replaced, or the member's time is over.
+func (yd *Yield) tick() {
+	if yd.self.IsReplica() {
+		yd.tried = nil
+	}
+	if yd.Active() && (yd.self.IsReplica() || yd.env.Now.Mono > yd.until && !yd.host.InManualFailover()) {
+		yd.until = 0
+		yd.leader.TakeLeadBack()
+	}
+}

@@ -1,0 +1,55 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// Each row gives one fault to a shard of two nodes, in a cluster of three shards with a node timeout of 5 s.
+func TestLastReplica(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		fault    func(primary, replica *node)
+		after    int64
+		members  int // of the first primary's set, besides itself
+		replaced bool
+	}{
+		{"a busy one stays", func(_, r *node) { r.stream = streamBusy }, 30 * second, 1, false},
+		{"one that gets nothing stays", func(p, _ *node) { p.stream = streamUnsent }, 4 * second, 1, false},
+		{"and takes over after a node timeout", func(p, _ *node) { p.stream = streamUnsent }, 7 * second, 0, true},
+		{"but does not hand back", func(p, r *node) {
+			p.stream = streamUnsent
+			r.later(12*second, func() { r.stream = streamUnsent })
+		}, 40 * second, 0, true},
+		{"a dead one leaves", func(_, r *node) { r.kill() }, second, 0, false},
+		{"a frozen one leaves", func(_, r *node) { r.pause() }, 4 * second, 0, false},
+	} {
+		w := newSimulation(1, Options{Nodes: 6, Safe: true})
+		w.defaultSettings(5000)
+		w.cfg.SafeWrites, w.cfg.ShareHealth = true, true
+		w.createShards(3)
+		w.runUntil(w.now+30*second, nil)
+		primary, replica := w.nodes[0], w.nodes[3]
+		if must := primary.view.Safe.Must; len(must) != 1 || must[0].ID != replica.id {
+			t.Fatalf("the set begins with %v", must)
+		}
+		tt.fault(primary, replica)
+		w.runUntil(w.now+tt.after, nil)
+		members, replaced := len(primary.view.Safe.Must), primary.view.Myself().Flags.Has(model.FlagReplica)
+		if w.err != nil || members != tt.members || replaced != tt.replaced {
+			t.Errorf("%s: %d members, replaced: %v, %v", tt.name, members, replaced, w.err)
+		}
+	}
+}
+
+func TestStalledStreams(t *testing.T) {
+	faults := []string{"stall", "stall", "kill", "power", "oneway", "pause", "failover"}
+	seeds(t, Options{Nodes: 3, Voters: true, Safe: true, Faults: faults}, 1, 30)
+	seeds(t, Options{Nodes: 9, Safe: true, Faults: faults}, 1, 10)
+}
+
+// A replaced primary has bumped its epoch, so its successor follows it. It must not serve that node its old data.
+func TestReplacedPrimaryWithGreaterEpoch(t *testing.T) {
+	seeds(t, Options{Nodes: 4, Voters: true, Safe: true, Faults: AllFaults(true)}, 139, 139)
+}
