@@ -50,6 +50,29 @@ groups:
           summary: "{{ $labels.instance }} has no link to its primary"
           description: The replica's data is getting old. Its log says why the link is down.
           runbook: docs/guides/alerts.md#replicawithoutprimary
+      - alert: PrimaryUnreachable
+        expr: redis_cluster_slots_pfail > 0 or redis_master_last_io_seconds_ago > 20
+        for: 20s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a primary"
+          description: The cluster bus or the replication link is silent. Check the network and the firewalls of both machines.
+          runbook: docs/guides/alerts.md#primaryunreachable
+      - alert: SafeWritesStalled
+        expr: redis_cluster_safe_stalled == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "The clients of {{ $labels.instance }} wait, because no write is confirmed"
+          description: Look for a long command, a stalled disk or a broken replication link in its shard.
+          runbook: docs/guides/alerts.md#safewritesstalled
+      - alert: SafeWritesGap
+        expr: increase(redis_cluster_safe_gaps_total[1h]) > 0 or time() - (redis_cluster_safe_last_gap_timestamp_seconds > 0) < 3600
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has become a primary although acknowledged writes may be missing"
+          description: Its log says why. Another node may have set the missing writes aside.
+          runbook: docs/guides/alerts.md#safewritesgap
       - alert: SaveFailed
         expr: redis_rdb_last_bgsave_status == 0 or redis_aof_last_write_status == 0
         for: 1m
@@ -66,11 +89,11 @@ groups:
           description: Its replicas may need a larger repl-backlog-size, or be too slow.
           runbook: docs/guides/alerts.md#manyfullsyncs
       - alert: CertificateExpires
-        expr: (redis_tls_server_cert_expires_in_seconds > 0) < 7 * 86400
+        expr: (redis_tls_server_cert_expires_in_seconds != 0) < 14 * 86400 or (redis_tls_client_cert_expires_in_seconds != 0) < 14 * 86400 or (redis_tls_ca_cert_expires_in_seconds > 0) < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} expires in less than a week"
-          description: Write the new certificate to tls-cert-file, and reload it with CONFIG SET tls-cert-file.
+          summary: "A certificate of {{ $labels.instance }} expires within 14 days, or has expired"
+          description: Run `skein status` to see which. Write the new file, and reload it with CONFIG SET tls-cert-file.
           runbook: docs/guides/alerts.md#certificateexpires
       - alert: BackupTooOld
         expr: skein_backup_last_restorable_age_seconds > skein_backup_max_age_seconds or up{job="skein-backup"} == 0

@@ -30,6 +30,8 @@ func (p *Picture) setAside() (notices []string) {
 // roughly rounds a number of seconds down to one unit.
 func roughly(seconds int64) string {
 	switch {
+	case seconds >= 3*86400:
+		return Plural(int(seconds/86400), "day")
 	case seconds >= 2*3600:
 		return Plural(int(seconds/3600), "hour")
 	case seconds >= 2*60:

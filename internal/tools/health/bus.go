@@ -4,6 +4,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // busAdvice says what to check when running nodes do not hear each other.
@@ -27,6 +29,9 @@ func (p *Picture) takeDiagnosis(n *Node, s *source) {
 	if h := s.cluster["cluster_my_health"]; h != "" {
 		n.health = strings.Split(h, ",")
 	}
+	n.gaps, n.lastGap = number(s.cluster["cluster_safe_gaps"]), number(s.cluster["cluster_safe_last_gap_time"])
+	n.stalled = s.cluster["cluster_safe_stalled"] == "1"
+	n.suspectsPrimary = slices.ContainsFunc(s.table, func(o client.Node) bool { return o.ID == n.Primary && o.Suspect })
 	_, asked, _ := net.SplitHostPort(s.addr)
 	for _, entry := range strings.Fields(s.cluster["cluster_former_addresses"]) {
 		f := strings.Split(entry, "/") // ID, IP, port, TLS port

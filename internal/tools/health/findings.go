@@ -189,6 +189,10 @@ func (e *examination) refusals(n *Node, ofWrites, ofReads severity) {
 	if n.Loading {
 		e.add(ofReads, n, n.title()+" is loading its data", "Wait until it has finished. To see the progress", e.cli(n, "INFO persistence"))
 	}
+	if n.stalled {
+		e.add(ofReads, n, n.title()+" makes its clients wait: no write has been confirmed for a node timeout",
+			"Look for a long command, a stalled disk or a broken replication link in its shard. To see how far the replicas are", e.cli(n, "INFO replication"))
+	}
 	for _, r := range n.refusals {
 		if r.writes && e.p.Cluster && !n.Replica && len(n.slots) == 0 {
 			continue // without slots it gets no writes
@@ -320,9 +324,21 @@ func (e *examination) replica(n *Node, outage bool) {
 	case !n.LinkUp && primary != nil && primary.withholdsData(): // reported already
 	case !n.LinkUp:
 		e.add(degraded, n, n.title()+" has no link to primary "+e.p.name(n.Primary), "Check masterauth and the network. To see why the link fails", e.cli(n, n.diagnosis()))
+	case n.linkSilent():
+		e.add(degraded, n, n.title()+" cannot reach primary "+e.p.name(n.Primary)+", or is busy: it has read nothing from its replication link for "+n.info["master_last_io_seconds_ago"]+" s",
+			"Check the network between the two, and their disks. To see the link's state", e.cli(n, "INFO replication"))
+	case n.suspectsPrimary && !n.Failed && n.Refuses == "" && !outage:
+		e.add(degraded, n, n.title()+" cannot reach primary "+e.p.name(n.Primary)+" on the cluster bus", e.busAdvice(), e.cli(n, "CLUSTER NODES"))
 	default:
 		e.cutOff(n, outage)
 	}
+}
+
+// linkSilent reports whether a replica is behind and receives nothing. Its link counts as up until
+// repl-timeout. An idle link is silent too, by default for up to 10 s.
+func (n *Node) linkSilent() bool {
+	seconds := number(n.info["master_last_io_seconds_ago"])
+	return n.Lag > 0 && (seconds >= 12 || seconds >= 2 && slices.Contains(n.health, "not-in-sync"))
 }
 
 // witness reports a witness that is down, refuses clients or is cut off.
@@ -400,6 +416,9 @@ func (e *examination) resources(n *Node) {
 	}
 	if limit := number(n.info["maxclients"]); limit > 0 && n.Clients*10 > limit*9 && !refused(maxClientsCode) {
 		e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit), "To raise the limit", e.cli(n, full(limit).command))
+	}
+	if number(n.info["tls_server_cert_expires_in_seconds"]) < 0 {
+		e.add(degraded, n, n.title()+" has a TLS certificate that has expired", "Renew it. Clients and nodes that check it cannot connect.", "")
 	}
 	if n.unsaved {
 		e.add(degraded, n, n.title()+" cannot save nodes.conf, so it takes no part in elections and failovers can fail", snapshotAdvice, e.cli(n, "CLUSTER SAVECONFIG"))
