@@ -206,6 +206,12 @@ func (a *AOF) wait(target, after int64, strict, wrote bool) (ok bool) {
 			a.mu.Lock()
 			a.flushing = false
 			a.free.Broadcast()
+			if a.err == nil && !a.is(on) && !a.reached(target, strict) {
+				// No flush helps while the log is being closed or replaced, and that work needs the role.
+				a.mu.Unlock()
+				time.Sleep(time.Millisecond)
+				a.mu.Lock()
+			}
 		}
 	}
 	a.mu.Unlock()
