@@ -495,9 +495,6 @@ func (n *node) task(e model.Task) {
 	w := n.w
 	switch e := e.(type) {
 	case model.Event:
-		if w.cfg.SafeWrites && e.What == "forced manual failover" { // the node may have begun it without an operator
-			n.failover = model.FailoverForce
-		}
 		if w.opt.Trace != nil && (e.Level > model.LevelDebug || w.opt.Messages) {
 			w.tracef(n, "%v", e)
 		}

@@ -185,6 +185,11 @@ func (n *node) obeySafe(rd *model.Ready) {
 	case -1:
 		d.silent = false
 	}
+	for _, e := range rd.Send {
+		if e.Msg.IsModule(model.SafeModule, model.SafeHandOver) {
+			n.forceReplicas()
+		}
+	}
 	if rd.Promote {
 		d.tracker.Reset()
 		d.pending = nil
@@ -204,6 +209,15 @@ func (n *node) obeySafe(rd *model.Ready) {
 		d.gaps = rd.View.Safe.Gaps
 		d.tracker.Lead(rd.View.Safe.Leads, must, rd.View.Safe.Heeded)
 		d.known = n.recordOf(rd.View.Myself().ShardID)
+	}
+}
+
+// forceReplicas notes that the failover which n asks for is a forced one, whose winner need not catch up.
+func (n *node) forceReplicas() {
+	for _, r := range n.w.nodes {
+		if r.repl.from == n {
+			r.failover = model.FailoverForce
+		}
 	}
 }
 

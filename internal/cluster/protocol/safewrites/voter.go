@@ -67,7 +67,7 @@ func (vt *Voter) release(shard model.NodeID, term uint64) {
 	if vt.freed == nil {
 		vt.freed = map[model.NodeID]uint64{}
 	}
-	vt.freed[shard] = term
+	vt.freed[shard] = max(vt.freed[shard], term)
 }
 
 // hearSet records the set that a leader proposes, if it may replace the recorded one, and answers.

@@ -61,11 +61,16 @@ func (yd *Yield) hearPassOn(sender *node, b []byte) {
 		return
 	}
 	leader, member := yd.nodes.Get((*model.NodeID)(b)), yd.nodes.Get((*model.NodeID)(b[model.IDLen:]))
+	epoch := binary.BigEndian.Uint64(b[2*model.IDLen:])
 	switch {
 	case leader == nil || member == nil:
 	case member == yd.self:
-		yd.candidate.hearHandOver(leader, nil, binary.BigEndian.Uint64(b[2*model.IDLen:]))
+		yd.candidate.hearHandOver(leader, nil, epoch)
 	case sender == leader:
+		// The member may not have heard of the leader's last term, and could not release it.
+		if set := yd.shard.records.Of(&leader.Shard).Set; set != nil && set.Leader == leader.ID && set.Term <= epoch {
+			yd.voter.release(set.Shard, set.Term)
+		}
 		yd.links.Send(member.Out, yd.shard.safeMessage(model.SafePassOn, slices.Clone(b)))
 	}
 }
