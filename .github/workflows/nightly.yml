@@ -19,7 +19,7 @@ jobs:
           - lint-all cross-all unit smoke sim-smoke bench-limits guides clients page apps mixed
           - race fuzz sim-nightly
           - fault-smoke fault handover aof-kill package-test
-          - fault-small mutants kernel
+          - fault-small fault-one-machine mutants kernel
           - upstream
     container:
       image: golang:1.26-bookworm
