@@ -31,16 +31,16 @@ func (b *Bus) Leads() bool {
 	return me.Flags.Has(model.FlagPrimary) && !me.Slots.Empty()
 }
 
-// AnsweringReplicas returns how many replicas of this node answer on the bus. Each may be elected in
-// its place, even without a replication link.
-func (b *Bus) AnsweringReplicas() (count int) {
+// HasAnsweringReplica reports whether a replica of this node answers on the bus. It may be elected in
+// this node's place, even without a replication link.
+func (b *Bus) HasAnsweringReplica() bool {
 	v := b.view.Load()
 	for _, n := range v.Nodes {
 		if n.Answers && isLiveReplica(n, v.Myself().ID) {
-			count++
+			return true
 		}
 	}
-	return count
+	return false
 }
 
 // HandOver returns when a replica has taken over from this node, or at once if this is not a primary

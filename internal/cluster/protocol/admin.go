@@ -209,6 +209,8 @@ func (m *Machine) promoteSelf(c model.Failover) error {
 		return model.Errorf("You should send CLUSTER FAILOVER to a replica")
 	case p == nil:
 		return model.Errorf("I'm a replica but my master is unknown to me")
+	case m.env.Local.Stopping:
+		return model.Errorf("This replica is shutting down, so it cannot become a primary")
 	case c.Mode == model.FailoverDefault && (p.IsFail() || p.Out == nil):
 		return model.Errorf("Master is down or failed, please use CLUSTER FAILOVER FORCE")
 	case c.Mode == model.FailoverForce && m.env.Cfg.SafeWrites && m.safe.Shard.OwnSet() != nil:

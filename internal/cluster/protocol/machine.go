@@ -213,6 +213,9 @@ func (m *Machine) tick() {
 	m.ensureFollowing()
 	if m.mfEnd != 0 && m.env.Now.Mono > m.mfEnd {
 		m.out.Log(model.LevelWarn, "manual failover timed out", nil)
+		if m.mfHasOffs && !m.mfCanStart && !m.sharesHistory() {
+			m.out.Log(model.LevelWarn, "This replica is not synced with its primary and may lack writes. Wait for the sync, or use CLUSTER FAILOVER FORCE", m.self.Primary)
+		}
 		m.resetManualFailover()
 	}
 	if s.IsReplica() {

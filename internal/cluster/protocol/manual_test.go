@@ -31,9 +31,15 @@ func TestManualFailoverComparesOffsetsOfOneHistory(t *testing.T) {
 			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
 			{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
 		})
-		local := model.Local{ReplOffset: 100, Position: model.Position{ID: "A", Offset: 100, Changed: 100}, PrimaryLinkUp: tt.linkUp, Stopping: tt.stopping}
+		local := model.Local{ReplOffset: 100, Position: model.Position{ID: "A", Offset: 100, Changed: 100}, PrimaryLinkUp: tt.linkUp}
 		l.step(local)
 		l.admin(model.Failover{})
+		if local.Stopping = tt.stopping; tt.stopping {
+			l.step(local)
+			if l.m.promoteSelf(model.Failover{Mode: model.FailoverTakeover}) == nil {
+				t.Errorf("%s: it takes over", tt.name)
+			}
+		}
 		paused := l.msg("a", model.TypePing)
 		paused.MFlags, paused.Offset = paused.MFlags|model.MFlagPaused, 90
 		l.recv("a", paused)

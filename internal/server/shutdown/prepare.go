@@ -105,11 +105,20 @@ func (c *Coordinator) pauseIfReplicasLag(ctx context.Context) bool {
 // ackPoll is how often a node that is shutting down checks replicas that lag behind.
 const ackPoll = 10 * time.Millisecond
 
-// awaitReplicas waits until the replicas have acknowledged everything, and reports whether they have.
+// connectTime lets a replica try to connect at least twice.
+const connectTime = 3 * time.Second
+
+// awaitReplicas waits until the connected replicas have acknowledged everything, and reports whether they have.
 func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) bool {
-	late := time.After(timeout)
+	began, late := time.Now(), time.After(timeout)
 	for told := false; ; told = true {
-		if c.replicasInSync() {
+		// A replica without a link matters only if no other can take this node's place.
+		switch in, of, _ := c.o.Repl.InSync(); {
+		case in < of:
+		case in > 0 || c.o.Bus == nil || !c.o.Bus.Leads() || !c.o.Bus.HasAnsweringReplica():
+			return true
+		case time.Since(began) > connectTime:
+			c.o.Log.Warn("No replica has connected before the shutdown. If one is elected, it may lack writes")
 			return true
 		}
 		if !told {
@@ -124,16 +133,6 @@ func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) 
 		case <-time.After(ackPoll):
 		}
 	}
-}
-
-// replicasInSync reports whether the connected replicas have everything, and no running replica of the
-// shard is still to connect.
-func (c *Coordinator) replicasInSync() bool {
-	in, of, _ := c.o.Repl.InSync()
-	if c.o.Bus != nil && c.o.Bus.Leads() {
-		of = max(of, c.o.Bus.AnsweringReplicas())
-	}
-	return in == of
 }
 
 // leaveCluster carries out the FAILOVER and SAFE options of SHUTDOWN.
