@@ -152,11 +152,13 @@ func pfmerge(c *command.Ctx) {
 	}
 	if dense {
 		hll.ToDense(o)
-	}
-	limit := c.Limits().HLLSparse
-	for i, v := range max {
-		if v != 0 {
-			hll.Raise(o, i, v, limit)
+		hll.Sketch(o.Bytes()).SetRegisters(&max)
+	} else {
+		limit := c.Limits().HLLSparse
+		for i, v := range &max {
+			if v != 0 {
+				hll.Raise(o, i, v, limit)
+			}
 		}
 	}
 	hll.Sketch(o.Bytes()).Invalidate()

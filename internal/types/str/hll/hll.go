@@ -22,6 +22,7 @@
 package hll
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -158,20 +159,29 @@ func (h Sketch) Each(visit func(first, n int, value uint8)) {
 
 // MergeInto raises the registers in max to those of h.
 func (h Sketch) MergeInto(max *[Registers]uint8) {
-	h.Each(func(first, n int, value uint8) {
-		if value == 0 {
-			return
-		}
-		for i := first; i < first+n; i++ {
+	if h.Dense() {
+		done := mergeBlocks(max, h[hllHeader:hllDenseSize])
+		mergePacked(max[done:], h[hllHeader+done*6/8:])
+		return
+	}
+	for p, first := hllHeader, 0; p < len(h); {
+		n, value, size := hllRun(h[p:])
+		for i := first; value != 0 && i < first+n; i++ {
 			if max[i] < value {
 				max[i] = value
 			}
 		}
-	})
+		p, first = p+size, first+n
+	}
 }
 
 // Count estimates the number of elements from the registers.
 func (h Sketch) Count() uint64 {
+	if h.Dense() {
+		var registers [Registers]uint8
+		h.MergeInto(&registers)
+		return Count(&registers)
+	}
 	var histogram [64]int
 	h.Each(func(_, n int, value uint8) { histogram[value] += n })
 	return hllEstimate(&histogram)
@@ -180,8 +190,10 @@ func (h Sketch) Count() uint64 {
 // Count is Count for plain registers.
 func Count(registers *[Registers]uint8) uint64 {
 	var histogram [64]int
-	for _, v := range registers {
-		histogram[v&63]++
+	// Few values occur, and a pass of vector instructions for each is quicker than one pass of increments.
+	for v, left := 0, Registers; left > 0 && v < len(histogram); v++ {
+		histogram[v] = bytes.Count(registers[:], []byte{byte(v)})
+		left -= histogram[v]
 	}
 	return hllEstimate(&histogram)
 }
