@@ -16,6 +16,13 @@ const (
 // decimals. It has the precision of Redis on x86, a mantissa of 64 bits. If a number is
 // wrong it returns the error reply instead: badCur if that is cur.
 func AddFloat(cur, incr []byte, badCur string) (sum []byte, fault string) {
+	if sum, ok := addPlainDecimals(cur, incr); ok {
+		return sum, ""
+	}
+	return addLongDoubles(cur, incr, badCur)
+}
+
+func addLongDoubles(cur, incr []byte, badCur string) (sum []byte, fault string) {
 	a, ok := ParseLongDouble(cur)
 	if !ok {
 		return nil, badCur

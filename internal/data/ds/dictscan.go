@@ -26,6 +26,14 @@ func (d *Dict) Scan(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool))
 		return 0
 	}
 	t, tag, end := d.main(h), tagOf(d.table), uint64(1<<hashBits)
+	if t.n == 1 && cursor == 0 && d.table&dictMoving == 0 { // as in most slots of a small database
+		for _, e := range t.bucket(0) {
+			if e != 0 {
+				fn(refOf(e), e&flagBit != 0)
+			}
+		}
+		return 0
+	}
 	old, m := table{}, &move{}
 	if d.table&dictMoving != 0 {
 		m = d.move(h.Region())

@@ -257,6 +257,12 @@ func (p LP) ShortText(off int) (from, to int) {
 	return 0, 0
 }
 
+// IsInt reports whether an integer is at off.
+func (p LP) IsInt(off int) bool {
+	b := p[off]
+	return b < 0x80 || b&0xe0 == 0xc0 || b > 0xf0
+}
+
 // Int returns the integer at off, and false if a string is there.
 func (p LP) Int(off int) (int64, bool) {
 	switch b := p[off]; {

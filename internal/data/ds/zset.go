@@ -163,6 +163,13 @@ func (z ZSet) Set(member []byte, score float64) (added, changed bool) {
 	return false, true
 }
 
+// Reserve makes room for n members in all. Call it before adding many.
+func (z ZSet) Reserve(n int) {
+	d := LoadDict(z.hdr[:])
+	d.Reserve(z.a, n)
+	d.Store(z.hdr[:])
+}
+
 // Delete removes a member and reports whether it was there.
 func (z ZSet) Delete(member []byte) bool {
 	d, hash := LoadDict(z.hdr[:]), Hash(member)

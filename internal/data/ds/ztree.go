@@ -261,13 +261,34 @@ func (z ZSet) newInner(level int) mem.Ref {
 	return r
 }
 
+// treeSeekEnd finds the place after the last entry, if score is above all others. That is usual for
+// times, and for the results of commands. For most other scores it gives up at the root.
+func (z ZSet) treeSeekEnd(path *zpath, score float64) bool {
+	r := z.root()
+	for z.level(r) > 0 {
+		n := z.inner(r)
+		last := int(n.count) - 1
+		if score <= n.score[last] {
+			return false
+		}
+		path.push(r, last)
+		r = n.child[last]
+	}
+	n := z.leaf(r)
+	path.leaf, path.pos = r, int(n.count)
+	return n.count > 0 && score > n.score[n.count-1]
+}
+
 // treeInsert adds an entry that is not in the tree.
 func (z ZSet) treeInsert(score float64, r mem.Ref) {
 	if z.root() == 0 {
 		z.setRoot(z.newLeaf())
 	}
 	var path zpath
-	z.treeSeek(&path, &zbound{kind: zbyEntry, score: score, member: z.member(r)})
+	if !z.treeSeekEnd(&path, score) {
+		path.n = 0
+		z.treeSeek(&path, &zbound{kind: zbyEntry, score: score, member: z.member(r)})
+	}
 	split := z.leafInsert(path.leaf, path.pos, score, r)
 	child := path.leaf
 	for l := path.n - 1; l >= 0; l-- {

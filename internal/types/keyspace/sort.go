@@ -215,7 +215,12 @@ func sort(c *command.Ctx) {
 			c.Mismatch("ERR One or more scores can't be converted into double")
 			return
 		}
-		slices.SortStableFunc(items, func(a, b sortItem) int { return a.compare(&b, &opt) })
+		compare := func(a, b sortItem) int { return a.compare(&b, &opt) }
+		if opt.alpha && opt.by != nil {
+			slices.SortStableFunc(items, compare)
+		} else { // only equal elements compare equal
+			slices.SortFunc(items, compare)
+		}
 	}
 
 	n := int64(len(items))
@@ -308,7 +313,17 @@ func sortNumber(b []byte) (float64, bool) {
 // views, or Go memory, and valid until the key is changed. backward has no effect on sets,
 // which have no order.
 func eachElement(o *store.Obj, backward bool, visit func(e []byte)) {
-	elem := func(e ds.Elem) { visit(e.Text(nil)) }
+	var digits []byte // a block that the texts of integers share
+	elem := func(e ds.Elem) {
+		if e.IsInt && cap(digits) < len("-9223372036854775808") {
+			digits = make([]byte, 512)
+		}
+		text := e.Text(digits)
+		if e.IsInt {
+			digits = digits[len(text):]
+		}
+		visit(text)
+	}
 	switch o.Type() {
 	case list.TypeID:
 		list.Each(o, backward, elem)

@@ -366,12 +366,9 @@ func linsert(c *command.Ctx) {
 		return
 	}
 	pivot := want(c.Argv[3])
-	i, l := 0, listAt(o, 0, false)
-	for l.valid() && !pivot.is(l.elem()) {
-		l.next()
-		i++
-	}
-	if !l.valid() {
+	l := listAt(o, 0, false)
+	i, found := l.seek(&pivot, math.MaxInt)
+	if !found {
 		c.Int(-1)
 		return
 	}
@@ -408,14 +405,12 @@ func lrem(c *command.Ctx) {
 	back := count < 0
 	elem := want(c.Argv[3])
 	n := 0
-	for l := listAt(o, endIndex(!back), back); l.valid() && left > 0; {
-		if elem.is(l.elem()) {
-			l.remove()
-			n++
-			left--
-		} else {
-			l.next()
+	for l := listAt(o, endIndex(!back), back); left > 0; left-- {
+		if _, found := l.seek(&elem, math.MaxInt); !found {
+			break
 		}
+		l.remove()
+		n++
 	}
 	if n > 0 {
 		c.Changed(1, "lrem")
@@ -488,20 +483,22 @@ func lpos(c *command.Ctx) {
 		elem := want(c.Argv[2])
 		n := listLen(o)
 		l := listAt(o, endIndex(!back), back)
-		for seen := 0; l.valid() && (maxLen == 0 || int64(seen) < maxLen); seen++ {
-			if elem.is(l.elem()) {
-				if skip > 0 {
-					skip--
-				} else {
-					i := seen
-					if back {
-						i = n - 1 - seen
-					}
-					c.Int(int64(i))
-					found++
-					if count < 0 || int64(found) == count {
-						break
-					}
+		if maxLen == 0 || maxLen > int64(n) {
+			maxLen = int64(n)
+		}
+		for seen := 0; ; seen++ {
+			passed, ok := l.seek(&elem, int(maxLen)-seen)
+			if seen += passed; !ok {
+				break
+			}
+			if skip--; skip < 0 {
+				i := seen
+				if back {
+					i = n - 1 - seen
+				}
+				c.Int(int64(i))
+				if found++; count < 0 || int64(found) == count {
+					break
 				}
 			}
 			l.next()

@@ -128,7 +128,7 @@ type listCursor struct {
 // if there is no such element.
 func listAt(o *store.Obj, i int, back bool) listCursor {
 	if o.Layout() == linked {
-		return listCursor{it: quicklist.Open(o.Arena(), o.Bytes()).Iter(i, back)}
+		return listCursor{it: quicklist.Open(o.Arena(), o.Bytes()).Iter(i, back), back: back}
 	}
 	return listCursor{o: o, off: ds.LP(o.Bytes()).Seek(i), back: back}
 }
@@ -217,4 +217,46 @@ func (w *wanted) is(e ds.Elem) bool {
 		return w.isNum && e.Int == w.num
 	}
 	return string(e.Str) == string(w.text)
+}
+
+// seek moves to the first of the next most elements that is w, and returns how many it has passed.
+func (l *listCursor) seek(w *wanted, most int) (passed int, found bool) {
+	for ; l.valid() && passed < most; passed++ {
+		n := 0
+		if l.o != nil {
+			l.off, n = w.skipOthers(l.o.Bytes(), l.off, l.back, most-passed-1)
+		} else if p, off, ok := l.it.Run(); ok {
+			off, n = w.skipOthers(p, off, l.back, most-passed-1)
+			l.it.MoveInRun(off, n)
+		}
+		if passed += n; w.is(l.elem()) {
+			return passed, true
+		}
+		l.next()
+	}
+	return passed, false
+}
+
+// skipOthers passes up to most elements that are not w, but never the last of p. It returns where it stops.
+func (w *wanted) skipOthers(p ds.LP, off int, back bool, most int) (at, passed int) {
+	for ; passed < most; passed++ {
+		if from, to := p.ShortText(off); to != 0 {
+			if string(p[from:to]) == string(w.text) {
+				break
+			}
+		} else if (w.isNum || !p.IsInt(off)) && w.is(p.Get(off)) {
+			break
+		}
+		var next int
+		if back {
+			next = p.Prev(off)
+		} else {
+			next = p.After(off)
+		}
+		if next < 0 || next == p.End() {
+			break
+		}
+		off = next
+	}
+	return off, passed
 }

@@ -219,8 +219,11 @@ func zsetOp(c *command.Ctx, op zop, stored bool) {
 		return
 	}
 	slices.SortFunc(r.entries, func(a, b zentry) int {
-		if by := cmp.Compare(a.score, b.score); by != 0 {
-			return by
+		switch {
+		case a.score < b.score:
+			return -1
+		case a.score > b.score:
+			return 1
 		}
 		return bytes.Compare(a.member, b.member)
 	})

@@ -109,6 +109,14 @@ func (it *Iter) SkipRun(rest int) {
 	it.node, it.off = it.q.node(it.node).next(), ds.LPHeader
 }
 
+// MoveInRun moves n elements in the iterator's direction, to the position off of the same node.
+func (it *Iter) MoveInRun(off, n int) {
+	if it.back {
+		n = -n
+	}
+	it.off, it.idx = off, it.idx+n
+}
+
 // enterLast moves to the last element of node r.
 func (it *Iter) enterLast(r mem.Ref) {
 	it.node = r
