@@ -17,6 +17,31 @@ type published struct {
 	mu      sync.Mutex   // a leaf
 	reading atomic.Bool  // a reader holds mu
 	dbs     []keyCounter // by number of the database; 0 is unused
+
+	// A reader looks only at the stripes in which something has happened since the last one.
+	changed  stripeGroups
+	sums     [Stripes / groupStripes]Count // of database 0; guarded by mu
+	marked   stripeGroups                  // by Defer
+	flushing sync.Mutex                    // held from taking marked until their entries are in the log
+}
+
+// stripeGroups has a bit for each groupStripes stripes. Between two readers it is seldom written.
+type stripeGroups struct{ bits atomic.Uint32 }
+
+const groupStripes = Stripes / 32
+
+func (g *stripeGroups) add(stripe int) {
+	if bit := uint32(1) << (uint(stripe) / groupStripes % 32); g.bits.Load()&bit == 0 {
+		g.bits.Or(bit)
+	}
+}
+
+// take empties the set and returns its bits.
+func (g *stripeGroups) take() uint64 {
+	if g.bits.Load() == 0 {
+		return 0
+	}
+	return uint64(g.bits.Swap(0))
 }
 
 type keyCounter struct{ keys, volatile atomic.Int64 }
@@ -132,43 +157,45 @@ func (st *Store) publishStripe(i int) {
 	if d := s.first; d.db == 0 && !s.mu.more && !st.published.reading.Load() { // the usual case of publish
 		s.mu.changed = false
 		s.count.add(d)
+		st.published.changed.add(i)
 		return
 	}
 	var room [2]delta
-	st.publish(s, st.takeChanges(i, room[:0]))
+	st.publish(i, st.takeChanges(i, room[:0]))
 }
 
 // PublishSet is Publish for several locks.
 func (st *Store) PublishSet(set *StripeSet) {
 	var room [4]delta
-	var last *stripe
+	last := -1
 	list := room[:0]
 	for w, word := range set {
 		for ; word != 0; word &= word - 1 {
 			if i := w<<6 + trailingZeros(word); st.stripes[i].mu.changed {
-				last, list = &st.stripes[i], st.takeChanges(i, list)
+				last, list = i, st.takeChanges(i, list)
 			}
 		}
 	}
-	if last != nil {
+	if last >= 0 {
 		st.publish(last, list)
 	}
 }
 
-// publish adds changes to the published counts. The caller holds the lock of s.
-func (st *Store) publish(s *stripe, list []delta) {
+// publish adds changes to the published counts. The caller holds the lock of the stripe.
+func (st *Store) publish(stripe int, list []delta) {
 	p := &st.published
 	exclusive := len(list) > 1 || p.reading.Load()
 	if exclusive {
 		p.mu.Lock()
 	}
 	for _, d := range list {
-		c := &s.count
+		c := &st.stripes[stripe].count
 		if d.db != 0 {
 			c = &p.dbs[d.db]
 		}
 		c.add(d)
 	}
+	p.changed.add(stripe)
 	if exclusive {
 		p.mu.Unlock()
 	}
@@ -185,8 +212,13 @@ func (st *Store) Counts(dst []Count, first int, global bool) {
 		return
 	}
 	st.readPublished(dst, first)
-	for i := range st.stripes {
-		st.stripes[i].mu.flushDeferred() // what the counts reveal must be in the log
+	p := &st.published
+	p.flushing.Lock()
+	defer p.flushing.Unlock()
+	for groups := p.marked.take(); groups != 0; groups &= groups - 1 {
+		for i := range groupStripes {
+			st.stripes[trailingZeros(groups)*groupStripes+i].mu.flushDeferred() // what the counts reveal must be in the log
+		}
 	}
 }
 
@@ -197,17 +229,36 @@ func (st *Store) readPublished(dst []Count, first int) {
 	p.reading.Store(true)
 	defer p.reading.Store(false)
 	for i := range dst {
-		var keys, volatile int64
-		add := func(c *keyCounter) { keys, volatile = keys+c.keys.Load(), volatile+c.volatile.Load() }
+		var sum Count
 		if first+i > 0 {
-			add(&p.dbs[first+i])
+			sum.add(&p.dbs[first+i])
 		} else {
-			for k := range st.stripes {
-				add(&st.stripes[k].count)
-			}
+			sum = st.sumStripes()
 		}
-		dst[i] = Count{int(keys), int(min(volatile, keys))} // a writer may be between the two
+		dst[i] = Count{sum.Keys, min(sum.Volatile, sum.Keys)} // a writer may be between the two
 	}
+}
+
+func (n *Count) add(c *keyCounter) {
+	n.Keys += int(c.keys.Load())
+	n.Volatile += int(c.volatile.Load())
+}
+
+// sumStripes returns the count of database 0. The caller holds published.mu.
+func (st *Store) sumStripes() (total Count) {
+	p := &st.published
+	for groups := p.changed.take(); groups != 0; groups &= groups - 1 {
+		g, sum := trailingZeros(groups), Count{}
+		for i := range groupStripes {
+			sum.add(&st.stripes[g*groupStripes+i].count)
+		}
+		p.sums[g] = sum
+	}
+	for _, sum := range &p.sums {
+		total.Keys += sum.Keys
+		total.Volatile += sum.Volatile
+	}
+	return total
 }
 
 // visible adds up the slots that are not hidden. The caller holds the global lock.

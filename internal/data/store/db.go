@@ -27,6 +27,8 @@ type DB struct {
 	upcoming    atomic.Pointer[upcoming]         // nil until a big slot has keys that expire
 	groupExpire [Slots / groupSlots]atomic.Int64 // at most the least nextExpire of the group's slots; 0: none has one
 
+	lastTTL atomic.Pointer[ttlEstimate]
+
 	tags tagIndex
 }
 
@@ -275,12 +277,15 @@ func (db *DB) Clear(async bool) int {
 	}
 	db.withFieldTTL.Store(0)
 	db.upcoming.Store(nil)
+	db.lastTTL.Store(nil)
 	db.tags.clear(db.st.arena(0))
 	for i := range db.byRDBVersion {
 		db.byRDBVersion[i].Store(0)
 	}
 	for i := range db.occupied {
-		db.occupied[i].Store(0)
+		if db.occupied[i].Load() != 0 {
+			db.occupied[i].Store(0)
+		}
 	}
 	db.inUse.Store(0)
 	if !kept {

@@ -39,6 +39,7 @@ func (st *Store) Defer(d *Deferred, slot uint16, db int, cmd []byte) {
 	}
 	if l := &st.stripes[StripeOf(slot)].mu; len(d.cmds) > 0 && l.deferred.Load() != d {
 		l.deferred.Store(d)
+		st.published.marked.add(StripeOf(slot))
 		d.marked = append(d.marked, l)
 	}
 	d.mu.Unlock()

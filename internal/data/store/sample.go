@@ -82,7 +82,7 @@ func (db *DB) placeAt(pos uint64, volatile bool, rnd *quickRand) (p place) {
 		if slots >= manySlots {
 			p.slot, ok = guessSlot(&z.slots[i], rnd)
 		} else {
-			p.slot, ok = nthSlot(&z.slots[i], int(pos/each))
+			p.slot, ok = nthSlot(&z.slots[i], int(pos/each), int(slots))
 		}
 		if !ok {
 			break
@@ -124,13 +124,21 @@ func guessSlot(set *[Slots / 64]atomic.Uint64, rnd *quickRand) (slot uint16, ok 
 	return 0, false
 }
 
-// nthSlot returns the slot of a set that has n others before it.
-func nthSlot(set *[Slots / 64]atomic.Uint64, n int) (slot uint16, ok bool) {
+// nthSlot returns the slot of a set that has n others before it. It counts from the nearer end.
+func nthSlot(set *[Slots / 64]atomic.Uint64, n, size int) (slot uint16, ok bool) {
+	flip := 0
+	if n > size/2 {
+		flip, n = len(set)-1, size-1-n
+	}
 	for i := range set {
+		i ^= flip
 		word := set[i].Load()
 		if k := bits.OnesCount64(word); n >= k {
 			n -= k
 			continue
+		}
+		if flip != 0 {
+			n = bits.OnesCount64(word) - 1 - n
 		}
 		for ; n > 0; n-- {
 			word &= word - 1

@@ -104,14 +104,14 @@ func (db *DB) ScanSlot(slot uint16, pos uint64, count int, visit func(o *Obj)) u
 
 // scanner is what the steps of a scan share, so that they allocate nothing.
 type scanner struct {
-	o Obj
-	n int // keys visited
+	o    Obj
+	n    int // keys visited
+	refs [16]mem.Ref
 }
 
 // scanStep visits the keys of one bucket.
 func (db *DB) scanStep(slot uint16, pos uint64, sc *scanner, visit func(o *Obj)) uint64 {
-	var buf [64]mem.Ref
-	refs, next := db.refs(slot, pos, buf[:0])
+	refs, next := db.refs(slot, pos, sc.refs[:0])
 	for _, ref := range refs {
 		db.openRef(slot, ref, &sc.o)
 		sc.n++
@@ -125,6 +125,9 @@ func (db *DB) scanStep(slot uint16, pos uint64, sc *scanner, visit func(o *Obj))
 // TouchAhead does.
 func (db *DB) refs(slot uint16, pos uint64, buf []mem.Ref) (refs []mem.Ref, next uint64) {
 	next = db.slot(slot).dict.Scan(db.st.Heap, pos, func(ref mem.Ref, _ bool) { buf = append(buf, ref) })
+	if len(buf) < 2 {
+		return buf, next
+	}
 	var addrs [16]uintptr
 	base := uintptr(unsafe.Pointer(unsafe.SliceData(db.st.Heap.Region())))
 	n := min(len(buf), len(addrs)/2)

@@ -8,15 +8,30 @@ const (
 	ttlSteps   = 64
 )
 
+// An estimate from at least ttlCostly keys is used for ttlReuseMs, the interval at which Redis renews its own.
+const (
+	ttlCostly  = 8
+	ttlReuseMs = 100
+)
+
+type ttlEstimate struct{ at, average int64 }
+
 // AverageTTL estimates how many milliseconds are left for keys with an expiry, from a
 // sample that begins at a random slot, given by rnd. It returns 0 if it finds none. It
 // locks one slot at a time and skips those that are busy, unless the caller holds the global
 // lock (global).
 func (db *DB) AverageTTL(nowMs int64, rnd uint64, global bool) int64 {
+	if last := db.lastTTL.Load(); last != nil && nowMs >= last.at && nowMs < last.at+ttlReuseMs {
+		return last.average
+	}
 	n, sum := 0, float64(0)
 	first := int(rnd % Slots)
 	for i := 0; i < Slots && n < ttlSample; i++ {
 		slot := uint16((first + i) % Slots)
+		if db.groupExpire[slot/groupSlots].Load() == 0 {
+			i += groupSlots - 1 - int(slot%groupSlots)
+			continue
+		}
 		if db.slot(slot).nextExpire.Load() == 0 || db.st.SlotHidden(slot) {
 			continue
 		}
@@ -48,5 +63,9 @@ func (db *DB) AverageTTL(nowMs int64, rnd uint64, global bool) int64 {
 	if n == 0 {
 		return 0
 	}
-	return int64(sum / float64(n))
+	average := int64(sum / float64(n))
+	if n >= ttlCostly {
+		db.lastTTL.Store(&ttlEstimate{nowMs, average})
+	}
+	return average
 }
