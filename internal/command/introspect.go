@@ -66,6 +66,17 @@ func commandInfo(c *Ctx) {
 
 // writeInfo replies with one element of the reply to COMMAND.
 func writeInfo(c *Ctx, s *Spec) {
+	kept := &c.Env.Table.described[s.ID][BoolInt(c.RESP3())][BoolInt(c.Env.Valkey)]
+	if entry := kept.Load(); entry != nil {
+		c.Raw(*entry)
+		return
+	}
+	from := len(c.Buf)
+	describeSpec(c, s)
+	kept.Store(new(append([]byte(nil), c.Buf[from:]...)))
+}
+
+func describeSpec(c *Ctx, s *Spec) {
 	c.Array(10)
 	c.BulkString(s.Full)
 	c.Int(int64(s.Arity))
@@ -89,7 +100,7 @@ func writeInfo(c *Ctx, s *Spec) {
 	}
 	c.Array(len(s.Subs))
 	for _, sub := range s.Subs {
-		writeInfo(c, sub)
+		describeSpec(c, sub)
 	}
 }
 

@@ -48,7 +48,7 @@ func ModuleInFile(specs []*Spec, file string) *Module {
 }
 
 // Modules returns the modules of the table's commands.
-func (t *Table) Modules() []*Module { return Modules(t.all) }
+func (t *Table) Modules() []*Module { return t.modules }
 
 // ListModules replies with the modules, for MODULE LIST and HELLO.
 func ListModules(c *Ctx) {

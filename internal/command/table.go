@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // Table finds commands by name. It never changes after NewTable and Rename.
@@ -18,6 +19,10 @@ type Table struct {
 	own     nameIndex // the same as called while nothing is renamed
 	renamed bool
 	names   map[string]*Spec // by own full name, in lower case
+	modules []*Module
+
+	// described keeps the entries of COMMAND that were asked for, by Spec.ID, protocol and dialect.
+	described [][2][2]atomic.Pointer[[]byte]
 }
 
 // nameIndex finds top-level commands by name in any case. It is a hash table of which at
@@ -52,6 +57,7 @@ func NewTable(groups ...[]*Spec) *Table {
 	}
 	t.own = newIndex(names)
 	t.called = t.own
+	t.modules, t.described = Modules(t.all), make([][2][2]atomic.Pointer[[]byte], len(t.all))
 	return t
 }
 

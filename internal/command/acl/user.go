@@ -217,9 +217,11 @@ func (u *User) addHash(h string) {
 
 // has reports whether password is one of the user's. It always compares with all of them.
 func (u *User) has(password []byte) bool {
-	given, same := []byte(hash(password)), 0
+	var given [2 * sha256.Size]byte
+	sum, same := sha256.Sum256(password), 0
+	hex.Encode(given[:], sum[:])
 	for _, h := range u.passwords {
-		same |= subtle.ConstantTimeCompare(given, []byte(h))
+		same |= subtle.ConstantTimeCompare(given[:], []byte(h))
 	}
 	return same == 1
 }
