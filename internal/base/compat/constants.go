@@ -62,13 +62,21 @@ var Constants = []Constant{
 	{stats.Debug, "eventloop_duration_aof_sum", stats.Counter, stats.Micros(0), "The append-only file is not written by an event loop."},
 }
 
+var constantHelp = func() (help []string) {
+	for _, c := range Constants {
+		help = append(help, "Always 0. "+c.Reason)
+	}
+	return help
+}()
+
 // CollectConstants adds the constant fields to s.
 func CollectConstants(s *stats.Set) {
-	for _, c := range Constants {
+	for i := range Constants {
+		c := &Constants[i]
 		if !s.Begin(c.Section) {
 			continue
 		}
-		switch help := "Always 0. " + c.Reason; c.Kind {
+		switch help := constantHelp[i]; c.Kind {
 		case stats.Gauge:
 			s.Gauge(c.Name, c.Value, help)
 		case stats.Counter:

@@ -101,6 +101,9 @@ func (f *Field) Column(name string) Value {
 // AppendLine appends the field as INFO prints it: "name:value" or "name:a=1,b=2", and CRLF.
 func (f *Field) AppendLine(b []byte) []byte {
 	b = append(append(b, f.Name...), ':')
+	if v := &f.Value; v.form == formInt && uint64(v.n) < 10 && v.Unit != UnitPercent { // most are
+		return append(b, '0'+byte(v.n), '\r', '\n')
+	}
 	b = f.Value.Append(b)
 	for i, c := range f.Columns {
 		if i > 0 {
@@ -130,17 +133,21 @@ func (s *Set) Begin(section Section) bool {
 	return slices.Contains(s.Sections, section)
 }
 
-func (s *Set) add(f Field) {
+// add fills the next field in place, because fields are large.
+func (s *Set) add(name string, kind Kind, v Value, help string) *Field {
+	s.Fields = append(s.Fields, Field{})
+	f := &s.Fields[len(s.Fields)-1]
+	f.Name, f.Kind, f.Value, f.Help = name, kind, v, help
 	f.Section, f.First, s.first = s.section, s.first, false
-	s.Fields = append(s.Fields, f)
+	return f
 }
 
 // Text adds a field that is not a measurement.
-func (s *Set) Text(name, text string) { s.add(Field{Name: name, Kind: Text, Value: String(text)}) }
+func (s *Set) Text(name, text string) { s.add(name, Text, String(text), "") }
 
 // Gauge adds a value that goes up and down.
 func (s *Set) Gauge(name string, v Value, help string) {
-	s.add(Field{Name: name, Kind: Gauge, Value: v, Help: help})
+	s.add(name, Gauge, v, help)
 }
 
 // Size adds a gauge of bytes, and the same size in readable form as name_human.
@@ -151,7 +158,7 @@ func (s *Set) Size(name string, bytes int64, help string) {
 
 // Counter adds a value that only grows.
 func (s *Set) Counter(name string, v Value, help string) {
-	s.add(Field{Name: name, Kind: Counter, Value: v, Help: help})
+	s.add(name, Counter, v, help)
 }
 
 // Contribute adds n to an integer counter that an earlier Source has added.
@@ -163,7 +170,8 @@ func (s *Set) Contribute(name string, n int64) {
 
 // Row adds several named values about one thing, as the field family+key.
 func (s *Set) Row(family, key string, columns ...Column) {
-	s.add(Field{Name: family + key, Kind: Row, Family: family, Key: key, Columns: columns})
+	f := s.add(family+key, Row, Value{}, "")
+	f.Family, f.Key, f.Columns = family, key, columns
 }
 
 // Find returns the field with a name, or nil. O(fields).

@@ -1,7 +1,6 @@
 package stats
 
 import (
-	"fmt"
 	"strconv"
 )
 
@@ -129,16 +128,17 @@ func (v Value) String() string { return string(v.Append(nil)) }
 
 // Human returns a size in the readable form of INFO, such as "1.50M".
 func Human(n int64) string {
-	switch f := float64(n); {
-	case n < 1<<10:
-		return fmt.Sprintf("%dB", n)
-	case n < 1<<20:
-		return fmt.Sprintf("%.2fK", f/(1<<10))
-	case n < 1<<30:
-		return fmt.Sprintf("%.2fM", f/(1<<20))
-	case n < 1<<40:
-		return fmt.Sprintf("%.2fG", f/(1<<30))
-	default:
-		return fmt.Sprintf("%.2fT", f/(1<<40))
+	var room [24]byte
+	return string(appendHuman(room[:0], n))
+}
+
+func appendHuman(b []byte, n int64) []byte {
+	if n < 1<<10 {
+		return append(strconv.AppendInt(b, n, 10), 'B')
 	}
+	f, unit := float64(n)/(1<<10), "KMGT"
+	for f >= 1<<10 && len(unit) > 1 {
+		f, unit = f/(1<<10), unit[1:]
+	}
+	return append(strconv.AppendFloat(b, f, 'f', 2, 64), unit[0])
 }

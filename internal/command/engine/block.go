@@ -107,7 +107,7 @@ func (s *Session) park(b *command.Block) bool {
 	bs.left = true
 	s.e.waiters.add(p, b.Args)
 	s.countBlocked(p.size())
-	s.e.Stats.blocked.Add(1)
+	s.e.countParked(p, 1)
 	bs.own.Lock()
 	bs.cmd = p
 	bs.parked.Store(true)
@@ -199,7 +199,7 @@ func (s *Session) arm() {
 		return
 	}
 	bs.arming = false
-	s.e.Stats.blocked.Add(1)
+	s.e.countParked(bs.cmd, 1)
 	bs.left = true
 	bs.parked.Store(true)
 	if bs.early.how != endNot {
@@ -279,7 +279,7 @@ func (s *Session) unpark() {
 		s.countParked(p)
 		s.noteSlow(p.spec, p.argv, p.spent)
 	}
-	s.e.Stats.blocked.Add(-1)
+	s.e.countParked(p, -1)
 	bs.cmd = nil
 	bs.parked.Store(false)
 	s.conn.Kick()

@@ -51,12 +51,6 @@ func (s *Session) Subscribed() bool { return s.shown.state.Load()>>16&specialSub
 // RESP3 reports whether the client uses that protocol. Any goroutine may call it.
 func (s *Session) RESP3() bool { return s.shown.proto3.Load() }
 
-// Interests reports whether the client has subscriptions, and whether it watches keys. Any
-// goroutine.
-func (s *Session) Interests() (subscribed, watches bool) {
-	return s.Subscribed(), s.watcher.Len() > 0
-}
-
 // appendFlags appends the letters of the flags field.
 func (s *Session) appendFlags(dst []byte) []byte {
 	n := len(dst)
@@ -114,6 +108,9 @@ func (s *Session) Access() (user string, db int) {
 
 // Info describes the connection. me is the session that asks, on whose goroutine this runs, or nil.
 func (s *Session) Info(me *Session) clientinfo.Info {
+	if s == me {
+		s.showQueue()
+	}
 	e, track := s.e, s.cache.Status()
 	i := clientinfo.Info{
 		Valkey: e.Env.Valkey, ID: s.ID, Type: s.typeName(),

@@ -4,12 +4,16 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // clients are the open sessions.
 type clients struct {
 	mu   sync.Mutex
 	byID map[int64]*Session
+
+	byKind [kindGone + 1]atomic.Int64 // see census.go
+	timed  atomic.Int64
 
 	quiet   sync.Cond // signalled when a killed session has stopped
 	quietMu sync.Mutex
@@ -89,6 +93,7 @@ func (s *Session) Killed() bool { return s.kill.Load() }
 // on: see awaitStopped.
 func (s *Session) Kill() {
 	s.kill.Store(true)
+	s.countAs(kindGone)
 	s.e.clients.wake()
 	s.conn.Close()
 }
@@ -154,6 +159,7 @@ func (s *Session) publishState() {
 	s.shown.db.Store(int32(s.dbIndex))
 	s.shown.proto3.Store(s.out.Proto == 3)
 	s.shown.state.Store(s.flags | s.special<<16)
+	s.recount()
 }
 
 // Library returns the client library's name as set with CLIENT SETINFO. Any goroutine may call it.

@@ -12,7 +12,7 @@
 // replication: it appends effects to a Log and asks a route.Router where slots are. Its other calls
 // to the packages above it go through the interfaces in hooks.go.
 //
-// Read engine.go, session.go, run.go, admit.go, terms.go, gates.go, after.go, deferred.go, multi.go, barrier.go, block.go,
+// Read engine.go, session.go, run.go, admit.go, terms.go, gates.go, after.go, deferred.go, queue.go, multi.go, barrier.go, block.go,
 // waiters.go, messages.go, push.go, confirm.go.
 //
 // # Goroutines and locks

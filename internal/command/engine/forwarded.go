@@ -92,6 +92,7 @@ func (b Batch) Show(i int) {
 
 // ShowQueue counts a transaction that the Dispatcher keeps as the session's own. commands is -1 if none is open.
 func (s *Session) ShowQueue(commands int, bytes int64) {
+	s.showQueue()
 	s.shown.queued.Store(int32(commands))
 	s.shown.queuedSize.Store(bytes)
 }

@@ -100,6 +100,7 @@ func (s *Session) letGo() {
 	s.parser.Trim()
 	s.argv, s.scratch, s.out.Buf = nil, nil, nil
 	s.multi.effects, s.script, s.terms.view = nil, nil, nil
+	s.multi.letGo()
 	s.ctx.LetGo()
 	s.countHeld()
 }

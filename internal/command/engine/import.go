@@ -60,6 +60,7 @@ func (e *Engine) OpenImport(i Importer, addr string, hangUp func()) *Session {
 // for the peer is sent. Any goroutine may call it.
 func (s *Session) EndImport() {
 	s.kill.Store(true)
+	s.countAs(kindGone)
 	s.conn.Kick()
 }
 

@@ -123,7 +123,8 @@ func (e *Engine) collectCommands(s *stats.Set) {
 }
 
 func (e *Engine) collectKeyspace(s *stats.Set) {
-	counts := make([]store.Count, e.Store.DBs())
+	var few [16]store.Count
+	counts := append(few[:0], make([]store.Count, e.Store.DBs())...)
 	e.Store.Counts(counts, 0, s.GlobalLock)
 	for i, count := range counts {
 		if count.Keys <= 0 {

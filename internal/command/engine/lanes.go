@@ -37,9 +37,9 @@ type dbCounters struct {
 }
 
 type commandCounters struct {
-	calls, nanos, rejected, failed atomic.Int64
-	hist                           [32]atomic.Int64
-	_                              [32]byte // to five cache lines
+	nanos, rejected, failed atomic.Int64
+	hist                    [32]atomic.Int64 // its sum is the number of calls
+	_                       [40]byte         // to five cache lines
 }
 
 // CommandStats are the counters of one command.
@@ -109,12 +109,13 @@ func (st *Stats) Commands() int64 { return st.sum(func(l *lane) *atomic.Int64 { 
 func (st *Stats) Command(spec *command.Spec) (sum CommandStats) {
 	for i := range st.lanes {
 		if c := st.lanes[i].perCmd[spec.ID].Load(); c != nil {
-			sum.Calls += c.calls.Load()
 			sum.Nanos += c.nanos.Load()
 			sum.Rejected += c.rejected.Load()
 			sum.Failed += c.failed.Load()
 			for k := range c.hist {
-				sum.Hist[k] += c.hist[k].Load()
+				n := c.hist[k].Load()
+				sum.Hist[k] += n
+				sum.Calls += n
 			}
 		}
 	}
@@ -126,8 +127,8 @@ func (st *Stats) CountCall(spec *command.Spec, nanos int64) { st.lanes[0].countC
 
 func (l *lane) countCall(spec *command.Spec, nanos int64) {
 	c := l.command(spec)
-	c.calls.Add(1)
-	l.addTime(spec, c, nanos)
+	c.nanos.Add(nanos)
+	l.nanos.Add(ownTime(spec, nanos))
 	c.hist[histBucket(nanos)].Add(1)
 	l.commands.Add(1)
 }
@@ -136,11 +137,12 @@ func (l *lane) countCall(spec *command.Spec, nanos int64) {
 // they run count.
 func (st *Stats) CommandNanos() int64 { return st.sum(func(l *lane) *atomic.Int64 { return &l.nanos }) }
 
-// addTime adds to the time of a command, whose counters are c.
-func (l *lane) addTime(spec *command.Spec, c *commandCounters, nanos int64) {
-	if c.nanos.Add(nanos); spec.Program == nil && spec.Flags&command.RunsQueue == 0 {
-		l.nanos.Add(nanos)
+// ownTime returns how much of a command's time counts for CommandNanos.
+func ownTime(spec *command.Spec, nanos int64) int64 {
+	if spec.Program != nil || spec.Flags&command.RunsQueue != 0 {
+		return 0
 	}
+	return nanos
 }
 
 // reject counts a command that was refused. spec is nil for an unknown one.
@@ -215,7 +217,7 @@ func (l *lane) reset() {
 	}
 	for i := range l.perCmd {
 		if c := l.perCmd[i].Load(); c != nil {
-			for _, n := range []*atomic.Int64{&c.calls, &c.nanos, &c.rejected, &c.failed} {
+			for _, n := range []*atomic.Int64{&c.nanos, &c.rejected, &c.failed} {
 				n.Store(0)
 			}
 			for k := range c.hist {

@@ -3,7 +3,6 @@ package engine
 import (
 	"slices"
 	"time"
-	"unsafe"
 
 	"github.com/skeindb/skein/internal/command/watch"
 
@@ -15,7 +14,6 @@ import (
 // multiState is a session's transaction: the queue between MULTI and EXEC.
 type multiState struct {
 	queue   []queued      // complete once EXEC is planned; until then only the last commands
-	earlier *[][]queued   // the commands before these, queuePart each; mostly nil
 	flags   command.Flags // of all queued commands
 	lacking command.Flags // flags that at least one of them lacks
 	writes  bool
@@ -36,13 +34,14 @@ type multiState struct {
 	slot int16     // of the queued commands' keys, -1 if none has one
 	db   int32     // where the next command to be queued will run
 
-	*execPlan // nil until the first EXEC
+	*execPlan // nil until a command is queued, and in an idle session
 }
 
-// execPlan is what planExec finds out.
+// execPlan is what planExec finds out, and the memory of the queue.
 type execPlan struct {
 	locks store.StripeSet // that EXEC needs, unless it needs all
 	own   command.OwnScripts
+	queueBuffers
 }
 
 // begin starts a transaction or a script.
@@ -61,21 +60,6 @@ type gathered struct {
 	neffects        int
 	firstDB, lastDB int
 }
-
-type queued struct {
-	db      int // in which it will run, unless a SELECT before it fails
-	spec    *command.Spec
-	argv    [][]byte
-	program *command.Program // if it runs one
-}
-
-// queuedCost is about what a queued command takes besides its arguments: its entry in the queue,
-// and the rounding of two allocations.
-const queuedCost = 56
-
-// queuePart is the size of the parts of a long queue. One slice that grows by copying would leave
-// more garbage than the commands themselves take.
-const queuePart = 1024
 
 // dbKey names a key of a database.
 type dbKey struct {
@@ -119,81 +103,16 @@ func (s *Session) refuseInMulti(spec *command.Spec) {
 	s.refuse(spec, s.e.Env.Say(errNoMultiCmd, "ERR Command '"+spec.Full+"' not allowed inside a transaction"))
 }
 
-// queueCommand checks a command and adds it to the transaction.
-func (s *Session) queueCommand(p *planned) {
-	c, spec := &s.ctx, p.spec
-	if spec.Flags&command.NoMulti != 0 {
-		s.refuseInMulti(spec)
-		return
-	}
-	argv := copyArgs(p.argv)
-	c.Reset(spec, argv)
-	c.DB = s.e.Store.DB(int(s.multi.db))
-	c.PlanKeys()
-	if !s.admit(spec, true) {
-		return
-	}
-	s.held.unlock(s.e.Store)
-	m := &s.multi
-	m.enqueue(queued{db: int(m.db), spec: spec, argv: argv})
-	size := queuedCost
-	for _, a := range argv {
-		size += len(a) + int(unsafe.Sizeof(a))
-	}
-	if spec.Flags&command.SelectsDB != 0 {
-		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.usableDBs()) {
-			m.db = int32(n)
-		}
-	}
-	m.noteFlags(spec.CallFlags(c.Program))
-	if spec.NeedsGlobal(argv) {
-		m.flags |= command.Global
-	}
-	s.tally.idle = true
-	s.shown.queued.Add(1)
-	s.shown.queuedSize.Add(int64(size))
-	s.countQueued(argv, c.Keys)
-	s.out.Simple("QUEUED")
-}
-
-func (m *multiState) enqueue(q queued) {
-	if len(m.queue) == queuePart {
-		if m.earlier == nil {
-			m.earlier = new([][]queued)
-		}
-		*m.earlier, m.queue = append(*m.earlier, m.queue), make([]queued, 0, queuePart)
-	}
-	m.queue = append(m.queue, q)
-}
-
-// noteFlags adds the flags of a queued command to those of the transaction.
-func (m *multiState) noteFlags(f command.Flags) {
-	m.flags |= f
-	m.lacking |= ^f
-	m.writes = m.writes || f&(command.Write|command.MayReplicate) != 0
-}
-
-func copyArgs(argv [][]byte) [][]byte {
-	n := 0
-	for _, a := range argv {
-		n += len(a)
-	}
-	buf := make([]byte, 0, n)
-	out := make([][]byte, len(argv))
-	for i, a := range argv {
-		buf = append(buf, a...)
-		out[i] = buf[len(buf)-len(a) : len(buf) : len(buf)]
-	}
-	return out
-}
-
 // discardMulti drops the transaction and the watches.
 func (s *Session) discardMulti() {
 	s.special &^= specialMulti
 	m := &s.multi
-	m.queue, m.earlier, m.flags, m.lacking, m.writes, m.dirty = nil, nil, 0, 0, false, false
+	m.emptyQueue()
+	m.flags, m.lacking, m.writes, m.dirty = 0, 0, false, false
 	s.shown.queued.Store(-1)
-	s.shown.queuedSize.Store(0)
+	if s.shown.queuedSize.Load() != 0 {
+		s.shown.queuedSize.Store(0)
+	}
 	s.e.Watches.Remove(&s.watcher)
 }
 
@@ -254,19 +173,21 @@ func (s *Session) planExec() {
 	if m.execPlan == nil {
 		m.execPlan = new(execPlan)
 	}
-	*m.execPlan, m.global, m.scripts, m.users = execPlan{}, false, false, false
+	m.locks, m.own = store.StripeSet{}, command.OwnScripts{}
+	m.global, m.scripts, m.users = false, false, false
 	if s.special&specialMulti == 0 || m.dirty {
 		return
 	}
 	if m.earlier != nil {
-		m.queue, m.earlier = slices.Concat(append(*m.earlier, m.queue)...), nil
+		m.queue, m.earlier = slices.Concat(append(m.earlier, m.queue)...), nil
 	}
-	exec, all, argv := c.Spec, []command.Key(nil), c.Argv[:1:1]
+	exec, all, argv := c.Spec, m.allKeys[:0], append(m.allArgs[:0], c.Argv[0])
 	m.findPrograms()
 	m.global = m.flags&(command.Global|command.OwnLocks) != 0 || m.own.Missing // it may load that script itself
-	for _, q := range m.queue {
-		c.Spec, c.Argv, c.DB = q.spec, q.argv, s.e.Store.DB(q.db)
-		c.PlanKeys()
+	for i := range m.queue {
+		q := &m.queue[i]
+		c.DB = s.e.Store.DB(q.db)
+		q.plan(c)
 		if q.spec.Program != nil {
 			m.scripts = true
 			m.global = m.global || q.program.Undeclared
@@ -285,6 +206,7 @@ func (s *Session) planExec() {
 	for _, w := range s.watcher.Keys() {
 		m.locks.Add(command.KeyIn(s.e.Store.DB(w.DB), 0, []byte(w.Name)).Slot)
 	}
+	m.allArgs, m.allKeys = argv, c.Keys
 	c.Spec, c.Argv, c.Keys = exec, argv, all
 }
 
@@ -363,11 +285,12 @@ func execRun(c *command.Ctx) {
 	m.begin()
 	m.replyAt = len(s.out.Buf)
 	c.Array(len(queue))
-	began, tooLong := time.Now(), false
-	for _, q := range queue {
+	began, tooLong := s.lap(), false
+	for i := range queue {
+		q := &queue[i]
 		c.Reset(q.spec, q.argv)
 		c.DB = s.db()
-		c.PlanKeys()
+		q.plan(c)
 		c.MayBlock, c.Global, c.Program = false, global, q.program
 		c.Expire, c.LogOn = s.expireMode(), e.logOn.Load() && s.special&specialPrimary == 0
 		if m.users {
@@ -406,11 +329,11 @@ func execRun(c *command.Ctx) {
 		if e.monitors.Active() {
 			s.showCommand(q.spec, q.argv, false)
 		}
-		now := time.Now()
+		now := max(s.lap(), began)
 		if costs := e.Costs.Load(); costs != nil {
-			s.countCost(costs, q.argv, mark, int64(now.Sub(began)))
+			s.countCost(costs, q.argv, mark, now-began)
 		}
-		s.measureCall(q.spec, q.argv, now.Sub(began))
+		s.measureCall(q.spec, q.argv, time.Duration(now-began))
 		began = now
 	}
 	s.endTransaction()

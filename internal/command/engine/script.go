@@ -36,7 +36,7 @@ type Script struct {
 	pinned bool         // it has set Engine.scriptTime
 	home   int          // slot of its first key, declared or not; -1: none yet. Outside a cluster only kept while cross-slot calls are counted
 	told   time.Time    // what its first TIME replied
-	calls  [4]callTally // by command: most scripts call a few in turn
+	calls  [8]callTally // by command: most scripts call a few in turn
 	next   int          // the entry of calls to be reused next
 	args   [][]byte     // copy of a call's arguments
 
@@ -191,7 +191,7 @@ func (r *Script) tally(spec *command.Spec) *callTally {
 // foldCalls adds the counts of calls to the server's.
 func (r *Script) foldCalls() {
 	for i := range r.calls {
-		r.calls[i].fold(r.s.lane())
+		r.s.fold(&r.calls[i])
 	}
 }
 

@@ -118,8 +118,9 @@ type Session struct {
 	answered chan struct{} // see Answered; usually nil
 
 	// Other goroutines use these too.
-	shown shown       // what CLIENT LIST reports
-	kill  atomic.Bool // the connection has been killed
+	shown shown         // what CLIENT LIST reports
+	kill  atomic.Bool   // the connection has been killed
+	kind  atomic.Uint32 // how the census counts it
 
 	clusterAware atomic.Bool // see SetClusterAware
 	busy         atomic.Bool // a batch is running; see begin
@@ -173,6 +174,7 @@ func (e *Engine) OpenAbove(base int64, conn Conn) *Session {
 	s.subscriber.Init(&e.PubSub, subscriberConn{s})
 	s.cache.Init(&e.Tracking, trackingConn{s}, s.ID)
 	e.clients.add(s)
+	s.recount()
 	e.held.Add(int64(unsafe.Sizeof(*s)))
 	return s
 }
@@ -202,6 +204,7 @@ func (s *Session) Close() {
 	s.stopListening()
 	s.foldTally()
 	s.e.clients.remove(s)
+	s.countAs(kindGone)
 	s.e.held.Add(-s.counted - int64(unsafe.Sizeof(*s)))
 	s.Link.closed()
 }
@@ -499,6 +502,7 @@ func (s *Session) awaitReplies(repeats bool) {
 // endBatch does the work that is due once for each batch.
 func (s *Session) endBatch() {
 	changed := s.tally.dirty != 0
+	s.showQueue()
 	s.foldTally()
 	s.shown.active.Store(s.began)
 	s.sendReplies()

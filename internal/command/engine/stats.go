@@ -109,13 +109,14 @@ func (st *Stats) Reset() {
 type tally struct {
 	callTally
 	commands, dirty, expired int64
-	idle                     bool // the command was refused, or queued: it did not run
+	ownNanos                 int64 // for CommandNanos
+	idle                     bool  // the command was refused, or queued: it did not run
 }
 
 // callTally holds the counts for one command.
 type callTally struct {
 	spec          *command.Spec // nil: nothing is counted
-	calls, failed int64
+	calls, failed int32
 	nanos         int64
 	hist          [32]uint16
 	used          uint32 // which entries of hist are not 0
@@ -141,7 +142,7 @@ func (s *Session) measureCall(spec *command.Spec, argv [][]byte, d time.Duration
 func (s *Session) countCall(t *callTally, spec *command.Spec, argv [][]byte, d time.Duration) {
 	s.tally.commands++
 	if t.spec != spec || t.calls == math.MaxUint16 { // the most that hist can count
-		t.fold(s.lane())
+		s.fold(t)
 		t.spec = spec
 	}
 	t.calls++
@@ -187,16 +188,16 @@ func (e *Engine) slowMicros() int64 {
 	return e.slowlog.ThresholdMicros()
 }
 
-// fold adds the counts to the server's.
-func (t *callTally) fold(l *lane) {
+// fold adds the counts of a command to the server's.
+func (s *Session) fold(t *callTally) {
 	if t.spec == nil {
 		return
 	}
-	c := l.command(t.spec)
-	c.calls.Add(t.calls)
-	l.addTime(t.spec, c, t.nanos)
+	c := s.lane().command(t.spec)
+	c.nanos.Add(t.nanos)
+	s.tally.ownNanos += ownTime(t.spec, t.nanos)
 	if t.failed != 0 {
-		c.failed.Add(t.failed)
+		c.failed.Add(int64(t.failed))
 	}
 	for ; t.used != 0; t.used &= t.used - 1 {
 		i := bits.TrailingZeros32(t.used)
@@ -212,12 +213,14 @@ func (s *Session) foldTally() {
 		s.shown.lastCmd.Store(spec)
 	}
 	t, st, c := &s.tally, s.e.Stats, &s.ctx
-	t.fold(s.lane())
+	s.fold(&t.callTally)
 	if s.script != nil {
 		s.script.foldCalls()
 	}
 	if t.commands != 0 {
 		s.lane().commands.Add(t.commands)
+		s.lane().nanos.Add(t.ownNanos)
+		t.ownNanos = 0
 		raise(&st.LargestBatch, t.commands)
 		s.shown.ran.Store(s.shown.ran.Load() + t.commands) // no other goroutine writes it
 	}

@@ -1,8 +1,8 @@
 package observe
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/compat"
@@ -72,13 +72,17 @@ func (ob *Observer) collect(sections []stats.Section, db int, globalLock bool) *
 // collectOthers returns the fields that other packages have in some sections.
 func (ob *Observer) collectOthers(sections []stats.Section, globalLock bool) *stats.Set {
 	s := &stats.Set{Sections: sections, Now: ob.o.Engine.Clock.Now(), GlobalLock: globalLock}
+	ob.askSources(s)
+	return s
+}
+
+func (ob *Observer) askSources(s *stats.Set) {
 	ob.o.Engine.Collect(s)
 	for _, source := range ob.sources {
 		source.Collect(s)
 	}
 	ob.collectModules(s)
 	compat.CollectConstants(s)
-	return s
 }
 
 // collectModules adds a line for each built-in module, with the columns that Redis has.
@@ -86,7 +90,7 @@ func (ob *Observer) collectModules(s *stats.Set) {
 	if e := ob.o.Engine; s.Begin(stats.Modules) {
 		for _, m := range e.Table.Modules() {
 			name, version := m.In(e.Env)
-			s.Text("module", fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]", name, version))
+			s.Text("module", "name="+name+",ver="+strconv.Itoa(version)+",api=1,filters=0,usedby=[],using=[],options=[]")
 		}
 	}
 }
@@ -94,27 +98,54 @@ func (ob *Observer) collectModules(s *stats.Set) {
 // Info returns the text of INFO with the given arguments, for a client of database db. globalLock says
 // that the caller holds the global lock.
 func (ob *Observer) Info(args []string, db int, globalLock bool) string {
-	set := ob.collect(selectSections(args), db, globalLock)
-	var b []byte
-	for _, s := range infoSections {
-		if !slices.Contains(set.Sections, s.id) {
+	return string(ob.print(&infoPage{set: stats.Set{Sections: selectSections(args)}}, db, globalLock))
+}
+
+// infoPage is the memory in which a reply to INFO is made. Some applications send INFO with each of their requests,
+// so a page keeps all that the next one with the same arguments can use.
+type infoPage struct {
+	args  []string
+	set   stats.Set
+	order fieldSorter
+	text  []byte
+}
+
+// print collects the sections of a page, and returns their text.
+func (ob *Observer) print(p *infoPage, db int, globalLock bool) []byte {
+	s := &p.set
+	s.Fields, s.Now, s.DB, s.GlobalLock = s.Fields[:0], ob.o.Engine.Clock.Now(), db, globalLock
+	ob.askSources(s)
+	ob.collectOwn(s)
+	b, order, sections := p.text[:0], p.order.sort(s), s.Sections
+	for i := 0; len(sections) > 0; i++ {
+		if infoSections[i].id != sections[0] {
 			continue
 		}
 		if len(b) > 0 {
 			b = append(b, "\r\n"...)
 		}
-		b = fmt.Appendf(b, "# %s\r\n", s.title)
-		for _, f := range inInfoOrder(set, s.id) {
-			b = f.AppendLine(b)
+		b = append(append(append(b, "# "...), infoSections[i].title...), "\r\n"...)
+		for ; len(order) > 0 && s.Fields[order[0]].Section == sections[0]; order = order[1:] {
+			b = s.Fields[order[0]].AppendLine(b)
 		}
+		sections = sections[1:]
 	}
-	return string(b)
+	p.text = b
+	return b
 }
 
 func (ob *Observer) info(c *command.Ctx) {
-	args := make([]string, len(c.Argv)-1)
-	for i := range args {
-		args[i] = string(c.Arg(i + 1))
+	p, _ := ob.pages.Get().(*infoPage)
+	if p == nil {
+		p = new(infoPage)
 	}
-	c.Verbatim("txt", ob.Info(args, c.SelectedDB(), c.Global))
+	if p.set.Sections == nil || !slices.EqualFunc(p.args, c.Argv[1:], func(a string, b []byte) bool { return a == string(b) }) {
+		p.args = nil
+		for _, a := range c.Argv[1:] {
+			p.args = append(p.args, string(a))
+		}
+		p.set.Sections = selectSections(p.args)
+	}
+	c.VerbatimBytes("txt", ob.print(p, c.SelectedDB(), c.Global))
+	ob.pages.Put(p)
 }

@@ -151,7 +151,7 @@ func (ob *Observer) memoryDoctor(c *command.Ctx) {
 	if r := ratio(u.rss, u.held+u.retained); r > doctorResident && u.rss-u.held > 10<<20 {
 		fmt.Fprintf(&b, " * Resident memory: the process uses %s, %.2f times the size of the data. Go's runtime holds %s of it.\n", stats.Human(u.rss), r, stats.Human(u.goTotal))
 	}
-	if n := u.clients.normal; n > 0 && u.clients.normalBytes/int64(n) > doctorClients {
+	if n := u.clients.Clients; n > 0 && u.clients.normalBytes/int64(n) > doctorClients {
 		fmt.Fprintf(&b, " * Clients: their buffers take %s, %s each. Look at CLIENT LIST for large qbuf and omem.\n",
 			stats.Human(u.clients.normalBytes), stats.Human(u.clients.normalBytes/int64(n)))
 	}
@@ -184,6 +184,7 @@ func (ob *Observer) memoryMallocStats(c *command.Ctx) {
 func (ob *Observer) memoryPurge(c *command.Ctx) {
 	ob.o.Heap.Trim()
 	debug.FreeOSMemory()
+	ob.processMemory.forget()
 	c.OK()
 }
 

@@ -10,6 +10,7 @@
 package observe
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -84,12 +85,18 @@ type Observer struct {
 	notes    noteworthy
 	hot      hotKeys
 	sources  []stats.Source
+	pages    sync.Pool // of *infoPage
+
+	process       func() processFacts
+	processMemory recent[processMemory]
+	clientBuffers recent[clientBuffers]
 }
 
 // New returns an observer. The engine can be set later, with Attach, because it needs
 // Recorder when it is made.
 func New(o Options) *Observer {
 	ob := &Observer{o: o, Slow: NewSlowLog(), Requests: NewSlowLog(), Replies: NewSlowLog(), Latency: NewLatency()}
+	ob.process = sync.OnceValue(readProcessFacts)
 	ob.baseline = o.Heap.Used()
 	ob.peak.Store(ob.baseline)
 	return ob

@@ -79,22 +79,42 @@ var fieldRanks = func() map[stats.Section]map[string]int {
 	return all
 }()
 
-// inInfoOrder returns the fields of a section in the order in which INFO prints them.
-func inInfoOrder(s *stats.Set, section stats.Section) []*stats.Field {
-	ranks := fieldRanks[section]
-	byRank := make([][]*stats.Field, len(ranks)+1)
-	rank := 0
+// fieldSorter finds the order in which INFO prints fields. It keeps the last one, since the fields seldom change.
+type fieldSorter struct {
+	fields []fieldID
+	order  []uint32
+}
+
+type fieldID struct {
+	section stats.Section
+	name    string
+}
+
+// sort returns the indexes of the fields of s, in the order of its sections and of fieldOrder.
+func (o *fieldSorter) sort(s *stats.Set) []uint32 {
+	same := len(o.fields) == len(s.Fields)
+	for i := 0; same && i < len(s.Fields); i++ {
+		same = o.fields[i].name == s.Fields[i].Name && o.fields[i].section == s.Fields[i].Section
+	}
+	if same {
+		return o.order
+	}
+	o.fields, o.order = o.fields[:0], o.order[:0]
+	places, rank := make([]uint64, len(s.Fields)), 0
 	for i := range s.Fields {
 		f := &s.Fields[i]
-		if f.Section != section {
-			continue
-		}
+		ranks := fieldRanks[f.Section]
 		if listed, ok := ranks[cmp.Or(f.Family, f.Name)]; ok {
 			rank = listed
 		} else if f.First {
 			rank = len(ranks)
 		}
-		byRank[rank] = append(byRank[rank], f)
+		o.fields = append(o.fields, fieldID{f.Section, f.Name})
+		places[i] = uint64(slices.Index(s.Sections, f.Section))<<48 | uint64(rank)<<32 | uint64(i)
 	}
-	return slices.Concat(byRank...)
+	slices.Sort(places)
+	for _, place := range places {
+		o.order = append(o.order, uint32(place))
+	}
+	return o.order
 }

@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"os"
 	"runtime"
 	"strconv"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // collectOwn adds the fields that belong to no other package: those about the process, and those
@@ -58,7 +58,7 @@ func (ob *Observer) server(s *stats.Set) {
 		supervised = "upstart"
 	}
 	up := int64(s.Now.Sub(ob.start) / time.Second)
-	exe, _ := os.Executable()
+	process := ob.process()
 	port := c.Port.Get()
 	if port == 0 {
 		port = c.TLSPort.Get()
@@ -70,11 +70,11 @@ func (ob *Observer) server(s *stats.Set) {
 	s.Text("redis_build_id", ob.o.Commit)
 	s.Text("redis_mode", mode)
 	s.Text("server_mode", mode)
-	s.Text("os", osName())
+	s.Text("os", process.os)
 	s.Text("arch_bits", strconv.Itoa(strconv.IntSize))
 	s.Text("monotonic_clock", "Go runtime")
 	s.Text("atomicvar_api", "Go sync/atomic")
-	s.Gauge("process_id", stats.Int(os.Getpid()), "Process ID of the node.")
+	s.Gauge("process_id", stats.Int(process.id), "Process ID of the node.")
 	s.Text("process_supervised", supervised)
 	s.Text("run_id", ob.o.RunID)
 	s.Text("tcp_port", strconv.FormatInt(port, 10))
@@ -84,7 +84,7 @@ func (ob *Observer) server(s *stats.Set) {
 	s.Gauge("hz", stats.Int(int64(time.Second/TickInterval)), "How many times a second periodic work runs.")
 	s.Gauge("configured_hz", stats.Int(c.Hz.Get()), "Setting hz, which has no effect.")
 	s.Gauge("lru_clock", stats.Seconds(s.Now.Unix()&(1<<24-1)), "The low 24 bits of the Unix time.")
-	s.Text("executable", exe)
+	s.Text("executable", process.executable)
 	s.Text("config_file", c.File)
 	s.Text("availability_zone", c.AvailabilityZone.Get())
 	ob.listeners(s)
@@ -118,44 +118,46 @@ func (ob *Observer) listeners(s *stats.Set) {
 
 // clientMemory sums up the connections and their buffers.
 type clientMemory struct {
-	normal, replicas int   // connections
-	pubsub, watching int   // connections with subscriptions, and with watched keys
-	timed            int   // blocked with a timeout
-	in, out          int   // the largest buffers
-	active           int   // sent a command within activeWindow
-	unsent           int64 // replies, without those for replicas
-	normalBytes      int64
-	replicaBytes     int64
+	engine.Census
+	clientBuffers
+}
+
+type clientBuffers struct {
+	in, out      int   // the largest buffers
+	active       int   // sent a command within activeWindow
+	unsent       int64 // replies, without those for replicas
+	normalBytes  int64
+	replicaBytes int64
 }
 
 // activeWindow is for how long after a command a client counts in active_clients. Source: Redis 8.8.
 const activeWindow = 512 * time.Millisecond
 
-func (ob *Observer) clientMemory() (m clientMemory) {
+// manyClients is the number of connections from which their buffers are measured only once in a TickInterval.
+const manyClients = 32
+
+func (ob *Observer) clientMemory() clientMemory {
+	n := ob.o.Engine.Census()
+	if n.Clients < manyClients {
+		ob.clientBuffers.forget()
+		return clientMemory{n, ob.measureClients()}
+	}
+	return clientMemory{n, ob.clientBuffers.get(ob.measureClients)}
+}
+
+func (ob *Observer) measureClients() (m clientBuffers) {
 	for _, s := range ob.o.Engine.Clients() {
 		if s.Killed() {
 			continue
 		}
 		_, in := s.Conn().QueryBuffer()
 		m.in, m.out = max(m.in, in), max(m.out, s.Conn().OutputPending())
-		if !s.Deadline().IsZero() {
-			m.timed++
-		}
 		if s.Idle() < activeWindow {
 			m.active++
 		}
-		subscribed, watches := s.Interests()
-		if subscribed {
-			m.pubsub++
-		}
-		if watches {
-			m.watching++
-		}
 		if s.IsReplica() {
-			m.replicas++
 			m.replicaBytes += s.MemUsed()
 		} else {
-			m.normal++
 			m.unsent += int64(s.Conn().OutputPending())
 			m.normalBytes += s.MemUsed()
 		}
@@ -165,13 +167,13 @@ func (ob *Observer) clientMemory() (m clientMemory) {
 
 func (ob *Observer) clients(s *stats.Set) {
 	m := ob.clientMemory()
-	s.Gauge("connected_clients", stats.Int(m.normal), "Connections of clients, without replicas.")
+	s.Gauge("connected_clients", stats.Int(m.Clients), "Connections of clients, without replicas.")
 	s.Gauge("maxclients", stats.Int(ob.o.Config.MaxClients.Get()), "The value of maxclients.")
 	s.Gauge("client_recent_max_input_buffer", stats.Bytes(m.in), "Largest input buffer.")
 	s.Gauge("client_recent_max_output_buffer", stats.Bytes(m.out), "Largest output buffer.")
-	s.Gauge("pubsub_clients", stats.Int(m.pubsub), "Clients that subscribe.")
-	s.Gauge("watching_clients", stats.Int(m.watching), "Clients that watch keys.")
-	s.Gauge("clients_in_timeout_table", stats.Int(m.timed), "Blocked clients with a time limit.")
+	s.Gauge("pubsub_clients", stats.Int(m.Subscribers), "Clients that subscribe.")
+	s.Gauge("watching_clients", stats.Int(m.Watching), "Clients that watch keys.")
+	s.Gauge("clients_in_timeout_table", stats.Int(m.Timed), "Blocked clients with a time limit.")
 	s.Gauge("active_clients", stats.Int(m.active), "Clients that have sent a command in the last half second.")
 	reason, what, left := ob.o.Engine.WhyPaused()
 	if reason == "none" && ob.o.SlotsPaused != nil && ob.o.SlotsPaused() {
@@ -196,7 +198,7 @@ func (ob *Observer) memory(s *stats.Set) {
 	s.Gauge("allocator_allocated", stats.Bytes(u.data), "Memory that the allocator has handed out.")
 	s.Gauge("allocator_active", stats.Bytes(u.held), "Memory in pages that hold data.")
 	s.Gauge("allocator_resident", stats.Bytes(u.held+u.retained), "Memory in pages that have not been returned to the operating system.")
-	s.Size("total_system_memory", systemMemory(), "Memory of the machine.")
+	s.Size("total_system_memory", ob.process().systemMemory, "Memory of the machine.")
 	s.Size("maxmemory", c.MaxMemory.Get(), "Limit of the memory used, 0: none.")
 	s.Text("maxmemory_policy", c.PolicyOf(s.DB).String())
 	if own := c.DatabaseMaxMemoryPolicy.Get(); len(own) > 0 {

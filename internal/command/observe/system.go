@@ -10,6 +10,26 @@ import (
 	"time"
 )
 
+// processFacts do not change while the process runs.
+type processFacts struct {
+	id             int
+	executable, os string
+	systemMemory   int64
+}
+
+func readProcessFacts() processFacts {
+	executable, _ := os.Executable()
+	return processFacts{os.Getpid(), executable, osName(), systemMemory()}
+}
+
+// processMemory is what the system and Go's runtime say about memory.
+type processMemory struct{ rss, goHeap, goTotal int64 }
+
+func readProcessMemory() processMemory {
+	heap, total := goMemory()
+	return processMemory{residentBytes(), heap, total}
+}
+
 // residentBytes returns the resident memory of this process, 0 on systems without /proc.
 func residentBytes() int64 {
 	b, err := os.ReadFile("/proc/self/statm")

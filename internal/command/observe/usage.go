@@ -7,13 +7,12 @@ import "github.com/skeindb/skein/internal/data/mem"
 type usage struct {
 	used, peak, startup int64
 	data                int64 // part of used
-	rss                 int64
 	held, retained      int64 // of the off-heap region
 	index               int64 // part of data
 	overhead, dataset   int64
-	goHeap, goTotal     int64
-	buffers             Buffers
-	clients             clientMemory
+	processMemory
+	buffers Buffers
+	clients clientMemory
 }
 
 func (ob *Observer) usage() (u usage) {
@@ -22,12 +21,11 @@ func (ob *Observer) usage() (u usage) {
 	u.used, u.data, u.held, u.retained = ob.used(u.buffers), s.Used, s.Held, s.Retained
 	u.peak = ob.notePeak(u.used)
 	u.startup = min(ob.baseline, u.used)
-	u.rss = residentBytes()
+	u.processMemory = ob.processMemory.get(readProcessMemory)
 	u.index = s.ByPurpose[mem.Index]
 	u.overhead = min(u.startup+u.index+u.used-u.data, u.used)
 	u.dataset = u.used - u.overhead
-	u.goHeap, u.goTotal = goMemory()
-	if u.clients = ob.clientMemory(); u.clients.replicas > 0 { // else it is the rest of a block
+	if u.clients = ob.clientMemory(); u.clients.Replicas > 0 { // else it is the rest of a block
 		u.clients.replicaBytes += u.buffers.Replicas
 	}
 	return u

@@ -22,8 +22,10 @@ type Table struct {
 	filter [4096]atomic.Int32
 	seed   maphash.Seed
 
-	mu   sync.Mutex
-	keys map[Key]map[*Watcher]bool // whether the key had expired when it was watched
+	mu       sync.Mutex
+	keys     map[Key]map[*Watcher]bool // whether the key had expired when it was watched
+	spare    []map[*Watcher]bool
+	watchers int
 }
 
 // Watcher holds the keys that one connection watches. It belongs to the connection's goroutine;
@@ -68,17 +70,36 @@ func (t *Table) Len() int {
 func (t *Table) Add(w *Watcher, key Key, expired bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.keys[key] == nil {
-		t.keys[key] = map[*Watcher]bool{}
+	if len(w.keys) == 0 {
+		t.watchers++
+	}
+	watchers := t.keys[key]
+	if watchers == nil {
+		if n := len(t.spare) - 1; n >= 0 {
+			watchers, t.spare = t.spare[n], t.spare[:n]
+		} else {
+			watchers = map[*Watcher]bool{}
+		}
+		t.keys[key] = watchers
 		t.count(maphash.String(t.seed, key.Name)).Add(1)
 	}
-	if _, again := t.keys[key][w]; !again {
+	if _, again := watchers[w]; !again {
 		w.keys = append(w.keys, key)
 		w.n.Add(1)
 		w.bytes.Add(int64(len(key.Name) + keyBytes))
 	}
-	t.keys[key][w] = expired
+	watchers[w] = expired
 	t.setActive(true)
+}
+
+// keptForReuse limits the empty maps of a Table, and the room for keys that a Watcher keeps.
+const keptForReuse = 8
+
+// Watchers returns how many Watchers have keys.
+func (t *Table) Watchers() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.watchers
 }
 
 // Remove ends all watches of w.
@@ -89,7 +110,11 @@ func (t *Table) Remove(w *Watcher) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, key := range w.keys {
-		if delete(t.keys[key], w); len(t.keys[key]) == 0 {
+		watchers := t.keys[key]
+		if delete(watchers, w); len(watchers) == 0 {
+			if len(t.spare) < keptForReuse {
+				t.spare = append(t.spare, watchers)
+			}
 			delete(t.keys, key)
 			t.count(maphash.String(t.seed, key.Name)).Add(-1)
 		}
@@ -97,7 +122,11 @@ func (t *Table) Remove(w *Watcher) {
 	if len(t.keys) == 0 {
 		t.setActive(false)
 	}
-	w.keys = nil
+	t.watchers--
+	clear(w.keys)
+	if w.keys = w.keys[:0]; cap(w.keys) > keptForReuse {
+		w.keys = nil
+	}
 	w.n.Store(0)
 	w.bytes.Store(0)
 	w.changed.Store(false)

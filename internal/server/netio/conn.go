@@ -23,6 +23,7 @@ const connBytes = 8 << 10
 // unless they say otherwise.
 type Conn struct {
 	s       *Server
+	totals  *traffic
 	sock    *socket  // nil: the connection has a goroutine, which uses nc
 	raw     net.Conn // as it was accepted; with sock only for its addresses
 	nc      net.Conn // raw, or TLS over it
@@ -79,8 +80,10 @@ func newConn(s *Server, raw net.Conn, conf *tls.Config) *Conn {
 	c := &Conn{s: s, raw: raw, nc: raw, tlsConf: conf, created: s.opt.Clock.Now(), arrived: time.Now()}
 	c.idle.Store(true)
 	c.sweepKick = -1
+	number := s.next.Add(1)
+	c.totals = &s.traffic[number%uint64(len(s.traffic))]
 	if n := len(s.loops); n > 0 && conf == nil {
-		c.sock = takeOver(raw, s.loops[s.next.Add(1)%uint64(n)])
+		c.sock = takeOver(raw, s.loops[number%uint64(n)])
 	}
 	return c
 }
@@ -214,6 +217,8 @@ func rawConn(c net.Conn) syscall.RawConn {
 // took records that n bytes were read into the buffer after w.
 func (c *Conn) took(n int) {
 	c.w += n
+	c.totals.reads.Add(1)
+	c.totals.bytesIn.Add(int64(n))
 	c.reads.Store(c.reads.Load() + 1)
 	c.bytesIn.Store(c.bytesIn.Load() + int64(n))
 }

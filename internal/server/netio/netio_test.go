@@ -519,7 +519,7 @@ func (n needs) Need() int { return int(n) }
 // an argument, although the rest of the last one is all that is known to be missing.
 func TestManySmallArguments(t *testing.T) {
 	for _, need := range []needs{1, 7, 30_000} {
-		c := &Conn{s: new(Server), need: need}
+		c := &Conn{s: new(Server), totals: new(traffic), need: need}
 		size, copied := 100<<20, 0
 		for len(c.in) < size {
 			copied += c.w - c.r
@@ -580,7 +580,7 @@ func TestQueryLimitBeforeCommand(t *testing.T) {
 	defer raw.Close()
 	defer other.Close()
 	in := resp.AppendCommand(nil, []byte("ECHO"), make([]byte, 1<<20))
-	c := &Conn{s: w.s, raw: raw, input: input{in: in, w: len(in)}}
+	c := &Conn{s: w.s, totals: new(traffic), raw: raw, input: input{in: in, w: len(in)}}
 	if c.step(nil, len(in)) { // a handler that is fed panics
 		t.Error("the connection goes on")
 	}

@@ -390,6 +390,8 @@ func (c *Conn) writeInParts(list [][]byte) (total int, err error) {
 
 func (c *Conn) sent(n, counted int, err error) {
 	c.out.pending.Add(-int64(counted))
+	c.totals.sends.Add(1)
+	c.totals.bytesOut.Add(int64(n))
 	c.sends.Store(c.sends.Load() + 1)
 	c.bytesOut.Store(c.bytesOut.Load() + int64(n))
 	if err != nil {

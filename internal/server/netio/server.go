@@ -158,6 +158,7 @@ type Server struct {
 	loops    []*loop   // none: every connection has a goroutine
 	closing  sync.Once // of loops and arrivals
 	next     atomic.Uint64
+	traffic  []traffic
 	arrivals arrivals
 
 	ctx  context.Context // ends with the server
@@ -167,7 +168,6 @@ type Server struct {
 	live  atomic.Int64
 	mu    sync.Mutex // guards what follows; no other lock is taken under it
 	conns map[*Conn]struct{}
-	gone  Stats // sums of the counters of closed connections
 	// strangers are the clients that the last sweep found without a login after loginGrace, the oldest first.
 	strangers []*Conn
 	displaced map[*Conn]chan struct{} // each is closed when its connection has ended
@@ -210,6 +210,7 @@ func New(o Options) *Server {
 	s.chunks.init(&s.freed)
 	l := DefaultLimits()
 	s.limits.Store(&l)
+	s.traffic = make([]traffic, runtime.GOMAXPROCS(0))
 	s.arrivals.init()
 	for range cmp.Or(o.loops, runtime.GOMAXPROCS(0)) {
 		if o.NoPoller {
@@ -274,14 +275,11 @@ func (s *Server) Limits() Limits { return *s.limits.Load() }
 // Connections returns the number of connections.
 func (s *Server) Connections() int { return int(s.live.Load()) }
 
-// Stats returns the totals of all connections. O(connections).
-func (s *Server) Stats() Stats {
-	s.mu.Lock()
-	t := s.gone
-	for c := range s.conns {
-		t.add(c)
+// Stats returns the totals of all connections.
+func (s *Server) Stats() (t Stats) {
+	for i := range s.traffic {
+		t.add(&s.traffic[i])
 	}
-	s.mu.Unlock()
 	t.Connections = s.live.Load()
 	t.Accepted = s.accepted.Load()
 	t.Rejected = s.rejected.Load()
@@ -296,7 +294,13 @@ func (s *Server) Stats() Stats {
 	return t
 }
 
-func (t *Stats) add(c *Conn) {
+// traffic counts for some of the connections: those of one loop, if there are loops.
+type traffic struct {
+	bytesIn, bytesOut, reads, sends atomic.Int64
+	_                               [32]byte // to a cache line
+}
+
+func (t *Stats) add(c *traffic) {
 	t.BytesIn += c.bytesIn.Load()
 	t.BytesOut += c.bytesOut.Load()
 	t.ReadCalls += c.reads.Load()
@@ -423,11 +427,10 @@ func (s *Server) refuse(raw net.Conn, text string, tlsConf *tls.Config) {
 	s.live.Add(-1)
 }
 
-// forget removes a finished connection and adds its counters to the totals.
+// forget removes a finished connection.
 func (s *Server) forget(c *Conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
-	s.gone.add(c)
 	s.live.Add(-1)
 	if c.endTrial(); c.uncounted {
 		s.uncounted.Add(-1)
