@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/test/bench/results"
 	"github.com/skeindb/skein/test/bench/rig"
 	"github.com/skeindb/skein/test/bench/save"
+	"github.com/skeindb/skein/test/bench/sweep"
 	"github.com/skeindb/skein/test/bench/tails"
 )
 
@@ -25,6 +26,7 @@ type benchmark struct {
 // parts have a place on the page of results, and run in this order.
 var parts = []benchmark{
 	{"cpu", "CPU time per command", cpu},
+	{"sweep", "CPU time of all ordinary commands, at two sizes", sweep.Run},
 	{"jobs", "CPU time per job of BullMQ and asynq", jobs},
 	{"memory", "bytes per key or element", memory},
 	{"connections", "bytes per connection", connections},
