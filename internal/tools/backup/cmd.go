@@ -138,7 +138,7 @@ of keys at the end of each period. Only "skein backup verify" reads the data.`,
 					if p.StaleFrom == 0 {
 						out.Linef("  restorable from %s to %s", p.From, p.To)
 					} else {
-						out.Linef("  slots were moving until %s; a restore gives them an earlier time, from %s on", p.To, p.StaleFrom)
+						out.Linef("  slots were moving until %s; those slots are restored as they were before their move, at %s or later", p.To, p.StaleFrom)
 					}
 				}
 				out.Linef("    about %s", terminal.Plural(keys[i], "key"))

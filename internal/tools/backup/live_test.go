@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -189,4 +190,46 @@ func TestReplaceBesideAnApplicationWithIndexes(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantText(t, fmt.Sprint(atProxy(t, c, 0, "FT._LIST").Elems, atProxy(t, c, 0, "FT.SEARCH live @tag:{a} NOCONTENT")), `i] [:1 "k"]`)
+}
+
+func TestReplaceDeletesNothingWhileItCannotUnshard(t *testing.T) {
+	t.Parallel()
+	source, dir := skeintest.Cluster(t, 1, 0), t.TempDir()
+	source.Unshard(1)
+	atProxy(t, source, 1, "SET job 1")
+	must(t, Command(nil), source.Addrs()[0], dir)
+	c := skeintest.Cluster(t, 2, 0, skeintest.Settings{"cluster-databases": "2"})
+	atProxy(t, c, 1, "MSET a 1 b 1")
+	do(t, c.Owner("a"), "CLUSTER SETSLOT 16383 MIGRATING "+do(t, c.Owner("b"), "CLUSTER MYID"))
+	_, err := run(t.Context(), restorer.Command(nil), "--yes", "--replace", "--database=1", dir, c.Addrs()[0])
+	wantText(t, err, "The target was not changed")
+	wantText(t, atProxy(t, c, 1, "EXISTS a b"), ":2")
+}
+
+func TestRestoreBesideKeysThatStay(t *testing.T) {
+	t.Parallel()
+	dir := backupOf(t, documents(1500, valueSize)...)
+	for _, tt := range []struct {
+		name, mode, policy string
+		own, ownSize, more int // keys with the names of the backup, and large ones in another database
+		want               string
+	}{
+		{"one key is missing", "--add", "noeviction", 1499, 10, 1200, "<nil>"},
+		{"its own keys would be evicted", "--add", "allkeys-lru", 100, 15 * valueSize, 0, "The target was not changed"},
+		{"a full cache displaces restored keys", "--merge", "allkeys-random", 1, 10, 2500, "has evicted keys"},
+	} {
+		s := skeintest.Server(t, skeintest.Settings{"maxmemory": "10mb", "maxmemory-policy": tt.policy})
+		do(t, s, slices.Concat(documents(tt.own, tt.ownSize), []string{"SELECT 1"}, documents(tt.more, valueSize))...)
+		if _, err := run(t.Context(), restorer.Command(nil), "--yes", tt.mode, dir, s.Addr()); !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%s: got %v, want %s", tt.name, err, tt.want)
+		}
+	}
+}
+
+func TestKeysWrittenAtThePromptAreKept(t *testing.T) {
+	t.Parallel()
+	dir, s := backupOf(t, "SET k old"), skeintest.Server(t)
+	user := answerAfter(func() { do(t, s, "SET k new") })
+	wantText(t, restorer.Run(t.Context(), restorer.Options{}, []string{dir}, client.Login{Dial: client.Dial}, s.Addr(), user, io.Discard), "has got keys")
+	wantText(t, do(t, s, "GET k"), "new")
 }

@@ -61,7 +61,9 @@ func (c Cluster) Set(ctx context.Context, db, slot int) error {
 			err = fmt.Errorf("%w. To unshard a database with keys, all nodes must be newer than release 0.4.0, and no slots may be moving (%v)", err, refusal)
 		}
 	}
-	if err != nil {
+	if err != nil && c.Hold != nil {
+		return fmt.Errorf("%w. Database %d keeps its rule, but some shards may have emptied it", err, db)
+	} else if err != nil {
 		return fmt.Errorf("%w. Database %d was not changed", err, db)
 	}
 	for _, addr := range c.Nodes { // from the first one on, the rule also spreads by itself

@@ -29,7 +29,10 @@ func (r *restore) clear() error {
 			return err
 		}
 		still := now.SameLayout(t.Target)
-		if still && (pass > 1 || len(t.Primaries) == 1) || pass == maxPasses {
+		if still && (pass > 1 || len(t.Primaries) == 1) {
+			return nil
+		} else if pass == maxPasses {
+			r.out.Linef("Warning: slots keep moving, so some old keys may not have been deleted.")
 			return nil
 		}
 		t = now
@@ -45,13 +48,13 @@ func (t *target) flush(deleted map[int]int64) error {
 		} else {
 			_, err = t.Ask(p.Addr, "FLUSHALL")
 		}
-		if err != nil && !client.Is(err, client.NoSuchDatabase) { // it gets the database later
-			return err
-		}
 		for db, n := range client.Keyspace(p.Info, "keys") {
-			if t.covers(db) {
+			if t.covers(db) && !client.Refused(err) { // without a reply, it has probably run
 				deleted[db] += n
 			}
+		}
+		if err != nil && !client.Is(err, client.NoSuchDatabase) { // it gets the database later
+			return err
 		}
 	}
 	if t.oneDB {

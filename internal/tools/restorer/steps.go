@@ -39,8 +39,11 @@ func (r *restore) readDefinitions(ctx context.Context, src *dataset.Source) erro
 		r.needs.Definitions, r.needs.Policies = all, policies
 		return nil
 	}
-	if len(policies) == 0 { // the source may not record them, and a copy is usually made beside its original
+	if src.Topology == nil && r.Database != r.Into { // a copy is usually made beside its original
 		policies = transfer.Protections(r.target.Primaries[0].Info)
+		if _, protected := policies[r.Database]; protected {
+			r.warn(fmt.Sprintf("the source records no eviction policies, so that of the target's database %d is taken", r.Database))
+		}
 	}
 	r.needs.Policies = config.DatabasePolicies{}
 	for db, policy := range policies {
@@ -57,7 +60,7 @@ func (r *restore) makePlan(loans string) error {
 	if err != nil {
 		return err
 	}
-	o := transfer.Options{Flush: r.flushes(), FlushAll: r.Replace && r.whole(), InUse: r.inUse, KeepPolicies: r.Match != "", LendRoom: true, Loans: loans,
+	o := transfer.Options{Flush: r.flushes(), FlushAll: r.Replace && r.whole(), InUse: r.inUse, KeepPolicies: r.Match != "" && r.Database == r.Into, LendRoom: true, Loans: loans,
 		Replaces: func(string) bool { return r.whole() && !r.Add },
 		Keeps:    func(db int) bool { return r.Add && t.covers(db) },
 		Overwrites: func(db int, key []byte) bool {
@@ -74,9 +77,18 @@ func (r *restore) makePlan(loans string) error {
 
 // renewPlan makes the plan again after a wait for the user. It fails if the new one does harm that the user has not seen.
 func (r *restore) renewPlan(loans string) error {
-	shown := r.plan.Victims()
+	shown, wasEmpty := r.plan.Victims(), r.target.keys == 0
 	if err := r.makePlan(loans); err != nil {
 		return err
+	}
+	if wasEmpty && r.target.keys > 0 && !r.Replace {
+		if !r.Merge && !r.Add {
+			return errors.New("the target has got keys since the plan was made; add --merge, --replace or --add")
+		}
+		r.inUse = true
+		if err := r.makePlan(loans); err != nil {
+			return err
+		}
 	}
 	for _, db := range r.plan.Victims() {
 		if !slices.Contains(shown, db) {
@@ -170,6 +182,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })
 		err := parallel(ctx, parts, func(ctx context.Context, p *dataset.Part) error {
 			w := r.target.writer(ctx)
+			defer r.tally.addWriter(w)
 			if r.Add {
 				w.kept = map[int]int64{}
 			}
@@ -191,11 +204,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 			if err != nil { // the writer may have lost a connection, or be in the middle of a batch
 				return err
 			}
-			if err := w.finish(); err != nil {
-				return err
-			}
-			r.tally.addWriter(w)
-			return nil
+			return w.finish()
 		})
 		if err != nil {
 			return err

@@ -28,10 +28,17 @@ func (t *tally) beginAttempt() {
 	t.sent, t.kept = map[int]int64{}, map[int]int64{}
 }
 
-// addWriter adds the keys of a writer that has finished. Any goroutine may call it.
+// addWriter adds the keys of a writer that has ended, without the batches that failed or were not answered. Any goroutine may call it.
 func (t *tally) addWriter(w *writer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	for _, p := range w.pipes {
+		for _, b := range []batch{p.filling, p.sent} {
+			if len(b.ends) > 0 {
+				w.sent[b.db] = max(w.sent[b.db]-int64(len(b.ends)), w.kept[b.db])
+			}
+		}
+	}
 	for db, n := range w.sent {
 		t.sent[db] += n
 		t.kept[db] += w.kept[db]
@@ -60,7 +67,7 @@ func (r *restore) countEvictions(now *target) (err error) {
 		evicted := func(in func(db int) bool) int64 { return transfer.Evicted(p.Info, info, in, r.needs.expiring) }
 		anyUnplanned := slices.ContainsFunc(slices.Collect(maps.Keys(r.tally.sent)), unplanned)
 		if anyUnplanned && evicted(unplanned) > 0 || evicted(restored) > allowed {
-			err = fmt.Errorf("%s has evicted keys; raise its maxmemory", p.Addr)
+			err = fmt.Errorf("%s has evicted keys; raise its maxmemory, or protect the database with database-maxmemory-policy", p.Addr)
 		}
 	}
 	return err

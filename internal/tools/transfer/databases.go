@@ -68,11 +68,23 @@ func (p *Plan) planRules() error {
 			return fmt.Errorf("database %d is to be unsharded: %w", db, err)
 		case t.incomplete:
 			return fmt.Errorf("database %d is to be unsharded, which needs all nodes of the target to be running", db)
+		case t.Keys()[db] > 0 && t.slotsMove(): // some shards would be emptied before one refuses
+			return fmt.Errorf("database %d is to be unsharded, which is not possible while slots move. Wait for the move, or end it with skein cluster fix", db)
 		default:
 			p.unshard = append(p.unshard, db)
 		}
 	}
 	return nil
+}
+
+// slotsMove reports whether a primary shows a slot migration of any kind.
+func (t *Target) slotsMove() bool {
+	return slices.ContainsFunc(t.Primaries, func(p Primary) bool {
+		v, _ := t.Ask(p.Addr, "CLUSTER", "NODES")
+		table, err := client.ParseTable(v.Text())
+		open := err == nil && len(table.Myself().Importing)+len(table.Myself().Migrating) > 0
+		return open || client.Number(p.Info, "slot_migration_active_exports")+client.Number(p.Info, "slot_migration_active_imports") > 0
+	})
 }
 
 // planDatabases checks that the target has the databases, or will have them.

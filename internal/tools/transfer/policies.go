@@ -73,7 +73,7 @@ func (p *Plan) planPolicies() error {
 		default:
 			all[db] = wanted
 			p.policies = all
-			note(&p.Steps, "Database %d gets the eviction policy %s, as in the source", db, wanted)
+			note(&p.Steps, "Database %d gets the eviction policy %s", db, wanted)
 		}
 	}
 	if p.policies != nil {
@@ -102,13 +102,22 @@ func (p *Plan) policy(n *health.Node, db int) config.EvictionPolicy {
 func (p *Plan) SetPolicies(out *terminal.Progress) error {
 	for _, d := range p.early {
 		err := p.t.setEverywhere(d)
-		if client.Refused(err) && !p.tight {
+		if client.Refused(err) && !(p.tight && p.changesPolicy()) {
 			out.Linef("Warning: %s was not set to %q: %v.", d.Name, d.Text, err)
 		} else if err != nil {
 			return fmt.Errorf("%s cannot be set to %q: %w", d.Name, d.Text, err)
 		}
 	}
 	return nil
+}
+
+// changesPolicy reports whether the plan gives a database another policy than it has in effect.
+func (p *Plan) changesPolicy() bool {
+	dbs := slices.AppendSeq(slices.Collect(maps.Keys(p.from.Databases)), maps.Keys(p.t.Keys()))
+	return slices.ContainsFunc(p.t.Primaries, func(primary Primary) bool {
+		n := primary.node()
+		return slices.ContainsFunc(dbs, func(db int) bool { return p.policy(n, db) != n.Policy(db) })
+	})
 }
 
 // setEverywhere makes a setting cluster-wide, and sets it on each node that this has not reached.

@@ -88,14 +88,24 @@ func (p *Plan) rooms() (rooms []*room) {
 func (p *Plan) weigh(r *room) error {
 	written := func(db int) bool { return p.o.FlushAll || p.from.Databases[db] != nil }
 	err := r.Weigh(p.t.ctx, p.t.Login.Open, func(db int, key []byte) bool {
-		if p.o.Overwrites != nil && !p.o.Flush {
-			return p.o.Overwrites(db, key)
+		if p.o.Overwrites == nil || p.o.Flush {
+			return written(db)
 		}
-		return written(db)
+		same := p.o.Overwrites(db, key)
+		if d := p.from.Databases[db]; same && d != nil && p.keeps(db) { // the key stays, and that of the source is left out
+			r.Added = max(r.Added-d.size()/max(d.Keys, 1), 0)
+			return false
+		}
+		return same
 	})
+	if err == nil && len(r.Keys) == 0 && r.Freed > 0 { // all keys go, and MEMORY USAGE only samples large ones
+		r.Freed = max(r.Freed, client.Number(p.t.InfoOf(r.Node.Addr), "used_memory_dataset"))
+	}
 	if client.Refused(err) || errors.Is(err, balance.ErrRefused) {
 		note(&p.Warnings, "the room at %s is only guessed from its numbers of keys: %v", r.Node.Addr, err)
-		r.Guess(written)
+		if r.Guess(written); !p.o.Flush {
+			r.Freed = min(r.Freed, r.Added)
+		}
 		return nil
 	}
 	return err
@@ -125,9 +135,9 @@ func (p *Plan) judge(r *room) error {
 	}
 	slices.Sort(victims)
 	for _, db := range victims {
-		kept := p.o.Keeps != nil && p.o.Keeps(db) && r.Keys[db].All > 0
+		kept := p.keeps(db) && r.Keys[db].All > 0
 		if short.Excess > 0 && (kept || p.protects(db)) {
-			return fmt.Errorf("%s, and would evict keys of database %d; raise its %s, or protect that database with %s", facts, db, limit, databasePolicies)
+			return fmt.Errorf("%s, and would evict keys of database %d; raise its %s", facts, db, limit)
 		}
 	}
 	switch {
@@ -142,7 +152,7 @@ func (p *Plan) judge(r *room) error {
 		note(&p.Warnings, "%s, and may evict keys from %s to stay within its %s", facts, balance.NameDatabases(victims, r.Policy), limit)
 	}
 	for _, db := range victims {
-		p.victims[db] = true
+		p.victims[db] = p.victims[db] || r.Added > r.Limit/2 && r.Added > 4*short.Evictable
 	}
 	return nil
 }
@@ -162,6 +172,9 @@ func evictsAny(r *room, victims []int) bool {
 func (p *Plan) Victims() []int { return slices.Sorted(maps.Keys(p.victims)) }
 
 // MayLose reports whether the transfer counts as complete although a database has lost some keys by eviction.
+// That is so only for an unprotected one that fills a primary which has little else to evict.
 func (p *Plan) MayLose(db int) bool { return p.victims[db] && !p.protects(db) }
+
+func (p *Plan) keeps(db int) bool { return p.o.Keeps != nil && p.o.Keeps(db) }
 
 func (p Primary) node() *health.Node { return health.NodeOf(p.Addr, p.Info) }
