@@ -23,6 +23,10 @@ type bareListener struct {
 	// The local address of the last connection, which the next one usually shares. Only one goroutine accepts.
 	localName unix.RawSockaddrInet6
 	local     net.Addr
+
+	// Connections inherit their options from the listener, unless they were in its queue when those were set.
+	keepAlive net.KeepAliveConfig
+	inherited bool // the queue has been empty since then
 }
 
 // bare returns a listener that takes the place of l, or l itself if that is not possible.
@@ -41,6 +45,7 @@ func bare(l net.Listener) net.Listener {
 		return l
 	}
 	t.Close()
+	rc.Control(func(fd uintptr) { setOption(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1) })
 	return &bareListener{f: f, rc: rc, addr: t.Addr()}
 }
 
@@ -58,6 +63,7 @@ func (l *bareListener) Accept() (net.Conn, error) {
 			fd, _, e = unix.RawSyscall6(unix.SYS_ACCEPT4, from, uintptr(unsafe.Pointer(&name)), uintptr(unsafe.Pointer(&size)),
 				unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0, 0)
 		}
+		l.inherited = l.inherited || e == unix.EAGAIN
 		return e != unix.EAGAIN
 	})
 	if closed != nil {
@@ -66,7 +72,7 @@ func (l *bareListener) Accept() (net.Conn, error) {
 	if e != 0 {
 		return nil, os.NewSyscallError("accept4", e)
 	}
-	c := &bareConn{fd: int(fd), remote: tcpAddr(&name), local: l.addr}
+	c := &bareConn{from: l, fd: int(fd), remote: tcpAddr(&name), local: l.addr}
 	size = unix.SizeofSockaddrInet6
 	if _, _, e := unix.RawSyscall(unix.SYS_GETSOCKNAME, fd, uintptr(unsafe.Pointer(&name)), uintptr(unsafe.Pointer(&size))); e == 0 {
 		if name != l.localName {
@@ -74,7 +80,9 @@ func (l *bareListener) Accept() (net.Conn, error) {
 		}
 		c.local = l.local
 	}
-	c.set(unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	if !l.inherited {
+		setOption(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	}
 	return c, nil
 }
 
@@ -97,6 +105,7 @@ func tcpAddr(name *unix.RawSockaddrInet6) *net.TCPAddr {
 
 // bareConn is an accepted socket until it is refused, or a loop takes it. Nothing waits on it.
 type bareConn struct {
+	from          *bareListener
 	fd            int // -1: closed or taken
 	local, remote net.Addr
 }
@@ -116,21 +125,34 @@ func (c *bareConn) take() (fd int) {
 	return fd
 }
 
-// SetKeepAliveConfig is that of net.TCPConn, for a new socket and with all fields set.
+// SetKeepAliveConfig is that of net.TCPConn, for a new socket and with all fields set. Only the
+// goroutine that accepts may call it.
 func (c *bareConn) SetKeepAliveConfig(k net.KeepAliveConfig) error {
-	if !k.Enable {
-		return nil
+	l := c.from
+	if k != l.keepAlive {
+		l.keepAlive, l.inherited = k, false
+		l.rc.Control(func(fd uintptr) { setKeepAliveOptions(fd, k) })
 	}
-	seconds := func(d time.Duration) int { return int((d + time.Second - 1) / time.Second) }
-	c.set(unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
-	c.set(unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, seconds(k.Idle))
-	c.set(unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, seconds(k.Interval))
-	c.set(unix.IPPROTO_TCP, unix.TCP_KEEPCNT, k.Count)
+	if !l.inherited {
+		setKeepAliveOptions(uintptr(c.fd), k)
+	}
 	return nil
 }
 
-// set sets an option. A socket works without one that the system refuses.
-func (c *bareConn) set(level, option uintptr, value int) {
+func setKeepAliveOptions(fd uintptr, k net.KeepAliveConfig) {
+	if !k.Enable {
+		setOption(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 0)
+		return
+	}
+	seconds := func(d time.Duration) int { return int((d + time.Second - 1) / time.Second) }
+	setOption(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
+	setOption(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, seconds(k.Idle))
+	setOption(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, seconds(k.Interval))
+	setOption(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, k.Count)
+}
+
+// setOption sets an option. A socket works without one that the system refuses.
+func setOption(fd, level, option uintptr, value int) {
 	v := int32(value)
-	unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(c.fd), level, option, uintptr(unsafe.Pointer(&v)), unsafe.Sizeof(v), 0)
+	unix.RawSyscall6(unix.SYS_SETSOCKOPT, fd, level, option, uintptr(unsafe.Pointer(&v)), unsafe.Sizeof(v), 0)
 }

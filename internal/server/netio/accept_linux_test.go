@@ -24,7 +24,11 @@ func TestAcceptedSocket(t *testing.T) {
 			if _, is := w.g.lns[0].(*bareListener); is != (loops > 0) {
 				t.Errorf("%T with %d loops", w.g.lns[0], loops)
 			}
-			for d, want := range map[time.Duration][]int{0: {1, 0}, 300 * time.Second: {1, 1, 300, 100, 3}} {
+			for i := range 12 { // the later connections with each setting inherit it
+				d, want := 300*time.Second, []int{1, 1, 300, 100, 3}
+				if i/4 == 1 {
+					d, want = 0, []int{1, 0}
+				}
 				keepAlive.Store(int64(d))
 				c := w.dial()
 				ours := c.h.c

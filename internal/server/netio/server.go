@@ -80,7 +80,7 @@ type ListenerHooks interface {
 // Options are the settings of a Server. The functions are called each time a setting is
 // needed, on any goroutine; nil means the default.
 type Options struct {
-	Open func(*Conn) Handler // called by the connection's goroutine
+	Open func(*Conn) Handler // must not wait, because the listener may call it
 	Log  *slog.Logger
 	// Clock is what deadlines of commands and idle times go by; nil: the system's.
 	Clock *clock.Clock
@@ -412,7 +412,11 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 	if s.ctx.Err() != nil {
 		c.Close() // Shutdown may have missed it
 	}
-	s.wg.Go(c.serve)
+	if c.sock != nil {
+		c.serve() // which only hands it to a loop
+	} else {
+		s.wg.Go(c.serve)
+	}
 }
 
 // refuse sends the reason and closes the connection. A new socket takes the text without
