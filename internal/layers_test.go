@@ -140,7 +140,7 @@ const layers = `
 	definitions: clock command config engine model peers
 	definitions/legacy: command config definitions model peers search/*
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
-	courier: command engine glob model pubsub resp
+	courier: clock command engine glob model pubsub resp
 	proxy/lease:
 	proxy: proxy/lease courier client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
 	commands: bus model command config engine insync journal peers nodesconf resp route stats store

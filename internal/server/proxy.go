@@ -15,6 +15,7 @@ import (
 // newCourier makes the part that takes messages to the subscribers of other nodes' proxy ports.
 func (s *Server) newCourier() {
 	s.courier = courier.New(courier.Options{Broker: &s.engine.PubSub, Log: s.Log, View: s.newestView, NodeTimeout: s.Config.NodeTimeout,
+		Clock:      s.env.Clock,
 		BusRunning: s.bus.Running,
 		Ask: func(ctx context.Context, to model.NodeID, args ...string) (resp.Reply, error) {
 			return s.peers.Ask(ctx, to, peers.Internal, args...)

@@ -51,6 +51,20 @@ func (c *Clock) Real(t time.Time) time.Time {
 	return t.Add(-time.Duration(c.ahead.Load()))
 }
 
+// Unmoved returns a clock that stays the system's. Its aligned tickers fire together with those of c until c is moved.
+// c may be nil.
+func (c *Clock) Unmoved() *Clock {
+	if c == nil {
+		return new(Clock)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.origin.IsZero() {
+		c.origin = c.Now()
+	}
+	return &Clock{origin: c.Real(c.origin)}
+}
+
 // Ahead returns by how much the clock was moved.
 func (c *Clock) Ahead() time.Duration { return time.Duration(c.ahead.Load()) }
 

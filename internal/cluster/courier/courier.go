@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -30,6 +31,7 @@ import (
 // Options are what a Courier needs from its node.
 type Options struct {
 	Broker      *pubsub.Broker
+	Clock       *clock.Clock // only to align periodic work; may be nil
 	Log         *slog.Logger
 	View        func() *model.View
 	BusRunning  func() bool // false while the node loads its data, when the view cannot tell which nodes have a Courier

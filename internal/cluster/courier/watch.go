@@ -9,7 +9,7 @@ const (
 
 // watch asks the nodes that are behind or silent, and disconnects subscribers if it cannot tell whether they miss messages.
 func (c *Courier) watch() {
-	ticks := time.NewTicker(tick)
+	ticks := c.o.Clock.Unmoved().NewAlignedTicker(tick)
 	defer ticks.Stop()
 	var w watcher
 	for {

@@ -240,7 +240,7 @@ const (
 
 // supervise closes the links that are stuck or unused, and the clients whose feeds or relay lead to the wrong nodes.
 func (p *Proxy) supervise() {
-	tick := time.NewTicker(checkEvery)
+	tick := p.o.Clock.Unmoved().NewAlignedTicker(checkEvery)
 	defer tick.Stop()
 	for old, ticks := p.o.View(), 0; ; ticks++ {
 		select {

@@ -59,7 +59,7 @@ func (b *burst) ended(allocated, live int64) bool {
 // ReleaseGarbage returns memory that is no longer used to the system, until ctx ends.
 func (l *Limiter) ReleaseGarbage(ctx context.Context) {
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
-	t := time.NewTicker(burstTick)
+	t := l.clock.Unmoved().NewAlignedTicker(burstTick)
 	defer t.Stop()
 	var b burst
 	var done, last int64 // values of freed: at the last collection, at the last look
