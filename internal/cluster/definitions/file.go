@@ -62,7 +62,8 @@ var errDamaged = errors.New("a checksum does not match")
 // read returns the rows that are intact. If there are others, it also returns an error, and keeps a copy of the files.
 func (f *file) read() (Table, error) {
 	snapshot, err := f.files.Read(fileSuffix)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	missing := errors.Is(err, fs.ErrNotExist)
+	if err != nil && !missing {
 		return Table{}, err
 	}
 	log, logErr := f.files.Read(logSuffix)
@@ -70,6 +71,9 @@ func (f *file) read() (Table, error) {
 		logErr = nil
 	}
 	f.logBytes = len(log)
+	if missing {
+		return Table{}, logErr
+	}
 	fmt.Sscan(snapshot, &f.generation) // without one, it starts at 0
 	rows, err := decodeFile(snapshot, log)
 	if err != nil {
@@ -80,7 +84,7 @@ func (f *file) read() (Table, error) {
 
 func decodeFile(snapshot, log string) (rows Table, damage error) {
 	if snapshot == "" {
-		return Table{}, nil
+		return Table{}, errors.New("the file is empty") // every format has a header
 	}
 	if lines, ok := strings.CutPrefix(snapshot, format1Header); ok {
 		rows, damage = Parse(lines)

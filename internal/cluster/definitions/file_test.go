@@ -36,6 +36,23 @@ func TestNoFlippedBitChangesARow(t *testing.T) {
 	}
 }
 
+func TestEveryTruncationIsDamage(t *testing.T) {
+	snapshot, _ := sampleFiles()
+	n := &node{w: new(world), files: map[string]string{}}
+	f := file{files: n}
+	_, err := f.read()
+	if err != nil {
+		t.Errorf("a node without a file gets %v", err)
+	}
+	for size := range len(snapshot) {
+		n.files[fileSuffix] = snapshot[:size]
+		_, err = f.read()
+		if err == nil {
+			t.Errorf("the first %d bytes count as an intact file", size)
+		}
+	}
+}
+
 func TestLogOfAnEarlierSnapshotIsIgnored(t *testing.T) {
 	snapshot, log := sampleFiles()
 	n := &node{w: new(world), files: map[string]string{fileSuffix: snapshot, logSuffix: log}}

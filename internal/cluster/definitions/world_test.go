@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"strings"
@@ -61,7 +62,11 @@ func (w *world) do(f func()) {
 }
 
 func (n *node) Read(suffix string) (text string, _ error) {
-	n.w.do(func() { text = n.files[suffix] })
+	exists := false
+	n.w.do(func() { text, exists = n.files[suffix] })
+	if !exists {
+		return "", fs.ErrNotExist
+	}
 	return text, nil
 }
 
