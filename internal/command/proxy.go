@@ -53,7 +53,7 @@ const (
 	WaitsForNodes // likewise, but it changes something, so it is not sent twice
 	ChangesFunctions
 	ChangesSettings
-	SavesFiles // on every node, and fails if one of them does
+	SavesFiles // on every node; the container's rule says which node replies
 	DescribesServer
 	DescribesRole
 	AwaitsWrites

@@ -85,13 +85,25 @@ func TestStoredSettingsAndTheFiles(t *testing.T) {
 	sayAt(t, b.Addr(), "CONFIG GET timeout", "timeout 0")
 
 	sayAt(t, a.ProxyAddr(), "ACL SAVE", "OK", "CONFIG REWRITE", "OK")
-	if text, _ := os.ReadFile(b.Path("skein.conf")); !strings.Contains(string(text), "slowlog-max-len 2") {
-		t.Errorf("the replica's file has\n%s", text)
-	}
+	proc.Wait(t, proc.Patience, "the replica's rewrite", func() string {
+		text, _ := os.ReadFile(b.Path("skein.conf"))
+		if !strings.Contains(string(text), "slowlog-max-len 2") {
+			return "its file has\n" + string(text)
+		}
+		return ""
+	})
 	b.Kill()
-	sayAt(t, a.ProxyAddr(), "ACL SAVE", "Not every node")
+	sayAt(t, a.ProxyAddr(), "ACL SAVE", "OK", "CONFIG REWRITE", "OK")
+	proc.Wait(t, proc.Patience, "a warning that names the replica", func() string {
+		if !regexp.MustCompile("may not have saved its file.*" + b.Addr()).MatchString(a.Log()) {
+			return a.Log()
+		}
+		return ""
+	})
 	b.Start()
 	sayAt(t, b.Addr(), "ACL LOAD", "OK", "ACL USERS", "[app default]", "CONFIG GET slowlog-max-len", "2", "CONFIG GET timeout", "timeout 0")
+	a.Kill()
+	sayAt(t, b.ProxyAddr(), "ACL SAVE", "OK")
 }
 
 func TestStoredPasswordUnderBothNames(t *testing.T) {

@@ -2,34 +2,59 @@ package proxy
 
 import (
 	"slices"
+	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/command"
 )
 
-// saveFiles runs CONFIG REWRITE or ACL SAVE on every node. It reports a node that has kept its old file, because
-// ACL LOAD at that node's proxy port would bring the old users back.
+// savePatience is how long the reply waits for the other nodes to save. Common clients give up after three seconds.
+const savePatience = 2 * time.Second
+
+// saveFiles runs CONFIG REWRITE or ACL SAVE on every node. The reply is that of the node which answers the other
+// subcommands of CONFIG or ACL, so the command succeeds while another node is down.
 func (c *Client) saveFiles(r request) reply {
 	r.argv = cloneArgs(r.argv) // a call may outlast the command
-	nodes := slices.DeleteFunc(slices.Clone(c.p.o.View().Nodes), func(n *model.NodeView) bool { return n.Flags.Has(model.FlagHandshake) })
-	replies := peers.Each(nodes, func(n *model.NodeView) reply {
-		if !peers.Reachable(n) {
-			return nil
+	var result reply
+	first := c.p.o.View().Myself()
+	if r.spec.Parent.Proxy == command.AtClient {
+		result = c.askNode(first.ID, r, max(c.p.timeout(), savePatience))
+		if result == nil {
+			return errorReply("ERR This node has not confirmed that it has saved its file. Run the command at its ordinary port")
 		}
-		return c.askNode(n.ID, r, max(c.p.timeout(), patience))
+	} else {
+		first = c.p.o.View().Owner(c.home())
+		result = c.atHome(r)
+	}
+	if !result.failed() {
+		c.saveOnOthers(r, first)
+	}
+	return result
+}
+
+// saveOnOthers runs r on all nodes but first, which may be nil. It logs each node that may have kept its old file,
+// because ACL LOAD at that node would bring the old users back.
+func (c *Client) saveOnOthers(r request, first *model.NodeView) {
+	nodes := slices.DeleteFunc(slices.Clone(c.p.o.View().Nodes), func(n *model.NodeView) bool {
+		return n.Flags.Has(model.FlagHandshake) || first != nil && n.ID == first.ID
 	})
-	saved := func(one reply) bool { return one != nil && !one.failed() }
-	for i, one := range replies {
-		switch {
-		case saved(one), nodes[i].Witness: // a witness need not have the files of the others
+	problems := peers.Each(nodes, func(n *model.NodeView) string {
+		if !peers.Reachable(n) {
+			return "the node is down"
+		}
+		switch one := c.askNode(n.ID, r, savePatience); {
 		case one == nil:
-			return errorReply("ERR Not every node has saved its file: " + c.p.o.Peers.Name(nodes[i]) +
-				" is down, or is a replica of an older release. Run the command at its ordinary port")
-		case slices.ContainsFunc(replies, saved):
-			return errorReply("ERR Not every node has saved its file: " + c.p.o.Peers.Name(nodes[i]) + " has answered: " + string(one.text()))
-		default:
-			return one
+			return "the node is down or slow, refuses the client's login, or is a replica of an older release"
+		case one.failed():
+			return string(one.text())
+		}
+		return ""
+	})
+	for i, problem := range problems {
+		if problem != "" && !nodes[i].Witness { // a witness need not have the files of the others
+			c.p.o.Engine.Log.Warn("Another node may not have saved its file. Run the command at that node's ordinary port",
+				"command", r.spec.String(), "node", c.p.o.Peers.Name(nodes[i]), "reason", problem)
 		}
 	}
-	return okReply()
 }
