@@ -9,9 +9,6 @@ import (
 	"github.com/skeindb/skein/internal/command"
 )
 
-// INFO and ROLE describe a standalone primary. They name no replicas, whose addresses would lead a client to a cluster
-// node. connected_slaves stays, because lock libraries pass it to WAIT.
-
 // info returns the INFO of the primary of this node's shard, with the keys of all shards.
 func (c *Client) info(r request) reply {
 	switch {
@@ -42,26 +39,14 @@ func (c *Client) standaloneInfo(home reply) reply {
 		case "\r\n":
 			inKeyspace = false
 		}
-		if !inKeyspace && !namesReplica(line) {
+		if !inKeyspace {
 			text = append(text, line...)
 		}
 	}
-	return c.textReply(text)
+	return c.textReply(withUsableReplicas(c.p.o.View(), text))
 }
 
-func namesReplica(line []byte) bool {
-	rest, ok := bytes.CutPrefix(line, []byte("slave"))
-	return ok && bytes.HasPrefix(bytes.TrimLeft(rest, "0123456789"), []byte(":"))
-}
-
-func (c *Client) role(r request) reply { return standaloneRole(c.atHome(r)) }
-
-func standaloneRole(home reply) reply {
-	if parts := home.elems(); len(parts) == 3 {
-		return arrayReply(parts[0], parts[1], arrayReply())
-	}
-	return home
-}
+func (c *Client) role(r request) reply { return standaloneRole(c.p.o.View(), c.atHome(r)) }
 
 // asStandalone treats INFO and ROLE within the reply to a transaction in the same way.
 func (c *Client) asStandalone(queue []request, whole reply) reply {
@@ -77,7 +62,7 @@ func (c *Client) asStandalone(queue []request, whole reply) reply {
 		case command.DescribesServer:
 			results[i] = c.standaloneInfo(results[i])
 		case command.DescribesRole:
-			results[i] = standaloneRole(results[i])
+			results[i] = standaloneRole(c.p.o.View(), results[i])
 		}
 	}
 	return arrayReply(results...)

@@ -94,7 +94,7 @@ func TestLateWriteRunsOnlyIfItsClientStillWaits(t *testing.T) {
 	}
 }
 
-func TestProxyPortNamesNoReplicas(t *testing.T) {
+func TestProxyPortNamesNoClusterNodes(t *testing.T) {
 	t.Parallel()
 	for _, n := range skeintest.Cluster(t, 1, 1).Nodes() {
 		for _, commands := range []string{"INFO replication; ROLE", "MULTI; INFO replication; ROLE; EXEC"} {
@@ -103,6 +103,26 @@ func TestProxyPortNamesNoReplicas(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestProxyPortNamesStandaloneReplicas(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 1, 1).Nodes()
+	standalone := dial(t, nodes[1].ProxyAddr())
+	standalone.want("REPLCONF listening-port 7 ip-address 127.0.0.1", "OK")
+	standalone.send("PSYNC ? -1")
+	for _, n := range nodes {
+		c := dial(t, n.ProxyAddr())
+		c.await("ROLE", "[master ... [[127.0.0.1 7 0]]]")
+		if got := c.do("INFO replication"); !matches(got, "...connected_slaves:2...slave0:ip=127.0.0.1,port=7,...") || strings.Contains(got, "slave1") {
+			t.Errorf("got %q", got)
+		}
+	}
+
+	// A cluster node under another address must not pass for a standalone replica.
+	dial(t, nodes[1].Addr()).want("CONFIG SET replica-announce-port 8; CLIENT KILL TYPE master", "OK; 1")
+	dial(t, nodes[0].Addr()).await("ROLE", "...[127.0.0.1 8 ...")
+	dial(t, nodes[0].ProxyAddr()).await("ROLE", "[master ... []]")
 }
 
 func TestScriptsWithoutKeysTravelTogether(t *testing.T) {
