@@ -225,7 +225,7 @@ func (k *kubelet) watch(p *corev1.Pod, c corev1.Container, s sandbox, pid string
 		if c.ReadinessProbe == nil {
 			ready = true
 		} else if !was || n%10 == 0 {
-			_, err := execIn(pid, env["REDISCLI_AUTH"], "", c.ReadinessProbe.Exec.Command...)
+			_, err := execIn(pid, env, "", c.ReadinessProbe.Exec.Command...)
 			ready = err == nil
 		}
 		if n == 0 || ready != was {
@@ -239,9 +239,12 @@ func (k *kubelet) watch(p *corev1.Pod, c corev1.Container, s sandbox, pid string
 }
 
 // execIn runs a command in the container of a process. It is much quicker than the engine's exec.
-func execIn(pid, password, input string, command ...string) (string, error) {
+func execIn(pid string, env map[string]string, input string, command ...string) (string, error) {
 	cmd := exec.Command("nsenter", append([]string{"--target", pid, "--mount", "--net", "--root"}, command...)...)
-	cmd.Env, cmd.Stdin = []string{"REDISCLI_AUTH=" + password}, strings.NewReader(input)
+	cmd.Env, cmd.Stdin = []string{}, strings.NewReader(input)
+	for name, value := range env {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
@@ -251,7 +254,7 @@ func (k *kubelet) exec(pod, password, input string, command ...string) (string, 
 	k.mu.Lock()
 	pid := k.pids[pod]
 	k.mu.Unlock()
-	return execIn(pid, password, input, command...)
+	return execIn(pid, map[string]string{"REDISCLI_AUTH": password}, input, command...)
 }
 
 func (k *kubelet) environment(p *corev1.Pod, c corev1.Container, s sandbox) (map[string]string, error) {

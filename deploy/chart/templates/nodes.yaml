@@ -127,6 +127,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            {{- if and (.Values.proxy).enabled (not $witness) }}
+            # For the readiness probe. An image of 0.5.0 or older would refuse the flag --proxy-port.
+            - {name: SKEIN_READY_PROXY, value: "6380"}
+            {{- end }}
             {{- include "skein.passwordEnv" . | nindent 12 }}
             {{- range $name, $secret := dict "CLUSTER_SECRET" $bus.sends "CLUSTER_SECRET_ALSO" $bus.also }}
             {{- if not (has $secret (list "" "none")) }}
@@ -171,9 +175,6 @@ spec:
                 - --ready
                 - --allow-read-only
                 - --allow-lost-shard
-                {{- if and (.Values.proxy).enabled (not $witness) }}
-                - --proxy-port=6380
-                {{- end }}
                 {{- include "skein.login" . | nindent 16 }}
             periodSeconds: 5
             timeoutSeconds: 5

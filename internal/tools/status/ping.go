@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -60,6 +61,11 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 			}
 			answer := "PONG"
 			if ready {
+				if port := os.Getenv("SKEIN_READY_PROXY"); port != "" && !cmd.Flags().Changed("proxy-port") {
+					if err := cmd.Flags().Set("proxy-port", port); err != nil {
+						return fmt.Errorf("SKEIN_READY_PROXY: %w", err)
+					}
+				}
 				err = health.Ready(cmd.Context(), health.Options{Dial: dial, Auth: func() (string, string) { return user, password }}, addr, allow)
 				if proxyPort != 0 {
 					err = proxyReady(cmd.Context(), dial, addr, proxyPort, user, password, err)
@@ -79,7 +85,7 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 	cmd.Flags().BoolVar(&ready, "ready", false, "require that the node serves clients")
 	cmd.Flags().BoolVar(&allow.ReadOnly, "allow-read-only", false, "with --ready, accept a primary that serves reads but refuses writes")
 	cmd.Flags().BoolVar(&allow.LostShard, "allow-lost-shard", false, "with --ready, accept a node that answers CLUSTERDOWN while another shard has failed")
-	cmd.Flags().Uint16Var(&proxyPort, "proxy-port", 0, "with --ready, also check the node's proxy port with this number")
+	cmd.Flags().Uint16Var(&proxyPort, "proxy-port", 0, "with --ready, also check the node's proxy port with this number (default $SKEIN_READY_PROXY)")
 	cmdline.AuthFlags(cmd.Flags(), &user, &password)
 	cmdline.TLSFlags(cmd.Flags(), &tls)
 	return cmd

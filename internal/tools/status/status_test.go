@@ -21,3 +21,19 @@ func TestURLOfAProxyPortLeadsToTheCluster(t *testing.T) {
 		}
 	}
 }
+
+// The chart uses the variable, because its probe must also work with an older image.
+func TestPingTakesTheProxyPortFromTheEnvironment(t *testing.T) {
+	node := skeintest.Cluster(t, 1, 0).Nodes()[0]
+	for addr, want := range map[string]string{node.ProxyAddr(): "PONG", node.Addr(): "is not the proxy port", ":x": "SKEIN_READY_PROXY:"} {
+		t.Setenv("SKEIN_READY_PROXY", addr[strings.LastIndex(addr, ":")+1:])
+		var out strings.Builder
+		cmd := PingCommand()
+		cmd.SetOut(&out)
+		cmd.SetErr(&out)
+		cmd.SetArgs([]string{"--ready", node.Addr()})
+		if err := cmd.Execute(); !strings.Contains(out.String(), want) {
+			t.Errorf("%s: %v\n%s", addr, err, &out)
+		}
+	}
+}
