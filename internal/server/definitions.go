@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/unshard"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/server/netio"
 )
 
 // newCatalog reads the definitions that the node shares with its cluster.
@@ -45,16 +46,31 @@ func (s *Server) startCatalog() {
 	kinds.Register(kinds.Node{Context: s.ctx, Catalog: s.catalog, Config: c, Log: s.Log, Engine: s.engine, ACL: s.acl,
 		Functions: &s.functions, Search: s.search, View: s.bus.View, Configured: s.configured})
 	s.catalog.Start()
+	s.beganOpen = !s.acl.Required()
 	s.engine.SetGate(engine.GateCatchUp, len(s.bus.View().Nodes) > 1 && (len(s.catalog.Table()) > 0 || s.catalog.Damaged() || c.ClusterACLSync.Get() || s.hasProxyPort()))
 }
 
 func (s *Server) runCatalog(ctx context.Context) {
 	if s.engine.Gate(engine.GateCatchUp) {
 		s.catalog.CatchUp(ctx)
+		if s.beganOpen && s.acl.Required() {
+			s.closeEarlyClients()
+		}
 		s.engine.CaughtUp()
 	}
 	s.catalog.Run(ctx)
 	s.catalog.Compact()
+}
+
+// closeEarlyClients disconnects those who may have got in before the node learned the cluster's password.
+// Their commands on data are still waiting.
+func (s *Server) closeEarlyClients() {
+	for _, c := range s.engine.Clients() {
+		conn, accepted := c.Conn().(*netio.Conn)
+		if user, _ := c.Access(); accepted && !conn.Inside() && user == "default" && !c.NeverLoggedIn() {
+			c.Kill()
+		}
+	}
 }
 
 func (s *Server) exchangeDefinitions(ctx context.Context, n *model.NodeView, q definitions.Message) (a definitions.Message, err error) {

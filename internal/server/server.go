@@ -110,6 +110,7 @@ type Server struct {
 	mover      *byslot.Mover        // nil in standalone mode
 	shards     *fanout.Shards       // nil outside a cluster
 	catalog    *definitions.Catalog // likewise
+	beganOpen  bool                 // the stored definitions gave the default user no password
 	proxy      *proxy.Proxy         // likewise
 	courier    *courier.Courier     // likewise
 	unsharded  *unshard.Keeper      // likewise

@@ -4,6 +4,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -145,4 +146,25 @@ func TestStoredSettingsOfFormat1(t *testing.T) {
 		sayAt(t, n.Addr(), "CONFIG GET timeout", "700", "CONFIG GET maxmemory-policy", "allkeys-lru", "ACL USERS", "[app default]")
 		n.Kill()
 	}
+}
+
+func TestStoredPasswordThatWasLostLetsNobodyIn(t *testing.T) {
+	t.Parallel()
+	c := formWithFiles(t, 1, "--cluster-node-timeout", "30000")
+	a, b := c.Nodes[0], c.Nodes[1]
+	sayAt(t, a.ProxyAddr(), "CONFIG SET requirepass hush", "OK")
+	for range 5 { // on a slow machine, the node may stop waiting for the other
+		b.Kill()
+		deployLines(t, b, "nodes.conf.definitions", "damaged")
+		a.Freeze()
+		crashAndStart(t, b)
+		early := redis.NewClient(&redis.Options{Addr: b.Addr(), Protocol: 2, MaxRetries: -1, DisableIdentity: true, ReadTimeout: proc.Patience}).Conn()
+		defer early.Close()
+		gotIn := early.Ping(t.Context()).Err() == nil
+		a.Signal(syscall.SIGCONT)
+		if gotIn && early.DBSize(t.Context()).Err() != nil {
+			return
+		}
+	}
+	t.Error("a client without the password can read")
 }
