@@ -68,12 +68,16 @@ func commandInfo(c *Ctx) {
 func writeInfo(c *Ctx, s *Spec) {
 	kept := &c.Env.Table.described[s.ID][BoolInt(c.RESP3())][BoolInt(c.Env.Valkey)]
 	if entry := kept.Load(); entry != nil {
-		c.Raw(*entry)
+		if c.Fits(len(*entry)) {
+			c.Raw(*entry)
+		}
 		return
 	}
 	from := len(c.Buf)
 	describeSpec(c, s)
-	kept.Store(new(append([]byte(nil), c.Buf[from:]...)))
+	if !c.TooLong { // or parts are missing
+		kept.Store(new(append([]byte(nil), c.Buf[from:]...)))
+	}
 }
 
 func describeSpec(c *Ctx, s *Spec) {

@@ -25,9 +25,6 @@ func (s *Session) countHeld() {
 	if n != s.shown.replyBuffer.Load() {
 		s.shown.replyBuffer.Store(n)
 	}
-	if !s.InMulti() {
-		n += int64(s.multi.bufferBytes())
-	}
 	if n += s.shown.queuedSize.Load() + s.featureBytes() + s.keptEffects(); n != s.counted {
 		s.e.held.Add(n - s.counted)
 		s.counted = n

@@ -18,6 +18,8 @@ type plans struct {
 	replies []byte                    // for sessions with long replies: see borrowReplies
 	used    int                       // entries of batch in use
 
+	transaction *execPlan // see borrowQueue; may be nil
+
 	deferred store.Deferred // the batch's entries for the change log
 	nested   nestedWrites
 	changed  [][]byte // keys that the running transaction has changed, for broadcasting clients

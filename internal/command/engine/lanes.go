@@ -105,6 +105,16 @@ func (st *Stats) sum(counter func(*lane) *atomic.Int64) (n int64) {
 // Commands returns how many commands have run.
 func (st *Stats) Commands() int64 { return st.sum(func(l *lane) *atomic.Int64 { return &l.commands }) }
 
+// used reports whether a command has any counters. Most have none.
+func (st *Stats) used(spec *command.Spec) bool {
+	for i := range st.lanes {
+		if st.lanes[i].perCmd[spec.ID].Load() != nil {
+			return true
+		}
+	}
+	return false
+}
+
 // Command returns the counters of a command.
 func (st *Stats) Command(spec *command.Spec) (sum CommandStats) {
 	for i := range st.lanes {

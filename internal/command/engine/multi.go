@@ -34,7 +34,7 @@ type multiState struct {
 	slot int16     // of the queued commands' keys, -1 if none has one
 	db   int32     // where the next command to be queued will run
 
-	*execPlan // nil until a command is queued, and in an idle session
+	*execPlan // see borrowQueue; usually nil
 }
 
 // execPlan is what planExec finds out, and the memory of the queue.
@@ -170,9 +170,7 @@ func unwatchRun(c *command.Ctx) {
 func (s *Session) planExec() {
 	c, m := &s.ctx, &s.multi
 	c.Keys = c.Keys[:0]
-	if m.execPlan == nil {
-		m.execPlan = new(execPlan)
-	}
+	s.borrowQueue()
 	m.locks, m.own = store.StripeSet{}, command.OwnScripts{}
 	m.global, m.scripts, m.users = false, false, false
 	if s.special&specialMulti == 0 || m.dirty {

@@ -48,6 +48,7 @@ func (s *Session) queueCommand(p *planned) {
 		return
 	}
 	s.held.unlock(s.e.Store)
+	s.borrowQueue()
 	m.enqueue(&q)
 	if spec.Flags&command.SelectsDB != 0 {
 		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.usableDBs()) {
@@ -65,9 +66,6 @@ func (s *Session) queueCommand(p *planned) {
 
 // enqueue adds a copy of a command.
 func (m *multiState) enqueue(q *queued) {
-	if m.execPlan == nil {
-		m.execPlan = new(execPlan)
-	}
 	var size int
 	q.argv, size = m.copy(q.argv)
 	m.unshown++
@@ -119,12 +117,14 @@ func (s *Session) showQueue() {
 	}
 }
 
-// queueBuffers is memory that a session uses for one transaction after another.
+// queueBuffers is memory for one transaction after another. Between them it is in the shared plans.
 type queueBuffers struct {
 	earlier [][]queued // the commands before those of multiState.queue, queuePart each
 
 	text []byte   // the latest block of queued arguments
 	args [][]byte // and of their slices
+
+	spare []queued // multiState.queue, while no session has these buffers
 
 	allArgs [][]byte // of EXEC as one command
 	allKeys []command.Key
@@ -184,6 +184,26 @@ func (m *multiState) emptyQueue() {
 	m.unshown, m.unshownSize, m.queuedBytes = 0, 0, 0
 }
 
+// borrowQueue gives the session the buffers for a transaction.
+func (s *Session) borrowQueue() {
+	switch m := &s.multi; {
+	case m.execPlan != nil:
+	case s.plans == nil || s.transaction == nil || m.queue != nil:
+		m.execPlan = new(execPlan)
+	default:
+		m.execPlan, s.transaction = s.transaction, nil
+		m.queue, m.spare = m.spare, nil
+	}
+}
+
+// leaveQueue passes them on to the next session, unless a transaction is open.
+func (s *Session) leaveQueue() {
+	if m := &s.multi; m.execPlan != nil && !s.InMulti() && len(m.later) == 0 {
+		m.spare, m.queue = m.queue, nil
+		s.transaction, m.execPlan = m.execPlan, nil
+	}
+}
+
 // letGo releases the buffers of an idle session. Commands that are queued keep their own memory.
 func (m *multiState) letGo() {
 	if len(m.queue) == 0 {
@@ -196,8 +216,5 @@ func (m *multiState) letGo() {
 
 // bufferBytes returns the size of what emptyQueue keeps.
 func (m *multiState) bufferBytes() int {
-	if m.execPlan == nil {
-		return 0
-	}
 	return cap(m.queue)*queuedCost + cap(m.text) + (cap(m.args)+cap(m.allArgs))*sliceBytes + cap(m.allKeys)*int(unsafe.Sizeof(command.Key{}))
 }

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"log/slog"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -23,8 +25,8 @@ func bareEngine(t *testing.T) *Engine {
 	t.Cleanup(func() { st.Close(); h.Close() })
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
-	e := New(Options{Store: st, Env: env})
-	e.SetTable(command.NewTable(Specs(), types.Specs()))
+	e := New(Options{Store: st, Env: env, Log: slog.New(slog.DiscardHandler)})
+	e.SetTable(command.NewTable(Specs(), types.Specs(), command.IntrospectSpecs()))
 	return e
 }
 
@@ -51,7 +53,11 @@ func requests(commands string) (b []byte) {
 func TestTransactionDoesNotAllocate(t *testing.T) {
 	c, in := new(replyLog), requests("MULTI;"+strings.Repeat("HGET h f;SET k v;MGET a b;", 30)+"EXEC")
 	s := bareEngine(t).Open(c)
-	if n := testing.AllocsPerRun(200, func() { c.got = c.got[:0]; s.Feed(in) }); n > 0 || !strings.Contains(string(c.got), "*90\r\n") {
+	n := math.Inf(1)
+	for range 200 { // under the race detector, pools drop some of their buffers
+		n = min(n, testing.AllocsPerRun(1, func() { c.got = c.got[:0]; s.Feed(in) }))
+	}
+	if n > 0 || !strings.Contains(string(c.got), "*90\r\n") {
 		t.Errorf("%v allocations for the replies %q", n, c.got)
 	}
 }
@@ -75,8 +81,8 @@ func TestQueueKeepsItsArguments(t *testing.T) {
 			t.Errorf("CLIENT LIST shows %d of %d commands", shown, n)
 		}
 		c.got = nil
-		if s.Feed(requests("EXEC")); !slices.Equal(c.got, want.Buf) || s.multi.bufferBytes() > 4*queueBlock {
-			t.Fatalf("%d commands leave %d bytes, and have the replies %.200q", n, s.multi.bufferBytes(), c.got)
+		if s.Feed(requests("EXEC")); !slices.Equal(c.got, want.Buf) || s.multi.execPlan != nil || s.multi.queue != nil {
+			t.Fatalf("%d commands leave room for %d in the session, and have the replies %.200q", n, cap(s.multi.queue), c.got)
 		}
 	}
 }
@@ -97,5 +103,21 @@ func TestCensusFollowsTheClients(t *testing.T) {
 	}
 	if got := e.Census(); got != (Census{}) {
 		t.Errorf("without clients: %+v", got)
+	}
+}
+
+func TestCutReplyToCommandIsNotKept(t *testing.T) {
+	reply := func(e *Engine, limit int64) []byte {
+		c := new(replyLog)
+		e.Env.ReplyLimit.Store(limit)
+		e.Open(c).Feed(requests("COMMAND"))
+		return c.got
+	}
+	e := bareEngine(t)
+	if cut := reply(e, 32<<10); len(cut) > 0 {
+		t.Errorf("%d bytes pass the limit", len(cut))
+	}
+	if got, want := reply(e, 0), reply(bareEngine(t), 0); !slices.Equal(got, want) {
+		t.Errorf("the next reply has %d bytes, want %d", len(got), len(want))
 	}
 }

@@ -258,6 +258,7 @@ func (s *Session) Feed(in []byte) (used int) {
 	s.borrowReplies()
 	if used = s.feed(in); !s.blocked.left {
 		s.leaveReplies()
+		s.leaveQueue()
 	}
 	s.givePlans()
 	if s.showHeader(); len(in)-used >= bigArgument && s.e.clientLimit.Load() != 0 {
