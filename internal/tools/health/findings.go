@@ -417,9 +417,6 @@ func (e *examination) resources(n *Node) {
 	if limit := number(n.info["maxclients"]); limit > 0 && n.Clients*10 > limit*9 && !refused(maxClientsCode) {
 		e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit), "To raise the limit", e.cli(n, full(limit).command))
 	}
-	if number(n.info["tls_server_cert_expires_in_seconds"]) < 0 {
-		e.add(degraded, n, n.title()+" has a TLS certificate that has expired", "Renew it. Clients and nodes that check it cannot connect.", "")
-	}
 	if n.unsaved {
 		e.add(degraded, n, n.title()+" cannot save nodes.conf, so it takes no part in elections and failovers can fail", snapshotAdvice, e.cli(n, "CLUSTER SAVECONFIG"))
 	}

@@ -62,8 +62,8 @@ func (p *Picture) endingCertificates() (list []*certificate) {
 	return list
 }
 
-// certificates describes those certificates. Only an expired server certificate is also a finding, since
-// another one need not be in use, as in a bundle of CAs.
+// certificates describes those certificates. They do not change the verdict, because even an expired one
+// may be unused or unchecked. A link that fails because of it is a finding of its own.
 func (p *Picture) certificates() (notices []string) {
 	for _, c := range p.endingCertificates() {
 		end := " has expired."

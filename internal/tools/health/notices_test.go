@@ -15,7 +15,7 @@ func TestPartialFaultsAndNotices(t *testing.T) {
 		{"a past gap", primaryB, "cluster_safe_gaps:1", "", OK, "before the node's last start"},
 		{"13 days left", primaryB, cert + "1123200", "", OK, "certificate of 10.0.0.2:7000 expires in 13 days"},
 		{"15 days left", primaryB, cert + "1296000", "", OK, ""},
-		{"expired", primaryB, cert + "-5", "", Warning, "certificate that has expired"},
+		{"expired", primaryB, cert + "-5", "", OK, "certificate of 10.0.0.2:7000 has expired"},
 		{"an expired CA in a bundle", primaryB, "tls_ca_cert_serial:02 tls_ca_cert_expires_in_seconds:-5", "", OK, "has expired"},
 		{"no certificate", primaryB, "tls_ca_cert_serial:none tls_ca_cert_expires_in_seconds:0", "", OK, ""},
 		{"stalled writes", primaryB, "cluster_safe_stalled:1", "", Alarm, "no write has been confirmed"},
