@@ -555,7 +555,7 @@ func (n *node) replicate() {
 	}
 	p := r.from
 	reach := p.hostUp && !w.net.blocked(n, p) && !w.net.blocked(p, n)
-	if !reach || !p.up || p.paused || p.view.Safe.Behind || p.stream == streamUnsent || n.stream == streamBusy {
+	if !reach || !p.up || p.paused || p.view.Safe.Behind || p.stream == streamUnsent || n.stream >= streamBusy {
 		// The end of a process is noticed at once, silence after a minute.
 		if r.up && (reach && !p.up || w.now-r.lastByte > 60*second) {
 			r.up, r.lastByte = false, w.now

@@ -279,7 +279,8 @@ func (n *node) localSafe(l *model.Local) {
 	}
 	l.Report = number
 	// The other runs stand for cluster-safe-alone.
-	l.NeedsReplica, l.Unconfirmed, l.Applying = n.w.cfg.ShareHealth, model.Millis(n.safe.waited), n.stream == streamBusy
+	l.NeedsReplica, l.Unconfirmed, l.Applying = n.w.cfg.ShareHealth, model.Millis(n.safe.waited), n.stream >= streamBusy
+	l.Stopping = n.stream == streamStopping
 }
 
 // restartSafe begins a process with what is on its disk.

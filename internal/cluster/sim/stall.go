@@ -4,9 +4,10 @@ package sim
 type streamFault uint8
 
 const (
-	streamFlows  streamFault = iota
-	streamUnsent             // its replicas get nothing, as behind a hanging disk or a blocked port
-	streamBusy               // it applies nothing, as during a long command
+	streamFlows    streamFault = iota
+	streamUnsent               // its replicas get nothing, as behind a hanging disk or a blocked port
+	streamBusy                 // it applies nothing, as during a long command
+	streamStopping             // it applies nothing, because it is shutting down
 )
 
 // stall stops the replication from or to some nodes.

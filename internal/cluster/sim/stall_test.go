@@ -22,6 +22,14 @@ func TestLastReplica(t *testing.T) {
 			p.stream = streamUnsent
 			r.later(12*second, func() { r.stream = streamUnsent })
 		}, 40 * second, 0, true},
+		{"one that shuts down leaves", func(_, r *node) { r.stream = streamStopping }, 2 * second, 0, false},
+		{"one that cannot write to its disk leaves", func(_, r *node) { r.stream, r.trouble = streamBusy, model.HealthDiskError }, 2 * second, 0, false},
+		{"one that gets nothing and must not take over leaves", func(p, r *node) {
+			settings := r.m.Settings()
+			settings.ReplicaNoFailover = true
+			r.m.Configure(r.times(), settings)
+			p.stream = streamUnsent
+		}, 7 * second, 0, false},
 		{"a dead one leaves", func(_, r *node) { r.kill() }, second, 0, false},
 		{"a frozen one leaves", func(_, r *node) { r.pause() }, 4 * second, 0, false},
 	} {

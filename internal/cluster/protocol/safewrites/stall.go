@@ -9,7 +9,7 @@ import (
 
 // When no replica confirms writes, the leader cannot tell whose fault that is. Removing them all would
 // gain nothing: it could accept no write, and no node could replace it. So a late member is removed only
-// if another one keeps up, if it has lost its data, or if a majority of the voters does not hear it.
+// if another one keeps up, or if waiting for it is pointless (see gone).
 //
 // Meanwhile clients wait, and the leader asks the members whether they are busy with what they have
 // received. If none is, the stream does not reach them, and the leader's own disk or network may be the
@@ -30,7 +30,7 @@ type condition byte
 
 const (
 	memberUnknown condition = iota // it has been pinged, and may still answer
-	memberGone                     // it does not answer, or has lost the shard's data
+	memberGone                     // it does not answer, has lost the shard's data, or says that it cannot go on
 	memberIdle                     // it answers and has its data
 	memberBusy                     // it also has received writes that it has yet to confirm; only it can tell
 )
@@ -49,8 +49,8 @@ type Stall struct {
 	firstCutOff, lastCutOff model.Millis
 }
 
-// witness names a voter and the member that it was asked about.
-type witness struct{ voter, member model.NodeID }
+// witness names a member and a node that was asked about it: a voter, or the member itself.
+type witness struct{ asked, member model.NodeID }
 
 type sighting struct {
 	condition
@@ -122,11 +122,15 @@ func (sl *Stall) keepsUp(o model.Member) bool {
 	return !n.Health.Any(model.HealthNotInSync) || sl.since != 0 && sl.env.Since(sl.since) > sl.env.Cfg.NodeTimeout
 }
 
-// gone reports whether a member has lost its data, or a majority of the voters does not hear it.
-// Voters of older releases say so only through FAIL.
+// gone reports whether a member will neither confirm writes nor replace self: it has lost its data, says that
+// it cannot go on, gets no writes and must not take over, or is not heard by a majority of the voters.
+// Voters of older releases report silence only through FAIL.
 func (sl *Stall) gone(id model.NodeID) bool {
 	n := sl.nodes.Get(&id)
 	if n == nil || n.IsFail() {
+		return true
+	}
+	if sl.shows(sl.sightings[witness{id, id}], memberGone) || n.Is(model.FlagNoFailover) && sl.OwnFault() {
 		return true
 	}
 	if sl.conditionOf(n, sl.self) != memberGone {
@@ -142,11 +146,16 @@ func (sl *Stall) gone(id model.NodeID) bool {
 // count returns how many other voters have just found a member in a condition.
 func (sl *Stall) count(member *node, c condition) (voters int) {
 	for w, s := range sl.sightings {
-		if w.member == member.ID && s.condition == c && sl.env.Since(s.at) <= newsTime {
+		if w.member == member.ID && w.asked != member.ID && sl.shows(s, c) {
 			voters++
 		}
 	}
 	return voters
+}
+
+// shows reports whether a sighting is recent, and of a member in a condition.
+func (sl *Stall) shows(s sighting, c condition) bool {
+	return s.condition == c && sl.env.Since(s.at) <= newsTime
 }
 
 // conditionOf returns what self knows about a member of a leader's set. n may be nil.
@@ -158,6 +167,8 @@ func (sl *Stall) conditionOf(n, leader *node) condition {
 	case n != sl.self && sl.env.Since(n.DataRecv) > newsTime:
 		return memberUnknown
 	case n.Health == 0 || n.Health.Any(withoutData) || n.Shard != leader.Shard: // early releases tell no health
+		return memberGone
+	case n == sl.self && (sl.env.Local.Stopping || sl.env.Local.Applying && n.Health.Any(model.HealthDiskError)):
 		return memberGone
 	case n == sl.self && sl.env.Local.Applying:
 		return memberBusy
@@ -187,7 +198,7 @@ func (sl *Stall) hearAnswer(sender *node, member model.NodeID, c condition) {
 	if c == memberBusy {
 		sl.busyAt = sl.env.Now.Mono
 	}
-	if sender.ID == member || !sl.voters.IsVoter(sender) {
+	if sender.ID != member && !sl.voters.IsVoter(sender) {
 		return
 	}
 	if sl.sightings == nil {
