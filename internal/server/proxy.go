@@ -31,6 +31,7 @@ func (s *Server) hasProxyPort() bool { return s.Config.ProxyPort.Get()+s.Config.
 func (s *Server) newProxy() *proxy.Proxy {
 	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, ACL: s.acl, Peers: s.peers, Courier: s.courier, RunID: s.RunID,
 		View:      s.bus.View,
+		SinceTick: s.bus.SinceTick,
 		Moving:    func() bool { return s.mover.Busy() != "" },
 		LogOffset: s.changes.LastWrite,
 		DialSelf:  func() (net.Conn, error) { return s.net.Dial(true) },

@@ -29,6 +29,9 @@ func (r *run) startProxyClients() {
 	}
 	if r.NoExcuses {
 		r.startImpatientClients(r.Config[i].Value)
+		for _, n := range r.nodes {
+			r.watchPreferred(n, r.Config[i].Value)
+		}
 	}
 	for _, g := range r.groups {
 		var conn *connection
@@ -59,6 +62,29 @@ func (c *client) connectToProxy(n *node, port string) *connection {
 		return nil
 	}
 	return conn
+}
+
+// watchPreferred fails the run if a replaced primary keeps telling a load balancer to prefer it.
+func (r *run) watchPreferred(n *node, port string) {
+	g, rightAt := r.groups[0], r.now()
+	r.loop(g, func(c *client) {
+		if g.owner == n || r.longCommands > 0 || !c.prefers(n, port) {
+			rightAt = r.now()
+		} else if r.now()-rightAt > 2*n.timeout() {
+			r.fail(checkServes, "%s has been replaced, but has said proxy_preferred:yes since %s", n, seconds(rightAt))
+		}
+	})
+}
+
+// prefers reports whether a load balancer would send new clients to n.
+func (c *client) prefers(n *node, port string) bool {
+	conn := c.connectToProxy(n, port)
+	if conn == nil {
+		return false
+	}
+	defer conn.Close()
+	replies, err := conn.exchange(clientTimeout, []string{"RESET"}, []string{"INFO", "proxy-health"}) // as the default user
+	return err == nil && strings.Contains(replies[1].Text(), "proxy_preferred:yes")
 }
 
 // pushThrough appends to the group's list in one pipeline, and reports whether the connection is still good.

@@ -4,5 +4,5 @@ import "testing"
 
 // TestFaultProxyOnOneMachine lets partial faults hit a forwarding node or its owner.
 func TestFaultProxyOnOneMachine(t *testing.T) {
-	runSeedsWith(t, func(s Schedule) Schedule { return WithProxy(Generate(s.Seed, []string{OneMachine})) }, "1..3")
+	runSeedsWith(t, func(s Schedule) Schedule { return WithProxy(Generate(s.Seed, []string{OneMachine})) }, "1..4")
 }

@@ -122,6 +122,7 @@ func (b *Bus) drive() {
 			return
 		case <-tick.C:
 			b.stalled.RLock()
+			b.lease.tickedAt.Store(b.opt.Engine.Lease.In(0))
 			good = b.leaseEnd()
 			b.checkLinks()
 			b.saveAgain()

@@ -3,6 +3,8 @@ package bus
 import (
 	"math"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -17,6 +19,18 @@ type leaseState struct {
 	safe    bool
 
 	granted bool // the voters have given a lease in this term; for the driver only
+
+	tickedAt atomic.Int64 // when the driver last began a tick, on the engine's clock; 0: never
+}
+
+// SinceTick returns how long ago the driver began its last tick, or 0 before the first. While the driver
+// waits for the disk, the node hears nothing from the others and its view does not change.
+func (b *Bus) SinceTick() time.Duration {
+	at := b.lease.tickedAt.Load()
+	if at == 0 {
+		return 0
+	}
+	return time.Duration(b.opt.Engine.Lease.In(0) - at)
 }
 
 // leaseEnd returns the time, on the engine's clock, after which the engine must not serve

@@ -33,6 +33,9 @@ func (c *Client) health() reply {
 		}
 	}
 	state := judge(v, c.p.o.Config.NodeTimeout(), func(n *model.NodeView) time.Duration { return c.p.contact(n.ID).unreached() })
+	if len(v.Nodes) > 1 && c.p.o.SinceTick() > max(c.p.o.Config.NodeTimeout(), lease.Lapse) {
+		state = clusterDown // the others count this node as failed, and its view cannot show that
+	}
 	ready := state == serving || state == failingOver
 	word := map[bool]string{true: "yes", false: "no"}
 	return c.textReply(fmt.Appendf(nil, "# Proxy-health\r\nproxy_ready:%s\r\nproxy_preferred:%s\r\nproxy_state:%s\r\n",

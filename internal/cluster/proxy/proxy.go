@@ -60,6 +60,8 @@ type Options struct {
 	Moving    func() bool        // whether this node takes part in an atomic slot migration
 	LogOffset func() int64       // the end of the last write in the change log
 
+	SinceTick func() time.Duration // how long ago the cluster bus last ran
+
 	Tune     func(net.Conn) net.Conn  // prepares a connection from Peers for long and heavy use
 	DialSelf func() (net.Conn, error) // its other end reports Inside
 }
