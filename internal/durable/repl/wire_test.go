@@ -337,11 +337,11 @@ func TestModuleDataInSnapshot(t *testing.T) {
 // is not taken for dead, however long that lasts.
 func TestLongLoadKeepsLink(t *testing.T) {
 	t.Parallel()
-	a := newNode(t, func(s *Settings) { s.Timeout = time.Second })
+	a := newNode(t, func(s *Settings) { s.Timeout = 3 * time.Second })
 	a.repl.data.LoadDelay = func() time.Duration { return 100 * time.Millisecond }
 	f := newFakePrimary(t)
 	keys := map[string]string{}
-	for i := range 16 {
+	for i := range 40 {
 		keys[fmt.Sprint(i)] = "v"
 	}
 	a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
