@@ -155,7 +155,7 @@ func (b *queueBuffers) copy(argv [][]byte) (kept [][]byte, size int) {
 // carve takes n elements from a block, which it replaces when that is full.
 func carve[T any](block *[]T, n, largest int) []T {
 	if n > cap(*block)-len(*block) {
-		if n > largest/16 {
+		if n > largest || n > largest/16 && cap(*block) == largest { // a long queue must waste little
 			return make([]T, n)
 		}
 		*block = make([]T, 0, min(2*cap(*block)+n, largest))

@@ -114,12 +114,17 @@ func pfcount(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
-	if !checkHLL(c, o) {
+	if !c.Typed(o, store.String) {
 		return
 	}
-	h := hll.Sketch(o.Bytes())
-	n, ok := h.Cached()
+	h, n, ok := hll.Sketch(o.Bytes()), uint64(0), false
+	if h.Valid() {
+		n, ok = h.Cached() // which needs no check of the registers
+	}
 	if !ok {
+		if !checkHLL(c, o) {
+			return
+		}
 		n = h.Count()
 		// The estimate is stored in the value, also by a replica. A primary replicates that change.
 		c.DB.Write(o)
