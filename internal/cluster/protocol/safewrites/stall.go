@@ -21,6 +21,8 @@ const (
 	// catchUpTime is how long the other members get after the first one has caught up. A long command
 	// takes each of them about the same time.
 	catchUpTime model.Millis = 1000
+	// reconnectTime is the least that counts as a long stall, because a replica tries to connect only once a second.
+	reconnectTime model.Millis = 1500
 	// newsTime is how long a node's last message shows its present health.
 	newsTime model.Millis = 500
 )
@@ -66,7 +68,7 @@ func (sl *Stall) applies() bool {
 func (sl *Stall) tick() {
 	sl.noteCutOff()
 	local, set := &sl.env.Local, sl.leader.lead.set
-	long := sl.applies() && local.Unconfirmed >= sl.env.Cfg.NodeTimeout
+	long := sl.applies() && local.Unconfirmed >= max(sl.env.Cfg.NodeTimeout, reconnectTime)
 	if long && !sl.long {
 		sl.out.Log(model.LevelWarn, "Clients wait because no write has been confirmed for a node timeout. Look for a long command, a stalled disk or a broken replication link in this shard", nil)
 	}
