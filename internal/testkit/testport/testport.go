@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -80,6 +81,10 @@ func silent(port int) bool {
 	l, err := net.Listen("tcp", addr(port))
 	if err != nil {
 		return false
+	}
+	// A process that another test is starting has a copy of the socket until its exec, which would keep listening.
+	if raw, err := l.(*net.TCPListener).SyscallConn(); err == nil {
+		raw.Control(func(fd uintptr) { syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
 	}
 	l.Close()
 	return true
