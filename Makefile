@@ -25,13 +25,17 @@ COMPILE = GOGC=400 GOMEMLIMIT=1GiB $(GO)
 help: ## print the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
+# `make up` runs the binary of the tests, so that it and `make test` compile everything once between them.
+# Until `make build` makes the optimized binary, bin/skein is a link to that one.
 .PHONY: up
-up: build ## start a cluster of 3 primaries and 3 replicas on ports 7000-7005; Ctrl-C stops it
-	@$(BIN)/skein up $(ARGS)
+up: test-bin ## start a cluster of 3 primaries and 3 replicas on ports 7000-7005; Ctrl-C stops it
+	@test -e $(BIN)/skein || { ln -sf test/skein $(BIN)/skein && ln -sf skein $(BIN)/skein-server; }
+	@$(BIN)/test/skein up $(ARGS)
 
 .PHONY: build
-build: ## compile bin/skein, with a link by the name skein-server
+build: ## compile the optimized bin/skein, with a link by the name skein-server
 	@mkdir -p $(BIN)
+	@test ! -L $(BIN)/skein || rm $(BIN)/skein
 	@test -e $(BIN)/skein || echo "Compiling Skein. The first time, this takes two minutes or more on two cores."
 	CGO_ENABLED=0 $(COMPILE) build -trimpath -o $(BIN)/skein ./cmd/skein
 	@ln -sf skein $(BIN)/skein-server
@@ -97,6 +101,7 @@ tools: # redis-server, redis-cli and redis-benchmark, which the tests drive and 
 
 .PHONY: test-bin race-bin
 test-bin:
+	@test -e $(BIN)/test/skein || echo "Compiling Skein. With an empty build cache, this takes a minute or more on two cores."
 	$(COMPILE) build -o $(BIN)/test/skein ./cmd/skein
 	@ln -sf skein $(BIN)/test/skein-server
 race-bin:
