@@ -21,6 +21,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unsafe"
 )
 
 // Bool is the current value of a yes/no directive.
@@ -41,12 +42,14 @@ func (i *Int) set(v int64) { i.v.Store(v) }
 
 // Value is the current value of a directive that is not a number. T is replaced as a
 // whole, so a caller may keep what Get returned but must not write to it.
-type Value[T any] struct{ p atomic.Pointer[T] }
+type Value[T any] struct {
+	p unsafe.Pointer // a *T; every importer would compile the methods of an atomic.Pointer for each T
+}
 
 // Get returns the present value.
-func (v *Value[T]) Get() T { return *v.p.Load() }
+func (v *Value[T]) Get() T { return *(*T)(atomic.LoadPointer(&v.p)) }
 
-func (v *Value[T]) set(x T) { v.p.Store(&x) }
+func (v *Value[T]) set(x T) { atomic.StorePointer(&v.p, unsafe.Pointer(&x)) }
 
 // Text is the current value of a directive that takes one word.
 type Text = Value[string]

@@ -37,7 +37,7 @@ type ACL struct {
 	DefaultIsShared func() bool
 
 	mu       sync.Mutex // held while accounts are changed
-	accounts sync.Map   // of *Account, by name
+	accounts syncMap    // of *Account, by name
 	bound    int        // number of accounts that may not do everything; under mu
 	first    *Account   // of the default user
 	// limited is called with whether any user may not do everything; see OnLimited.
@@ -45,6 +45,14 @@ type ACL struct {
 
 	startup startup
 	ignored atomic.Pointer[string] // a value of requirepass that is not for the default user; see KeepDefault
+}
+
+// syncMap hides a sync.Map, whose generic implementation every importer would otherwise compile again.
+type syncMap interface {
+	Load(key any) (value any, ok bool)
+	Store(key, value any)
+	Delete(key any)
+	Range(yield func(key, value any) bool)
 }
 
 // Account is a user's name. It stays the same while the user exists.
@@ -62,7 +70,7 @@ var _ engine.Account = (*Account)(nil)
 // New returns the ACL of a server whose only user is the default one, with the password in
 // requirepass, which is followed when it changes. Load adds the other users.
 func New(cfg *config.Config) *ACL {
-	a := &ACL{cfg: cfg, Clock: new(clock.Clock), first: &Account{name: defaultUser}, limited: func(bool) {}}
+	a := &ACL{cfg: cfg, accounts: new(sync.Map), Clock: new(clock.Clock), first: &Account{name: defaultUser}, limited: func(bool) {}}
 	a.table = command.NewTable()
 	a.replace(nil, map[string]*User{defaultUser: a.byRequirePass()})
 	a.DefaultIsShared = func() bool { return false }

@@ -27,7 +27,29 @@ import (
 const templateVersion = 15
 
 // templates maps the ids in a file to fieldNames. The workers of a load read it while the reader may add to it.
-type templates = sync.Map
+// A sync.Map would be compiled again in every package that imports this one.
+type templates struct {
+	mu   sync.RWMutex
+	byID map[uint64]fieldNames
+}
+
+// add defines a template, unless its id has one already, and returns the template of the id.
+func (t *templates) add(id uint64, names fieldNames) fieldNames {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if old, defined := t.byID[id]; defined {
+		return old
+	}
+	t.byID[id] = names
+	return names
+}
+
+func (t *templates) get(id uint64) (fieldNames, bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	names, ok := t.byID[id]
+	return names, ok
+}
 
 // fieldNames is the names of a template, each after its length as a varint.
 type fieldNames struct {
@@ -50,7 +72,7 @@ func (f *fieldNames) take() []byte {
 // allowTemplates is called with the version of the input. In others, the same numbers are unused or have other meanings.
 func (s *source) allowTemplates(version int) {
 	if version >= templateVersion && version < valkeyFrom {
-		s.templates = new(templates)
+		s.templates = &templates{byID: map[uint64]fieldNames{}}
 	}
 }
 
@@ -61,7 +83,8 @@ func (s *source) defineTemplate() {
 	if s.err != nil {
 		return
 	}
-	if old, defined := s.templates.LoadOrStore(id, names); defined && !bytes.Equal(old.(fieldNames).packed, names.packed) {
+	first := s.templates.add(id, names)
+	if !bytes.Equal(first.packed, names.packed) {
 		s.corrupt("two templates have the id %d", id)
 	}
 }
@@ -74,8 +97,8 @@ func (s *source) fieldNames() (names fieldNames) {
 }
 
 func (s *source) template(id uint64) fieldNames {
-	if names, ok := s.templates.Load(id); ok {
-		return names.(fieldNames)
+	if names, ok := s.templates.get(id); ok {
+		return names
 	}
 	s.corrupt("hash template %d is not defined", id)
 	return fieldNames{}

@@ -48,28 +48,28 @@ func (e *tagEntry) setKeys(t flatTable[keyEntry]) {
 }
 
 func (x *tagIndex) find(a ds.Arena, tag uint64) *tagEntry {
-	return x.tags.find(a, tag, func(*tagEntry) bool { return true })
+	return flatFind(&x.tags, a, tag, func(*tagEntry) bool { return true })
 }
 
 func findKey(a ds.Arena, t *flatTable[keyEntry], id keyID) *keyEntry {
-	return t.find(a, id.hash, func(k *keyEntry) bool { return uint16(k[1]) == id.slot })
+	return flatFind(t, a, id.hash, func(k *keyEntry) bool { return uint16(k[1]) == id.slot })
 }
 
 func (x *tagIndex) add(a ds.Arena, tag uint64, id keyID) {
 	e := x.find(a, tag)
 	if e == nil {
-		x.tags.insert(a, tagEntry{tag, id.hash, oneKey | uint64(id.slot)})
+		flatInsert(&x.tags, a, tagEntry{tag, id.hash, oneKey | uint64(id.slot)})
 		return
 	}
 	t, many := e.keys()
 	if !many {
 		t = flatTable[keyEntry]{}
-		t.insert(a, keyEntry{e[1], e[2]})
+		flatInsert(&t, a, keyEntry{e[1], e[2]})
 	}
 	if k := findKey(a, &t, id); k != nil {
 		k[1] += oneKey
 	} else {
-		t.insert(a, keyEntry{id.hash, oneKey | uint64(id.slot)})
+		flatInsert(&t, a, keyEntry{id.hash, oneKey | uint64(id.slot)})
 	}
 	e.setKeys(t)
 }
@@ -83,17 +83,17 @@ func (x *tagIndex) remove(a ds.Arena, tag uint64, id keyID) {
 	t, many := e.keys()
 	if !many {
 		if e[1] == id.hash && uint16(e[2]) == id.slot {
-			x.tags.remove(a, e)
+			flatRemove(&x.tags, a, e)
 		}
 		return
 	}
 	if k := findKey(a, &t, id); k != nil && k[1] >= 2*oneKey {
 		k[1] -= oneKey
 	} else if k != nil {
-		t.remove(a, k)
+		flatRemove(&t, a, k)
 	}
 	if e.setKeys(t); t.used == 0 {
-		x.tags.remove(a, e)
+		flatRemove(&x.tags, a, e)
 	}
 }
 
@@ -118,7 +118,7 @@ func (x *tagIndex) each(a ds.Arena, tag uint64, visit func(keyID)) {
 		visit(keyID{e[1], uint16(e[2])})
 		return
 	}
-	for _, k := range t.entries(a) {
+	for _, k := range flatEntries(&t, a) {
 		if k[1] != 0 {
 			visit(keyID{k[0], uint16(k[1])})
 		}
@@ -128,12 +128,12 @@ func (x *tagIndex) each(a ds.Arena, tag uint64, visit func(keyID)) {
 func (x *tagIndex) clear(a ds.Arena) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for _, e := range x.tags.entries(a) {
+	for _, e := range flatEntries(&x.tags, a) {
 		if t, many := e.keys(); many {
-			t.free(a)
+			flatFree(&t, a)
 		}
 	}
-	x.tags.free(a)
+	flatFree(&x.tags, a)
 }
 
 // relocate offers the tables to the defragmenter, from the tag at pos on, until m's budget is spent.
@@ -143,7 +143,7 @@ func (x *tagIndex) relocate(a ds.Arena, pos int, m *ds.Mover) (next int, done bo
 	if pos == 0 && x.tags.ref != 0 {
 		x.tags.ref = m.Move(a, x.tags.ref, mem.Index)
 	}
-	all := x.tags.entries(a)
+	all := flatEntries(&x.tags, a)
 	for ; pos < len(all); pos++ {
 		if t, many := all[pos].keys(); many {
 			t.ref = m.Move(a, t.ref, mem.Index)
@@ -158,36 +158,40 @@ func (x *tagIndex) relocate(a ds.Arena, pos int, m *ds.Mover) (next int, done bo
 
 // flatTable is a hash table in the heap, with linear probing. The first word of an entry is a hash, and the
 // last is 0 only in a free place. The zero value is empty.
-type flatTable[E keyEntry | tagEntry] struct {
+//
+// It has functions instead of methods, which would be compiled again in every package that imports this one.
+type flatTable[E flatEntry] struct {
 	ref        mem.Ref
 	size, used uint32
 }
 
-func (t *flatTable[E]) entries(a ds.Arena) []E {
+type flatEntry interface{ keyEntry | tagEntry }
+
+func flatEntries[E flatEntry](t *flatTable[E], a ds.Arena) []E {
 	if t.ref == 0 {
 		return nil
 	}
 	return unsafe.Slice((*E)(unsafe.Pointer(&a.Region()[t.ref])), t.size)
 }
 
-func isFree[E keyEntry | tagEntry](e *E) bool { return (*e)[len(*e)-1] == 0 }
+func isFree[E flatEntry](e *E) bool { return (*e)[len(*e)-1] == 0 }
 
-func (t *flatTable[E]) home(hash uint64) uint32 {
+func flatHome[E flatEntry](t *flatTable[E], hash uint64) uint32 {
 	i, _ := bits.Mul64(hash, uint64(t.size))
 	return uint32(i)
 }
 
-func (t *flatTable[E]) after(i uint32) uint32 {
+func flatAfter[E flatEntry](t *flatTable[E], i uint32) uint32 {
 	if i++; i == t.size {
 		return 0
 	}
 	return i
 }
 
-// find returns the entry with a hash that match accepts, or nil. It is valid until the table changes.
-func (t *flatTable[E]) find(a ds.Arena, hash uint64, match func(*E) bool) *E {
-	all := t.entries(a)
-	for i := t.home(hash); len(all) > 0 && !isFree(&all[i]); i = t.after(i) {
+// flatFind returns the entry with a hash that match accepts, or nil. It is valid until the table changes.
+func flatFind[E flatEntry](t *flatTable[E], a ds.Arena, hash uint64, match func(*E) bool) *E {
+	all := flatEntries(t, a)
+	for i := flatHome(t, hash); len(all) > 0 && !isFree(&all[i]); i = flatAfter(t, i) {
 		if all[i][0] == hash && match(&all[i]) {
 			return &all[i]
 		}
@@ -195,53 +199,53 @@ func (t *flatTable[E]) find(a ds.Arena, hash uint64, match func(*E) bool) *E {
 	return nil
 }
 
-func (t *flatTable[E]) insert(a ds.Arena, e E) {
+func flatInsert[E flatEntry](t *flatTable[E], a ds.Arena, e E) {
 	if 5*uint64(t.used+1) > 4*uint64(t.size) {
-		t.resize(a, t.size+t.size/4+4) // in small steps, because several big tables may grow in one command
+		flatResize(t, a, t.size+t.size/4+4) // in small steps, because several big tables may grow in one command
 	}
-	t.place(t.entries(a), e)
+	flatPlace(t, flatEntries(t, a), e)
 }
 
-func (t *flatTable[E]) place(all []E, e E) {
-	i := t.home(e[0])
+func flatPlace[E flatEntry](t *flatTable[E], all []E, e E) {
+	i := flatHome(t, e[0])
 	for !isFree(&all[i]) {
-		i = t.after(i)
+		i = flatAfter(t, i)
 	}
 	all[i] = e
 	t.used++
 }
 
-// remove deletes an entry that find has returned, and moves later ones up, so that no search ends early.
-func (t *flatTable[E]) remove(a ds.Arena, e *E) {
-	all := t.entries(a)
+// flatRemove deletes an entry that flatFind has returned, and moves later ones up, so that no search ends early.
+func flatRemove[E flatEntry](t *flatTable[E], a ds.Arena, e *E) {
+	all := flatEntries(t, a)
 	gap := uint32((uintptr(unsafe.Pointer(e)) - uintptr(unsafe.Pointer(&all[0]))) / unsafe.Sizeof(*e))
-	for i := t.after(gap); !isFree(&all[i]); i = t.after(i) {
-		if (i+t.size-t.home(all[i][0]))%t.size >= (i+t.size-gap)%t.size {
+	for i := flatAfter(t, gap); !isFree(&all[i]); i = flatAfter(t, i) {
+		if (i+t.size-flatHome(t, all[i][0]))%t.size >= (i+t.size-gap)%t.size {
 			all[gap], gap = all[i], i
 		}
 	}
 	clear(all[gap : gap+1])
 	if t.used--; t.used == 0 {
-		t.free(a)
+		flatFree(t, a)
 	} else if t.used < t.size/3 && t.size > 8 && !a.Exhausted() {
-		t.resize(a, t.used+t.used/2+2)
+		flatResize(t, a, t.used+t.used/2+2)
 	}
 }
 
-func (t *flatTable[E]) resize(a ds.Arena, size uint32) {
+func flatResize[E flatEntry](t *flatTable[E], a ds.Arena, size uint32) {
 	var e E
 	old := *t
 	*t = flatTable[E]{ref: a.AllocZero(a.Shard, int(size)*int(unsafe.Sizeof(e)), mem.Index), size: size}
-	all := t.entries(a)
-	for _, e := range old.entries(a) {
+	all := flatEntries(t, a)
+	for _, e := range flatEntries(&old, a) {
 		if !isFree(&e) {
-			t.place(all, e)
+			flatPlace(t, all, e)
 		}
 	}
-	old.free(a)
+	flatFree(&old, a)
 }
 
-func (t *flatTable[E]) free(a ds.Arena) {
+func flatFree[E flatEntry](t *flatTable[E], a ds.Arena) {
 	if t.ref != 0 {
 		a.Free(a.Shard, t.ref, mem.Index)
 	}

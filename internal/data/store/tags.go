@@ -82,7 +82,7 @@ func (db *DB) Tagged(groups [][]uint64, idle *StripeSet) TaggedKeys {
 		keys.ids = append(keys.ids, id)
 	}
 	if keys.repeated = len(groups) == 0; keys.repeated {
-		for _, e := range x.tags.entries(a) {
+		for _, e := range flatEntries(&x.tags, a) {
 			if e[2] != 0 {
 				x.each(a, e[0], add)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/search/lexicon"
+	"github.com/skeindb/skein/internal/search/offheap"
 	"github.com/skeindb/skein/internal/types/module"
 )
 
@@ -181,7 +182,7 @@ func (x *Index) add(c *change, r record) uint32 {
 	x.postings += len(c.terms)
 	for i := range x.fields {
 		f := &x.fields[i]
-		f.eachNumber(r, i, id, func(n number) { f.numbers.Insert(a, n, n.follows) })
+		f.eachNumber(r, i, id, func(n number) { offheap.Insert(a, &f.numbers, n, n.follows) })
 		if f.vectors != nil {
 			for _, node := range r.nodes(i) {
 				f.vectors.SetOwner(node, id)
@@ -244,7 +245,7 @@ func (x *Index) erase(id uint32) {
 	}
 	for i := range x.fields {
 		f := &x.fields[i]
-		f.eachNumber(x.record(d), i, id, func(n number) { f.numbers.Remove(a, n.follows) })
+		f.eachNumber(x.record(d), i, id, func(n number) { offheap.Remove(a, &f.numbers, n.follows) })
 		if f.vectors == nil {
 			continue
 		}

@@ -205,14 +205,14 @@ func (x *Index) free() {
 	}
 	for i := range x.fields {
 		f := &x.fields[i]
-		if f.numbers.Free(a); f.vectors != nil {
+		if offheap.Free(a, &f.numbers); f.vectors != nil {
 			f.vectors.Free()
 		}
 	}
 	x.docs.Free(a)
 	x.byKey.Free(a)
 	x.terms.Free()
-	x.slots.Free(a)
+	offheap.Free(a, &x.slots)
 	x.removed, x.live, x.words, x.postings, x.length = nil, 0, 0, 0, 0
 }
 

@@ -3,6 +3,7 @@ package index
 import (
 	"math"
 
+	"github.com/skeindb/skein/internal/search/offheap"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
 )
@@ -48,7 +49,7 @@ type numberMatcher struct {
 func (r *reader) compileNumbers(n *query.Node) matcher {
 	m := &numberMatcher{r: r, node: n}
 	m.eachInterval(func(low, high float64) {
-		m.size += r.fields[n.Field].numbers.Estimate(&r.arena, number{low, 0}.follows, number{high, noDoc}.follows)
+		m.size += offheap.Estimate(&r.arena, &r.fields[n.Field].numbers, number{low, 0}.follows, number{high, noDoc}.follows)
 		r.spend(16)
 	})
 	return m
@@ -90,7 +91,7 @@ func (m *numberMatcher) next(from uint32) uint32 {
 func (m *numberMatcher) collect(low, high float64) {
 	for from := (number{low, 0}); ; from.doc++ {
 		m.r.spend(64)
-		run := m.r.fields[m.node.Field].numbers.From(&m.r.arena, from.follows)
+		run := offheap.From(&m.r.arena, &m.r.fields[m.node.Field].numbers, from.follows)
 		if len(run) == 0 {
 			return
 		}

@@ -1,6 +1,10 @@
 package index
 
-import "math"
+import (
+	"math"
+
+	"github.com/skeindb/skein/internal/search/offheap"
+)
 
 // A slotTotal sums up the live documents of a slot, so that a scope's documents can be counted without a scan.
 type slotTotal struct {
@@ -18,10 +22,10 @@ func (x *Index) count(d *document, sign int) {
 	if x.live, x.length = x.live+sign, x.length+length; d.expireAtMs != math.MaxInt64 {
 		x.expiring += sign
 	}
-	if rest := x.slots.From(&x.arena, slotsBefore(slot)); len(rest) == 0 || rest[0].slot != slot {
-		x.slots.Insert(&x.arena, slotTotal{slot, 1, length}, slotsBefore(slot))
+	if rest := offheap.From(&x.arena, &x.slots, slotsBefore(slot)); len(rest) == 0 || rest[0].slot != slot {
+		offheap.Insert(&x.arena, &x.slots, slotTotal{slot, 1, length}, slotsBefore(slot))
 	} else if t := &rest[0]; int(t.docs)+sign == 0 {
-		x.slots.Remove(&x.arena, slotsBefore(slot))
+		offheap.Remove(&x.arena, &x.slots, slotsBefore(slot))
 	} else {
 		t.docs, t.length = t.docs+int32(sign), t.length+length
 	}
@@ -32,7 +36,7 @@ func (x *Index) count(d *document, sign int) {
 func (r *reader) totals() Stats {
 	s := Stats{Docs: int64(r.live), Length: r.length}
 	for from := int32(0); r.Slot != nil; {
-		run := r.slots.From(&r.arena, slotsBefore(from))
+		run := offheap.From(&r.arena, &r.slots, slotsBefore(from))
 		if len(run) == 0 {
 			break
 		}

@@ -81,7 +81,7 @@ func (l *Lexicon) Add(name []byte, hash uint64, inOrder bool) uint32 {
 	if l.byName.Add(l.Arena, hash, id); inOrder {
 		e := Entry{ID: id}
 		copy(e.Head[:], name)
-		l.order.Insert(l.Arena, e, l.before(name))
+		offheap.Insert(l.Arena, &l.order, e, l.before(name))
 		l.terms.At(id).flags = ordered
 	}
 	return id
@@ -91,7 +91,7 @@ func (l *Lexicon) Add(name []byte, hash uint64, inOrder bool) uint32 {
 func (l *Lexicon) Remove(id uint32) {
 	t, name := l.terms.At(id), l.Name(id)
 	if l.byName.Remove(l.Arena, ds.Hash(name), id); t.flags&ordered != 0 {
-		l.order.Remove(l.Arena, l.before(name))
+		offheap.Remove(l.Arena, &l.order, l.before(name))
 	}
 	l.Arena.Free(t.ref())
 	l.terms.Remove(l.Arena, id)
@@ -124,20 +124,20 @@ func (l *Lexicon) before(name []byte) func(Entry) bool {
 }
 
 // From returns a view of some of the terms from a name on, in order. It is empty only if there are none.
-func (l *Lexicon) From(name []byte) []Entry { return l.order.From(l.Arena, l.before(name)) }
+func (l *Lexicon) From(name []byte) []Entry { return offheap.From(l.Arena, &l.order, l.before(name)) }
 
 // Free empties the lexicon.
 func (l *Lexicon) Free() {
 	for id := l.terms.Last(); id > 0; id-- {
 		t := l.terms.At(id)
 		if t.flags&chunked != 0 {
-			for chunks := l.chunks(t); chunks.Len() > 0; chunks.Remove(l.Arena, chunksBefore(0)) {
-				l.Arena.Free(chunks.From(l.Arena, chunksBefore(0))[0].ref)
+			for chunks := l.chunks(t); chunks.Len() > 0; offheap.Remove(l.Arena, chunks, chunksBefore(0)) {
+				l.Arena.Free(offheap.From(l.Arena, chunks, chunksBefore(0))[0].ref)
 			}
 		}
 		l.Arena.Free(t.ref())
 	}
 	l.terms.Free(l.Arena)
 	l.byName.Free(l.Arena)
-	l.order.Free(l.Arena)
+	offheap.Free(l.Arena, &l.order)
 }

@@ -165,7 +165,7 @@ func (l *Lexicon) Seek(id, doc uint32) Cursor {
 	c := Cursor{last: End}
 	if t := l.terms.At(id); t.flags&chunked == 0 {
 		_, c.run, _ = l.parts(t)
-	} else if rest := l.chunks(t).From(l.Arena, chunksBefore(doc)); len(rest) > 0 {
+	} else if rest := offheap.From(l.Arena, l.chunks(t), chunksBefore(doc)); len(rest) > 0 {
 		c.run, c.last = l.run(&rest[0]), rest[0].last
 		after := rest[min(1, len(rest)-1)] // which most callers go on to
 		at := uintptr(unsafe.Pointer(&l.run(&after)[0]))
@@ -215,7 +215,7 @@ func (l *Lexicon) setRun(c *chunk, offset int, tail []byte) {
 }
 
 func (l *Lexicon) addChunk(chunks *offheap.Sorted[chunk], run []byte, last uint32) {
-	chunks.Insert(l.Arena, chunk{l.Arena.Store(run), last, uint32(len(run))}, chunksBefore(last))
+	offheap.Insert(l.Arena, chunks, chunk{l.Arena.Store(run), last, uint32(len(run))}, chunksBefore(last))
 }
 
 // Insert adds a posting for a document that the term does not have.
@@ -240,7 +240,7 @@ func (l *Lexicon) Insert(id uint32, p Posting) {
 func (l *Lexicon) insertInChunk(chunks *offheap.Sorted[chunk], p Posting, buf *runBuffer) {
 	var overflow []byte // for a chunk of its own
 	overflowLast := p.Doc
-	chunks.Update(l.Arena, chunksBefore(p.Doc), func(c *chunk) {
+	offheap.Update(l.Arena, chunks, chunksBefore(p.Doc), func(c *chunk) {
 		if p.Doc > c.last {
 			if tail := appendPosting(buf[:0], c.last, p); int(c.size)+len(tail) <= maxRunBytes {
 				l.setRun(c, int(c.size), tail)
@@ -277,7 +277,7 @@ func (l *Lexicon) Delete(id, doc uint32) {
 		return
 	}
 	chunks, emptied := l.chunks(t), false
-	chunks.Update(l.Arena, chunksBefore(doc), func(c *chunk) {
+	offheap.Update(l.Arena, chunks, chunksBefore(doc), func(c *chunk) {
 		run, previous := buf.without(l.run(c), doc)
 		if emptied = len(run) == 0; emptied {
 			l.Arena.Free(c.ref)
@@ -286,7 +286,7 @@ func (l *Lexicon) Delete(id, doc uint32) {
 		}
 	})
 	if emptied {
-		chunks.Remove(l.Arena, chunksBefore(doc))
+		offheap.Remove(l.Arena, chunks, chunksBefore(doc))
 	}
 	if t.docs == 0 {
 		t.flags &^= chunked

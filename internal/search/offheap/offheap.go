@@ -73,36 +73,36 @@ type array[T any] struct {
 	n, room uint32
 }
 
-func (s *array[T]) all(a *Arena) []T { return view[T](a, s.ref, int(s.n)) }
+func elements[T any](a *Arena, s *array[T]) []T { return view[T](a, s.ref, int(s.n)) }
 
-func (s *array[T]) resize(a *Arena, room uint32) {
+func resize[T any](a *Arena, s *array[T], room uint32) {
 	old := *s
 	s.ref, s.room = 0, room
 	if room > 0 {
 		s.ref = a.Alloc(int(room) * sizeOf[T]())
-		copy(s.all(a), old.all(a))
+		copy(elements(a, s), elements(a, &old))
 	}
 	a.Free(old.ref)
 }
 
-func (s *array[T]) insert(a *Arena, i int, v T) {
+func insertAt[T any](a *Arena, s *array[T], i int, v T) {
 	if s.n == s.room {
 		room := s.n + s.n/4 + 1
 		if s.n < blockLen {
 			room = min(room, blockLen)
 		}
-		s.resize(a, room)
+		resize(a, s, room)
 	}
 	s.n++
-	all := s.all(a)
+	all := elements(a, s)
 	copy(all[i+1:], all[i:])
 	all[i] = v
 }
 
-func (s *array[T]) remove(a *Arena, i int) {
-	all := s.all(a)
+func removeAt[T any](a *Arena, s *array[T], i int) {
+	all := elements(a, s)
 	copy(all[i:], all[i+1:])
 	if s.n--; s.n <= s.room/4 {
-		s.resize(a, 2*s.n)
+		resize(a, s, 2*s.n)
 	}
 }

@@ -35,8 +35,8 @@ func (s *Slab[T]) Len() int { return int(s.last - s.unused.n) }
 // Add stores v and returns its number.
 func (s *Slab[T]) Add(a *Arena, v T) (id uint32) {
 	if n := int(s.unused.n); n > 0 {
-		id = s.unused.all(a)[n-1]
-		s.unused.remove(a, n-1)
+		id = elements(a, &s.unused)[n-1]
+		removeAt(a, &s.unused, n-1)
 	} else {
 		s.last++
 		id = s.last
@@ -54,7 +54,7 @@ func (s *Slab[T]) Add(a *Arena, v T) (id uint32) {
 // Remove removes an entry.
 func (s *Slab[T]) Remove(a *Arena, id uint32) {
 	*s.At(id) = *new(T)
-	s.unused.insert(a, int(s.unused.n), id)
+	insertAt(a, &s.unused, int(s.unused.n), id)
 }
 
 // Free empties the slab.
