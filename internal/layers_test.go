@@ -16,8 +16,8 @@ import (
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
 	base: resp reasons client replclient bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
-	data: mem ds store rdb
-	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
+	data: mem compress ds store rdb
+	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
 	search: search/*
 	durable: role insync changelog snapshot persist aof aside repl ack
@@ -89,13 +89,14 @@ const layers = `
 	# data
 	ds: mem
 	ds/dstest: ds mem
-	store: ds hashslot mem
-	rdb: ds hashslot lzf mem resp store yield
+	compress: mem
+	store: compress ds hashslot mem
+	rdb: compress ds hashslot lzf mem resp store yield
 
 	# commands
 	command: compat glob hashslot rdb resp store
 	# The packages below internal/types share one rule, and may import each other.
-	types/*: bitvec command ds glob hashslot mem rdb resp store lzf
+	types/*: bitvec command compress ds glob hashslot mem rdb resp store lzf
 	types: types/* command store
 	# features that the engine has one value of
 	pubsub: command glob hashslot resp
@@ -109,12 +110,13 @@ const layers = `
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	defrag: config engine stats store yield
+	recompress: compress engine stats store yield
 	evict: command engine resp store
 	tunables: command config
 	clientcmd: clientinfo command engine tracking
 	netio: connlimit engine clock stats uring
 	acl: command config engine glob clock
-	admin: command compat config engine glob rdb store
+	admin: command compat compress config engine glob rdb store
 	observe: resp command compat config engine hotkeys journal mem stats store
 	function: command compat engine glob lua lualib rdb resp stats store
 
@@ -183,7 +185,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag disk ondisk engine evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:
@@ -211,6 +213,7 @@ const outside = `
 	hashslot: net os time
 	resp: net os time
 	mem: net time
+	compress: net os time
 	ds: net os time
 	store: net os time(Duration Microsecond Millisecond Minute NewTicker NewTimer Sleep)
 	rdb: net os
@@ -241,6 +244,7 @@ const outside = `
 const modules = `
 	bitvec: golang.org/x/sys/cpu
 	rdb: golang.org/x/sys/cpu
+	compress: github.com/klauspost/compress/s2
 	ds: github.com/zeebo/xxh3
 	types/*: github.com/zeebo/xxh3 golang.org/x/sys/cpu
 	search/*: github.com/blevesearch/snowballstem github.com/blevesearch/snowballstem/*

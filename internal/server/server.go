@@ -50,6 +50,7 @@ import (
 	"github.com/skeindb/skein/internal/command/evict"
 	"github.com/skeindb/skein/internal/command/function"
 	"github.com/skeindb/skein/internal/command/observe"
+	"github.com/skeindb/skein/internal/command/recompress"
 	"github.com/skeindb/skein/internal/command/tunables"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -91,6 +92,7 @@ type Server struct {
 	engine   *engine.Engine
 	evict    *evict.Evictor
 	defrag   *defrag.Defragmenter
+	strings  *recompress.Converter
 	net      *netio.Server
 	bus      *bus.Bus          // nil in standalone mode
 	cluster  *commands.Cluster // nil in standalone mode
@@ -278,6 +280,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.migrator = bykey.New(moves)
 	s.defrag = defrag.New(s.engine, cfg)
 	s.defrag.Urgency = s.memory.Holes(s.defrag.Wake)
+	s.strings = recompress.New(s.engine, s.defrag.Urgency.Urgent)
 	s.memory.DropCursors = s.search.DropCursors
 	s.shutdown = shutdown.New(shutdown.Options{Config: cfg, Log: log, Engine: s.engine, Scripts: &s.functions, Saver: s.saver, AOF: s.aof,
 		Repl: s.repl, Durability: s.durability, Bus: s.bus, Context: s.ctx, Stop: s.stop,
@@ -343,6 +346,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	defer s.stop(nil)
 	s.wg.Go(func() { s.memory.WatchContainer(ctx) })
 	s.wg.Go(func() { s.defrag.Run(ctx) })
+	s.wg.Go(func() { s.strings.Run(ctx) })
 	s.wg.Go(func() { s.search.Catalog.Run(ctx) })
 	// Clients that connect early must not write before the data is loaded.
 	if s.bus != nil {
@@ -548,6 +552,7 @@ func (s *Server) cron(ctx context.Context) {
 		s.evict.Tick()
 		s.memory.Tick()
 		s.defrag.Tick()
+		s.strings.Tick()
 		if n%int(time.Second/cronEvery) == 0 {
 			s.heap.Tick()
 			s.engine.Hot.Tick()

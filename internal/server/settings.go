@@ -83,12 +83,13 @@ func (s *Server) followConfig() {
 	}, "commandlog-request-larger-than", "commandlog-reply-larger-than")
 }
 
-// enforceLimits applies the settings that delete keys, close connections or drop entries. That
+// enforceLimits applies the settings that delete keys, close connections, drop entries or convert values. That
 // cannot be undone, so it waits until a CONFIG SET has succeeded as a whole.
 func (s *Server) enforceLimits() {
 	c := s.Config
 	c.Settled(func() {
 		s.memory.Refresh()
+		s.strings.SetEnabled(c.StringCompression.Get())
 		s.store.Reach(int(c.ClusterDatabases.Get()) - 1)
 		s.engine.Tracking.SetMaxKeys(c.TrackingTableMaxKeys.Get())
 		var l netio.Limits

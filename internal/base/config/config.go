@@ -164,7 +164,7 @@ type Config struct {
 	LazyfreeLazyEviction, LazyfreeLazyExpire                    Bool
 	LazyfreeLazyServerDel, LazyfreeLazyUserDel                  Bool
 	LazyfreeLazyUserFlush, ReplicaLazyFlush                     Bool
-	ActiveRehashing, ActiveDefrag                               Bool
+	ActiveRehashing, ActiveDefrag, StringCompression            Bool
 	ActiveDefragCycleMin, ActiveDefragCycleMax                  Int
 	ActiveDefragIgnoreBytes, ActiveDefragMaxScanFields          Int
 	ActiveDefragThresholdLower, ActiveDefragThresholdUpper      Int

@@ -372,6 +372,8 @@ func (c *Config) directives() []*Directive {
 				"The size of one node of a list: elements if positive, and 4 KB (-1) to 64 KB (-5) if negative.", "list-max-ziplist-size"),
 			d("list-compress-depth", integer(&c.ListCompressDepth, 0, 0, maxInt), 0,
 				"How many nodes at each end of a list stay uncompressed; 0 compresses none."),
+			d("string-compression", boolean(&c.StringCompression, false), 0,
+				"Compress string values in memory, with dictionaries that each database samples from its own values."),
 			d("set-max-intset-entries", integer(&c.SetMaxIntsetEntries, 512, 0, maxLong), 0,
 				"The most members of a set of integers in the compact encoding."),
 			d("set-max-listpack-entries", integer(&c.SetMaxListpackEntries, 128, 0, maxLong), 0,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -63,6 +64,7 @@ func (a *admin) populate(c *command.Ctx) {
 		if !db.Find(k.Slot, k.Hash, key, o) {
 			v := db.Create(k.Slot, k.Hash, key, store.TextLayout(n), n, 0, c.Second(), o)
 			clear(v[copy(v, value):])
+			o.Recompress(compress.Client)
 		}
 		c.Unlock()
 		st.Heap.Unclaim(need)

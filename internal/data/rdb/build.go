@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -74,7 +75,16 @@ func (b *Builder) Build(v *Value, st *store.Store, shard int) (err error) {
 // at it. The caller holds the lock of the key's slot, which must belong to the shard
 // given to Build.
 func (b *Builder) Create(db *store.DB, slot uint16, hash uint64, key []byte, expireAtMs int64, second uint32, o *store.Obj) {
-	b.src.move(db.Create(slot, hash, key, b.layout, len(b.inline), expireAtMs, second, o), b.inline)
+	var packed *compress.Buffer
+	if db.Compresses(b.layout) {
+		packed = db.Compressor().Compress(b.inline, compress.Transfer)
+	}
+	if packed != nil {
+		copy(db.Create(slot, hash, key, store.Compressed, len(packed.Bytes), expireAtMs, second, o), packed.Bytes)
+		packed.Release()
+	} else {
+		b.src.move(db.Create(slot, hash, key, b.layout, len(b.inline), expireAtMs, second, o), b.inline)
+	}
 	o.NoteFieldTime()
 	o.Index()
 	b.owns = false

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 )
@@ -16,6 +17,7 @@ type DB struct {
 	place        int // its first index, which SwapDB does not change
 	table        *[Slots]slot
 	sizes        *dbSizes
+	strings      *compress.Compressor
 	pin          atomic.Int32                    // Pin minus NoPin
 	gathered     atomic.Bool                     // it had keys when it got its pin
 	_            [64]byte                        // every command reads the fields above, and many write those below
@@ -255,6 +257,7 @@ func (db *DB) Empty() bool { return db.inUse.Load() == 0 }
 // aborted, since their keys and later changes to them travel together. The caller holds
 // the global lock.
 func (db *DB) Clear(async bool) int {
+	db.Compressor().Reset()
 	if db.Empty() {
 		return 0
 	}

@@ -54,7 +54,7 @@ func (db *DB) DefragStep(slot uint16, d *Defrag) (done bool) {
 			for _, ref := range refs {
 				o.open(db, slot, 0, ref)
 				moved := o.relocateRecord(&d.Mover)
-				if o.has(ownsMemory) {
+				if o.has(ownsMemory) && o.Type() != String { // dictionaries do not move
 					d.unfinished = append(d.unfinished, unfinishedKey{append([]byte(nil), o.Key()...), moved})
 				} else {
 					d.count(moved)

@@ -15,13 +15,15 @@ const LayoutsPerType = 8
 // Type returns the type that the layout belongs to.
 func (id LayoutID) Type() TypeID { return TypeID(id / LayoutsPerType) }
 
-// The layouts of strings. All three hold the string's text, and differ only in the name that
+// The layouts of strings. All but the last hold the string's text. The first three differ only in the name that
 // OBJECT ENCODING gives them. They are declared here, and not with the other layouts in their
 // type's package, because the store keeps long strings outside their records (apart.go).
 const (
 	Raw = LayoutID(String*LayoutsPerType) + iota
 	Embstr
 	Int
+	Edited     // Raw, but it was changed in place, and so is not compressed
+	Compressed // see compressed.go
 )
 
 // TextLayout returns the layout of a string of n bytes that is not an integer.
@@ -130,6 +132,13 @@ type ExpiringLayout interface {
 	Reap(o *Obj, now int64, limit int, named [][]byte, fn func(name []byte)) (n int, empty bool)
 	// ReapNames returns the command that deletes an element on a replica, and the keyspace event.
 	ReapNames() (command, event string)
+}
+
+// BoundLayout is a Layout whose values refer to something that their store holds for all of them.
+type BoundLayout interface {
+	Layout
+	// Bind returns the layout for the values of one store.
+	Bind(st *Store) Layout
 }
 
 // DebugLayout is a Layout that has something to say to DEBUG.

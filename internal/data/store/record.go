@@ -426,6 +426,8 @@ func (o *Obj) GrowBytes(n int) int64 {
 	switch {
 	case !o.Exists():
 		return int64(n)
+	case o.Layout() == Compressed: // Edit comes first
+		return int64(o.Len() + n + growSlack(n))
 	case n <= len(o.Bytes()) || n <= o.Room():
 		return 0
 	}
@@ -525,13 +527,13 @@ func (o *Obj) release(background bool) {
 		return
 	}
 	if o.has(ownsMemory) {
-		o.db.st.lazy.free(o.Arena(), o.Impl(), o.Bytes(), background)
+		o.db.st.lazy.free(o.Arena(), o.Impl(), o.Bytes(), background && o.Type() != String)
 	}
 }
 
 func trailingZeros(w uint64) int { return bits.TrailingZeros64(w) }
 
-// sameShape reports whether a new string of n bytes only has to be written over the present one.
+// sameShape reports whether a new plain string of n bytes only has to be written over the present one.
 func (o *Obj) sameShape(id LayoutID, n int) bool {
-	return len(o.rec)-int(o.valOff) == n && o.Layout() == id && id.Type() == String && o.rec[offFlags]&(flagApart|flagReading) == 0
+	return len(o.rec)-int(o.valOff) == n && o.Layout() == id && id-Raw < Compressed-Raw && o.rec[offFlags]&(flagApart|flagReading) == 0
 }

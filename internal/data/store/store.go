@@ -10,7 +10,7 @@
 // Read store.go, stripes.go, lock.go and deferred.go (locks), record.go and apart.go (one key), layout.go and
 // types.go (what a value type supplies), db.go
 // (slots), count.go, sample.go, expire.go, scan.go, ttl.go, hidden.go, snapshot.go, turn.go,
-// reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go, pin.go, gather.go.
+// reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go, pin.go, gather.go, compressed.go.
 //
 // # Locks
 //
@@ -26,6 +26,7 @@ import (
 	"unsafe"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 )
@@ -58,8 +59,9 @@ type Store struct {
 
 	traits [256]traits // of Types, one load nearer
 
-	Heap  *mem.Heap
-	Types *Types
+	Heap    *mem.Heap
+	Types   *Types
+	Strings *compress.Set
 
 	dbs        []atomic.Pointer[DB] // replaced only under the global lock
 	seen       atomic.Int32         // how many of them clients can use
@@ -78,15 +80,21 @@ type Store struct {
 	published  published
 	lazyDelete atomic.Bool
 	farLinks   atomic.Bool
+
+	byPlace []*DB
 }
 
 // New returns a store of n empty databases in heap, for values of the given types.
 func New(heap *mem.Heap, types *Types, n int) *Store {
-	st := &Store{Heap: heap, Types: types, traits: types.traits, dbs: make([]atomic.Pointer[DB], n)}
+	st := &Store{Heap: heap, Strings: compress.NewSet(heap), traits: types.traits, dbs: make([]atomic.Pointer[DB], n)}
+	st.Types = types.boundTo(st)
 	tables := tablesOf(heap, n)
 	sizes := unsafe.Slice((*dbSizes)(unsafe.Pointer(unsafe.SliceData(heap.Zeroes(n*int(unsafe.Sizeof(dbSizes{})), 0)))), n)
 	for i := range st.dbs {
-		st.dbs[i].Store(&DB{st: st, index: i, place: i, table: &tables[i], sizes: &sizes[i]})
+		db := &DB{st: st, index: i, place: i, table: &tables[i], sizes: &sizes[i]}
+		db.strings = st.Strings.NewCompressor(db.Keys)
+		st.dbs[i].Store(db)
+		st.byPlace = append(st.byPlace, db)
 	}
 	st.published.dbs = make([]keyCounter, n)
 	st.access.kinds = make([]atomic.Uint32, n)
@@ -141,6 +149,9 @@ func (st *Store) SlotKeys(slot uint16) (n int) {
 
 // DB returns database i. SwapDB changes the pointer, so do not keep it across commands.
 func (st *Store) DB(i int) *DB { return st.dbs[i].Load() }
+
+// AllDBs returns the databases in an order that SwapDB does not change. It needs no lock.
+func (st *Store) AllDBs() []*DB { return st.byPlace[:st.DBs()] }
 
 // SwapDB exchanges two databases. The caller holds the global lock.
 func (st *Store) SwapDB(i, j int) {

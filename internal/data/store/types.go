@@ -106,6 +106,17 @@ func (ts *Types) addLayout(t *TypeInfo, l Layout) {
 	}
 }
 
+// boundTo returns a copy of the table for one store.
+func (ts *Types) boundTo(st *Store) *Types {
+	bound := *ts
+	for id, l := range &ts.layouts {
+		if l, ok := l.(BoundLayout); ok {
+			bound.layouts[id] = l.Bind(st)
+		}
+	}
+	return &bound
+}
+
 // Layout returns the layout with an ID.
 func (ts *Types) Layout(id LayoutID) Layout { return ts.layouts[id] }
 

@@ -11,6 +11,8 @@
 //	inspect                       optional: the next lines show state that the digest leaves out
 //	XINFO GROUPS $key
 //
+// $text is 20 kB of text. Strings are compressed in all tests.
+//
 // The samples must cover every layout of the type, and one must be big enough for a snapshot to read
 // it in pieces if a layout owns memory.
 package conformance
@@ -77,7 +79,7 @@ func samples(t *testing.T) (all []*sample) {
 // expand returns the commands of a recipe for a key. round is $i in lines without a count.
 func expand(lines []string, key string, round int) (commands [][]string) {
 	for _, line := range lines {
-		words := strings.Fields(strings.ReplaceAll(line, "$key", key))
+		words := strings.Fields(strings.NewReplacer("$key", key, "$text", strings.Repeat("some-text,", 2000)).Replace(line))
 		first, last := round, round
 		if n, err := strconv.Atoi(words[0]); err == nil {
 			first, last, words = 1, n, words[1:]

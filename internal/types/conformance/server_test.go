@@ -52,7 +52,7 @@ func connect(t *testing.T, n *skeintest.Node) server {
 func start(t *testing.T, settings skeintest.Settings) (*skeintest.Node, server) {
 	t.Helper()
 	t.Parallel()
-	n := skeintest.Server(t, skeintest.Settings{"enable-debug-command": "yes"}, settings)
+	n := skeintest.Server(t, skeintest.Settings{"enable-debug-command": "yes", "string-compression": "yes"}, settings)
 	return n, connect(t, n)
 }
 
@@ -153,7 +153,7 @@ func TestAppendOnlyFile(t *testing.T) {
 // Values reach another primary with their whole slot, go back key by key, and reach the replicas.
 func TestSlotMigration(t *testing.T) {
 	t.Parallel()
-	c := skeintest.Cluster(t, 2, 1, skeintest.Settings{"enable-debug-command": "yes"})
+	c := skeintest.Cluster(t, 2, 1, skeintest.Settings{"enable-debug-command": "yes", "string-compression": "yes"})
 	all := samples(t)
 	keys := []string{}
 	for _, s := range all {

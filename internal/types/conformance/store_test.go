@@ -32,6 +32,7 @@ func newKeyspace(t *testing.T) *keyspace {
 		t.Fatal(err)
 	}
 	st := store.New(heap, types.Table(), 1)
+	st.SetCompression(true)
 	t.Cleanup(func() {
 		st.Close()
 		if err := heap.Check(); err != nil {

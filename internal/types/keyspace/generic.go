@@ -309,9 +309,16 @@ func move(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
+	if need := src.AdoptBytes(); need > 0 {
+		if !c.Claim(need) {
+			return
+		}
+		defer c.Unclaim(need)
+	}
 	k := command.KeyIn(db, 1, c.Argv[1])
 	c.Appeared(db, k.Slot, c.Argv[1])
 	c.DB.MoveTo(src, db, k.Slot, k.Hash, c.Argv[1], dst)
+	dst.Adopt()
 	dst.AdaptAccess(c.DB, uint32(c.Now/1000))
 	c.Changed(1, "move_from")
 	c.Changes = append(c.Changes, command.Change{DB: db.Index(), Slot: k.Slot, Key: c.Argv[1], Event: "move_to"})
@@ -406,7 +413,7 @@ func objectHelp(c *command.Ctx) {
 func copyBytes(src *store.Obj) int64 {
 	n := int64(src.MemSampled(math.MaxInt))
 	if src.Type() == store.String {
-		return n
+		return n + src.AdoptBytes()
 	}
 	return n + n/4 // a table that is being resized, nodes that are less full
 }
@@ -417,6 +424,9 @@ func copyValue(c *command.Ctx, src *store.Obj, db *store.DB, key []byte, dst *st
 	v := src.Bytes()
 	to := c.CreateIn(db, key, dst, src.Layout(), len(v), src.ExpireAt())
 	src.Impl().Copy(dst.Arena(), to, src.Arena(), v, &c.Limits().Limits)
+	if db != src.DB() {
+		dst.Adopt()
+	}
 	dst.NoteFieldTime()
 	dst.Index()
 }

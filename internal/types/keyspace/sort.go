@@ -363,7 +363,12 @@ func lookupPattern(c *command.Ctx, pattern, elem []byte) []byte {
 		if o.Type() != store.String {
 			return nil
 		}
-		return notNil(o.Bytes())
+		text, b := o.Text()
+		if b != nil {
+			text = bytes.Clone(text) // the caller keeps it
+			b.Release()
+		}
+		return notNil(text)
 	}
 	if o.Type() != hash.TypeID {
 		return nil

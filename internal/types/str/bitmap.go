@@ -81,7 +81,7 @@ func setbit(c *command.Ctx) {
 	}
 	had := -1
 	if exists {
-		had = len(o.Bytes())
+		had = stringLen(o)
 	}
 	need, fits := c.ClaimString(o, int(off>>3)+1)
 	if !fits {
@@ -112,7 +112,8 @@ func getbit(c *command.Ctx) {
 	}
 	set := false
 	if o.Exists() {
-		b := o.Bytes()
+		b, buf := o.Text()
+		defer buf.Release()
 		set = off>>3 < int64(len(b)) && b[off>>3]&(0x80>>(off&7)) != 0
 	}
 	c.Int(command.BoolInt(set))
@@ -151,7 +152,8 @@ func bitcount(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
-	b := o.Bytes()
+	b, buf := o.Text()
+	defer buf.Release()
 	if !inBits {
 		first, last, ok := span(start, end, int64(len(b)))
 		if !ok {
@@ -207,7 +209,8 @@ func bitpos(c *command.Ctx) {
 		c.Int(-bit) // a missing key counts as an endless row of zeros
 		return
 	}
-	b := o.Bytes()
+	b, buf := o.Text()
+	defer buf.Release()
 	n := int64(len(b)) * 8
 	first, last, ok := int64(0), int64(0), false
 	if inBits {
@@ -376,7 +379,7 @@ func bitfield(c *command.Ctx) {
 		}
 		had := -1
 		if exists {
-			had = len(o.Bytes())
+			had = stringLen(o)
 		}
 		need, fits := c.ClaimString(o, int((end+7)>>3))
 		if !fits {
@@ -389,9 +392,9 @@ func bitfield(c *command.Ctx) {
 		if !findString(c, 1, o) {
 			return
 		}
-		if o.Exists() {
-			b = o.Bytes()
-		}
+		text, buf := textOf(o)
+		defer buf.Release()
+		b = text
 	}
 	c.Array(len(ops))
 	for i := range ops {

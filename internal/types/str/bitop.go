@@ -46,14 +46,18 @@ func bitop(c *command.Ctx) {
 		return
 	}
 	o := c.Obj(0)
-	n := 0
+	n, expanded := 0, int64(0)
 	for i := argSource; i < len(c.Argv); i++ {
 		if !findString(c, i, o) {
 			return
 		}
 		if o.Exists() {
-			n = max(n, len(o.Bytes()))
+			n = max(n, stringLen(o))
+			expanded += int64(stringLen(o) - len(o.Bytes()))
 		}
+	}
+	if op == opOne && !c.FitsScratch(expanded) { // it holds all sources at once
+		return
 	}
 	dst := c.Obj(1)
 	exists := c.FindWrite(argDest, dst)
@@ -78,11 +82,11 @@ func bitop(c *command.Ctx) {
 	if aside { // the destination is one of the sources
 		res = make([]byte, n)
 	} else {
-		res = newString(c, argDest, dst, n, store.Raw, 0)
+		res = newString(c, argDest, dst, n, store.Edited, 0)
 	}
 	op.compute(c, res)
 	if aside {
-		putString(c, argDest, dst, res, store.Raw, 0)
+		putString(c, argDest, dst, res, store.Edited, 0)
 	}
 	c.Changed(argDest, "set")
 	if op >= opDiff {
@@ -93,10 +97,14 @@ func bitop(c *command.Ctx) {
 
 // source returns the string in argument i; a missing key is empty.
 func source(c *command.Ctx, i int) []byte {
-	if o := c.Obj(0); c.Peek(i, o) {
+	switch o := c.Obj(0); {
+	case !c.Peek(i, o):
+		return nil
+	case o.Layout() == store.Compressed:
+		return c.DB.Store().Strings.Expand(nil, o.Bytes())
+	default:
 		return o.Bytes()
 	}
-	return nil
 }
 
 // fold combines the sources from argument first on into res.

@@ -68,14 +68,16 @@ func (x *condition) valid(c *command.Ctx) bool {
 
 // holds reports whether the string that o is on meets the condition. A missing key equals nothing.
 func (x *condition) holds(o *store.Obj) bool {
+	text, buf := textOf(o)
+	defer buf.Release()
 	equal := false
 	switch {
 	case !o.Exists():
 	case x.onDigest():
-		d := digestOf(o.Bytes())
+		d := digestOf(text)
 		equal = bytes.EqualFold(d[:], x.arg)
 	default:
-		equal = bytes.Equal(o.Bytes(), x.arg)
+		equal = bytes.Equal(text, x.arg)
 	}
 	return equal == (x.kind == ifEqual || x.kind == ifDigestEqual)
 }
@@ -97,7 +99,9 @@ func digest(c *command.Ctx) {
 		c.Null()
 		return
 	}
-	d := digestOf(o.Bytes())
+	text, buf := o.Text()
+	defer buf.Release()
+	d := digestOf(text)
 	c.Bulk(d[:])
 }
 
@@ -126,7 +130,8 @@ func delex(c *command.Ctx) {
 
 func delifeq(c *command.Ctx) {
 	if o := c.Obj(0); findString(c, 1, o) {
-		deleteIf(c, o, o.Exists() && bytes.Equal(o.Bytes(), c.Argv[2]))
+		equal := condition{kind: ifEqual, arg: c.Argv[2]}
+		deleteIf(c, o, equal.holds(o))
 	}
 }
 

@@ -164,7 +164,9 @@ func (x *increment) addFloat(c *command.Ctx) {
 	}
 	old := new(big.Float)
 	if o.Exists() {
-		if old, ok = command.ParseLongDouble(o.Bytes()); !ok {
+		text, buf := o.Text()
+		defer buf.Release()
+		if old, ok = command.ParseLongDouble(text); !ok {
 			c.Mismatch(command.ErrNotFloat)
 			return
 		}

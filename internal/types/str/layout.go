@@ -9,7 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// textLayout is each of the three layouts of strings, which differ only in their names. The store
+// textLayout is each of the layouts that hold the text of a string as it is. The store
 // itself owns the memory of a long string.
 type textLayout struct {
 	id       store.LayoutID
@@ -50,7 +50,7 @@ func (l textLayout) Debug(subcommand string, o *store.Obj, _ *store.Limits) stri
 	}
 	n, room := len(o.Bytes()), o.Room()
 	return fmt.Sprintf("key_sds_len:%d, key_sds_avail:0, key_zmalloc: %d, val_sds_len:%d, val_sds_avail:%d, val_zmalloc: %d",
-		len(o.Key()), o.MemUsed()-room, n, room-n, room)
+		len(o.Key()), o.MemUsed()-room, o.Len(), room-n, room)
 }
 
 // IsInteger reports whether o holds a string with the encoding "int".

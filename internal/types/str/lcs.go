@@ -9,19 +9,16 @@ import (
 
 func lcs(c *command.Ctx) {
 	oa, ob := c.Obj(0), c.Obj(1)
-	var a, b []byte
 	for i, o := range []*store.Obj{oa, ob} {
 		if c.Find(i+1, o) && o.Type() != store.String {
 			c.Error("ERR The specified keys must contain string values")
 			return
 		}
 	}
-	if oa.Exists() {
-		a = oa.Bytes()
-	}
-	if ob.Exists() {
-		b = ob.Bytes()
-	}
+	a, bufA := textOf(oa)
+	defer bufA.Release()
+	b, bufB := textOf(ob)
+	defer bufB.Release()
 	var wantLen, wantIdx, wantMatchLen bool
 	var minMatch int64
 	for args := c.ArgsFrom(3); ; {

@@ -147,7 +147,14 @@ func findString(c *command.Ctx, i int, o *store.Obj) (ok bool) {
 // putString makes v the value of the key in argument i, and replaces a value of any type. o
 // is on that key if it exists.
 func putString(c *command.Ctx, i int, o *store.Obj, v []byte, e store.LayoutID, expireAt int64) {
-	copy(newString(c, i, o, len(v), e, expireAt), v)
+	switch { // newString is spelled out, because SET would pay for the call
+	case c.DB.Compresses(e) && putCompressed(c, i, o, v, expireAt):
+	case o.Exists():
+		c.Overwriting(i, o, store.String)
+		copy(o.ResetExpire(e, len(v), expireAt), v)
+	default:
+		copy(c.CreateExpiring(i, o, e, len(v), expireAt), v)
+	}
 }
 
 // newString is putString for n bytes that the caller fills in.
@@ -165,7 +172,9 @@ func get(c *command.Ctx) {
 		c.Null()
 		return
 	}
-	if c.Typed(o, store.String) {
+	if o.Layout() == store.Compressed {
+		replyString(c, o)
+	} else if c.Typed(o, store.String) {
 		c.Value(o.Bytes())
 	}
 }
@@ -290,7 +299,7 @@ func set(c *command.Ctx) {
 			holds = cond.holds(o)
 		}
 		if wantOld && o.Exists() {
-			c.Bulk(o.Bytes())
+			replyString(c, o)
 		} else if wantOld {
 			c.Null()
 		}
@@ -390,7 +399,7 @@ func getset(c *command.Ctx) {
 		return
 	}
 	if o.Exists() {
-		c.Bulk(o.Bytes())
+		replyString(c, o)
 		c.Write(o)
 	} else {
 		c.Null()
@@ -409,7 +418,7 @@ func getdel(c *command.Ctx) {
 		c.Null()
 		return
 	}
-	c.Bulk(o.Bytes())
+	replyString(c, o)
 	c.Delete(o)
 	c.Changed(1, "del")
 	c.Propagate([]byte("DEL"), c.Argv[1])
@@ -454,7 +463,7 @@ func getex(c *command.Ctx) {
 			return
 		}
 	}
-	c.Bulk(o.Bytes())
+	replyString(c, o)
 	switch {
 	case x.given && x.absolute && c.AlreadyExpired(at):
 		c.DeleteExpired(1, o)
@@ -476,10 +485,13 @@ func mget(c *command.Ctx) {
 	o := c.Obj(0)
 	c.Array(len(c.Argv) - 1)
 	for i := 1; i < len(c.Argv); i++ {
-		if c.Find(i, o) && o.Type() == store.String {
-			c.Value(o.Bytes())
-		} else {
+		switch {
+		case !c.Find(i, o) || o.Type() != store.String:
 			c.Null()
+		case o.Layout() == store.Compressed:
+			replyString(c, o)
+		default:
+			c.Value(o.Bytes())
 		}
 	}
 }
@@ -605,12 +617,16 @@ func stringTooLong(c *command.Ctx, n int64) bool {
 func appendString(c *command.Ctx) {
 	o, v := c.Obj(0), c.Argv[2]
 	if !c.FindWrite(1, o) {
-		putString(c, 1, o, v, stringLayout(v), 0)
+		layout := stringLayout(v)
+		if layout == store.Raw {
+			layout = store.Edited
+		}
+		putString(c, 1, o, v, layout, 0)
 	} else {
 		if !c.Typed(o, store.String) {
 			return
 		}
-		old := len(o.Bytes())
+		old := stringLen(o)
 		if stringTooLong(c, int64(old)+int64(len(v))) {
 			return
 		}
@@ -619,7 +635,7 @@ func appendString(c *command.Ctx) {
 			return
 		}
 		defer c.Unclaim(need)
-		o.SetLayout(store.Raw)
+		o.Edit()
 		copy(o.Grow(old + len(v))[old:], v)
 	}
 	c.Changed(1, "append")
@@ -635,7 +651,7 @@ func strlen(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
-	c.Int(int64(len(o.Bytes())))
+	c.Int(int64(stringLen(o)))
 }
 
 func setrange(c *command.Ctx) {
@@ -655,7 +671,7 @@ func setrange(c *command.Ctx) {
 	}
 	if len(v) == 0 {
 		if exists {
-			c.Int(int64(len(o.Bytes())))
+			c.Int(int64(stringLen(o)))
 		} else {
 			c.Int(0)
 		}
@@ -683,11 +699,11 @@ func setrange(c *command.Ctx) {
 // are written in part have the raw encoding.
 func growString(c *command.Ctx, i int, o *store.Obj, n int) []byte {
 	if !o.Exists() {
-		b := c.Create(i, o, store.Raw, n)
+		b := c.Create(i, o, store.Edited, n)
 		clear(b)
 		return b
 	}
-	o.SetLayout(store.Raw)
+	o.Edit()
 	b := o.Bytes()
 	if old := len(b); old < n {
 		b = o.Grow(n)
@@ -706,10 +722,8 @@ func getrange(c *command.Ctx) {
 	if !findString(c, 1, o) {
 		return
 	}
-	var b []byte
-	if o.Exists() {
-		b = o.Bytes()
-	}
+	b, buf := textOf(o)
+	defer buf.Release()
 	from, to, ok := span(start, end, int64(len(b)))
 	if !ok {
 		from, to = 0, -1
@@ -790,9 +804,10 @@ func incrbyfloat(c *command.Ctx) {
 	if !c.Typed(o, store.String) {
 		return
 	}
-	cur := []byte("0")
-	if exists {
-		cur = o.Bytes()
+	cur, buf := textOf(o)
+	defer buf.Release()
+	if !exists {
+		cur = []byte("0")
 	}
 	sum, fault := command.AddFloat(cur, c.Argv[2], command.ErrNotFloat)
 	if fault != "" {

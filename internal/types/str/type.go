@@ -25,7 +25,8 @@ type Type struct{}
 // Info implements store.Type.
 func (Type) Info() store.TypeInfo {
 	return store.TypeInfo{ID: store.String, Name: "string", DigestID: 0, SizeLabel: "strings_sizes", RDBTypes: rdb.Formats(rdb.KindString),
-		Layouts: []store.Layout{textLayout{store.Raw, "raw"}, textLayout{store.Embstr, "embstr"}, textLayout{store.Int, "int"}}}
+		Layouts: []store.Layout{textLayout{store.Raw, "raw"}, textLayout{store.Embstr, "embstr"}, textLayout{store.Int, "int"},
+			textLayout{store.Edited, "raw"}, compressedLayout{}}}
 }
 
 // Commands implements command.DataType.

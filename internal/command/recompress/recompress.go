@@ -1,0 +1,144 @@
+// Package recompress compresses existing strings in the background: all of them when string-compression is
+// switched on, and later those that were written before their database had a dictionary that suits them.
+// It also reports on compression in INFO.
+package recompress
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/base/yield"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/compress"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// Converter walks the databases whose strings can be made smaller.
+type Converter struct {
+	engine *engine.Engine
+	holey  func() bool
+	wake   chan struct{}
+
+	switchedOn atomic.Bool // since the last walk began
+	walking    atomic.Bool
+}
+
+// New returns a Converter. Its owner calls Run once and Tick regularly. Converting leaves holes in the heap,
+// so it waits while holey reports that they endanger a memory limit.
+func New(e *engine.Engine, holey func() bool) *Converter {
+	return &Converter{engine: e, holey: holey, wake: make(chan struct{}, 1)}
+}
+
+// SetEnabled applies the setting. One goroutine at a time may call it.
+func (v *Converter) SetEnabled(on bool) {
+	st := v.engine.Store
+	was := st.Strings.Enabled()
+	st.SetCompression(on)
+	if on != was {
+		v.switchedOn.Store(on)
+		v.Tick()
+	}
+}
+
+// Tick makes the converter check whether it has work. It does not block.
+func (v *Converter) Tick() {
+	if !v.engine.Store.Strings.Enabled() {
+		return
+	}
+	select {
+	case v.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run converts until ctx ends.
+func (v *Converter) Run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-v.wake:
+			v.convert(ctx)
+		}
+	}
+}
+
+func (v *Converter) convert(ctx context.Context) {
+	all := v.switchedOn.Load()
+	v.walking.Store(all)
+	defer v.walking.Store(false)
+	if all {
+		v.switchedOn.Store(false)
+	}
+	for _, db := range v.engine.Store.AllDBs() {
+		if db.Empty() {
+			db.Compressor().Reset() // the last key is gone, and so should be the pieces of its value
+			continue
+		}
+		if all {
+			v.walk(ctx, db, compress.Client)
+		}
+		if db.Compressor().TakeRevisit() {
+			v.walking.Store(true)
+			v.walk(ctx, db, compress.Leftover)
+		}
+	}
+}
+
+const (
+	// The work under one lock ends after stepBytes of values. Looking at a key counts as keyBytes.
+	stepBytes = 32 << 10
+	keyBytes  = 64
+
+	// A walk takes a quarter of a processor.
+	workTime = 2 * time.Millisecond
+	restTime = 3 * workTime
+)
+
+// walk visits each key of a database, including those of slots that are still arriving.
+func (v *Converter) walk(ctx context.Context, db *store.DB, from compress.Source) {
+	st, turns := v.engine.Store, yield.New()
+	defer turns.End()
+	work, began := 0, time.Now()
+	visit := func(o *store.Obj) { work += keyBytes + o.Recompress(from) }
+	pin, pos := db.Pin(), uint64(0)
+	for slot := db.NextOccupied(0); slot < store.Slots && ctx.Err() == nil && st.Strings.Enabled(); {
+		if time.Since(began) > workTime || v.holey() || !v.engine.LockOrSkip(uint16(slot)) {
+			time.Sleep(restTime)
+			began = time.Now()
+			continue
+		}
+		for work = 0; work < stepBytes; {
+			pos = db.ScanSlot(uint16(slot), pos, 1, visit)
+			if pos == 0 {
+				break
+			}
+		}
+		st.Unlock(uint16(slot))
+		if pos == 0 {
+			slot = db.NextOccupied(slot + 1)
+		}
+		if now := db.Pin(); now != pin { // the keys were gathered in one slot
+			pin, slot, pos = now, db.NextOccupied(0), 0
+		}
+		turns.Pass()
+	}
+}
+
+// Collect implements stats.Source.
+func (v *Converter) Collect(s *stats.Set) {
+	if !s.Begin(stats.Memory) {
+		return
+	}
+	set := v.engine.Store.Strings
+	converting := v.switchedOn.Load() || v.walking.Load()
+	now := set.Stats()
+	s.Gauge("string_compression_enabled", stats.Flag(set.Enabled()), "Whether new string values are compressed.")
+	s.Gauge("string_compression_converting", stats.Flag(converting), "Whether existing string values are being compressed in the background.")
+	s.Gauge("string_compression_values", stats.Int(now.Values), "String values that are compressed.")
+	s.Gauge("string_compression_saved_bytes", stats.Bytes(now.Saved), "How much more memory the compressed values would take without compression.")
+	s.Gauge("string_compression_dictionaries", stats.Int(now.Dictionaries), "Compression dictionaries of all databases.")
+	s.Gauge("string_compression_dictionary_bytes", stats.Bytes(now.Memory), "Memory of compression dictionaries, their indexes and samples.")
+}

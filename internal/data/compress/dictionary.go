@@ -1,0 +1,228 @@
+package compress
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// The most dictionaries of a server and of a database. At either limit, a database keeps its current one.
+const (
+	maxDictionaries = 4096
+	maxPerDatabase  = 64
+)
+
+// Set holds the dictionaries of all databases of a server. Their memory is in the heap of the data.
+type Set struct {
+	enabled atomic.Bool
+	heap    *mem.Heap
+	byID    [maxDictionaries]*dictionary // an entry does not change while a value refers to it
+	empty   dictionary                   // ID 0, for databases that have no dictionary yet
+	memory  atomic.Int64
+
+	mu  sync.Mutex
+	ids int // one more than the highest ID so far
+}
+
+// dictionary is a candidate first, then the current one of its database, and then retired. A retired one has
+// only its text, and is freed with its last value.
+type dictionary struct {
+	index
+	decoder                    *s2.Dict
+	textRef, headRef, chainRef mem.Ref
+	id                         uint16
+	owner                      *Compressor // nil for a candidate and for Set.empty
+
+	_     [64]byte     // readers use the fields above, and writers change those below
+	refs  atomic.Int64 // valueRef for each value, plus 1 until it is retired
+	saved atomic.Int64 // bytes by which its values are shorter than their texts
+}
+
+const valueRef = 2
+
+// NewSet returns a set without dictionaries, with compression switched off.
+func NewSet(heap *mem.Heap) *Set {
+	s := &Set{heap: heap, ids: 1}
+	s.empty.index = index{text: make([]byte, s2.MinDictSize), head: new([1 << headBits]uint16)}
+	s.empty.decoder = s2.MakeDict(s.empty.text, nil)
+	s.empty.refs.Store(1)
+	s.byID[0] = &s.empty
+	return s
+}
+
+// Enabled reports whether new values are to be compressed.
+func (s *Set) Enabled() bool { return s.enabled.Load() }
+
+// SetEnabled sets what Enabled returns. After switching off, the caller resets each Compressor.
+func (s *Set) SetEnabled(on bool) { s.enabled.Store(on) }
+
+func (s *Set) of(value []byte) *dictionary { return s.byID[binary.BigEndian.Uint16(value)-marker] }
+
+// Expand appends the text of a compressed value to dst.
+func (s *Set) Expand(dst, value []byte) []byte {
+	n := Len(value)
+	dst = slices.Grow(dst, n)
+	d := s.of(value)
+	if _, err := d.decoder.Decode(dst[len(dst):], value[idBytes:]); err != nil {
+		panic(fmt.Sprintf("compress: expand %d bytes with dictionary %d: %v", len(value), d.id, err))
+	}
+	return dst[:len(dst)+n]
+}
+
+// Text is Expand into a buffer, which the caller releases.
+func (s *Set) Text(value []byte) *Buffer {
+	b := NewBuffer()
+	b.Bytes = s.Expand(b.Bytes[:0], value)
+	return b
+}
+
+// Retain records that a compressed value has been copied.
+func (s *Set) Retain(value []byte) { s.of(value).retain(value) }
+
+func (d *dictionary) retain(value []byte) {
+	d.refs.Add(valueRef)
+	d.saved.Add(int64(Len(value) - len(value)))
+}
+
+// Free records that a compressed value is gone.
+func (s *Set) Free(value []byte) {
+	d := s.of(value)
+	d.saved.Add(int64(len(value) - Len(value)))
+	s.release(d, valueRef)
+}
+
+// encode compresses text into b, and returns the size that it would be stored with. That is its own
+// unless it shrinks by a fifth.
+func (d *dictionary) encode(b *Buffer, text []byte, e effort) int {
+	b.Bytes = d.index.encode(binary.BigEndian.AppendUint16(b.Bytes[:0], marker+d.id), text, e, &b.seen)
+	if 5*len(b.Bytes) > 4*len(text) {
+		return len(text)
+	}
+	return len(b.Bytes)
+}
+
+// wasteful reports whether d is retired and saves less memory than it takes.
+func (d *dictionary) wasteful() bool {
+	return d.refs.Load()%valueRef == 0 && d.saved.Load() < int64(cap(d.text))
+}
+
+// newCandidate returns a dictionary with room for size bytes, or nil if the heap is full.
+func (s *Set) newCandidate(size int) *dictionary {
+	d := new(dictionary)
+	d.refs.Store(1)
+	d.text = s.alloc(&d.textRef, size)[:0]
+	head := words(s.alloc(&d.headRef, 2<<headBits))
+	if d.textRef == 0 || d.headRef == 0 {
+		s.retire(d)
+		return nil
+	}
+	clear(head)
+	d.head = (*[1 << headBits]uint16)(head)
+	return d
+}
+
+// room returns how many bytes a candidate's text still lacks.
+func (d *dictionary) room() int {
+	const padding = 16 // without which the library copies the text to Go's heap
+	return cap(d.text) - len(d.text) - padding
+}
+
+// register completes a candidate and gives it an ID. It returns false if there is no room for it.
+func (s *Set) register(d *dictionary, owner *Compressor) bool {
+	d.chain = words(s.alloc(&d.chainRef, 2*cap(d.text)))
+	if d.chainRef == 0 {
+		return false
+	}
+	d.fill()
+	d.decoder = s2.MakeDict(d.text, nil)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	id := slices.Index(s.byID[:], nil)
+	if id < 0 || len(owner.owned) == maxPerDatabase {
+		if slices.ContainsFunc(owner.owned, (*dictionary).wasteful) {
+			owner.revisit.Store(true)
+		}
+		return false
+	}
+	d.id, d.owner = uint16(id), owner
+	s.byID[id], s.ids = d, max(s.ids, id+1)
+	owner.owned = append(owner.owned, d)
+	return true
+}
+
+// retire frees the index of a dictionary with which nothing is encoded any more.
+func (s *Set) retire(d *dictionary) {
+	s.free(d.headRef)
+	s.free(d.chainRef)
+	d.head, d.chain = nil, nil
+	s.release(d, 1)
+}
+
+func (s *Set) release(d *dictionary, refs int64) {
+	if d.refs.Add(-refs) != 0 {
+		return
+	}
+	if d.owner != nil {
+		s.mu.Lock()
+		s.byID[d.id] = nil
+		d.owner.owned = slices.DeleteFunc(d.owner.owned, func(other *dictionary) bool { return other == d })
+		s.mu.Unlock()
+	}
+	s.free(d.textRef)
+}
+
+// alloc returns n bytes of the heap and sets ref, unless the heap is full.
+func (s *Set) alloc(ref *mem.Ref, n int) []byte {
+	if !s.heap.Claim(int64(n), mem.Growing) {
+		return nil
+	}
+	defer s.heap.Unclaim(int64(n))
+	*ref = s.heap.Alloc(0, n, mem.Other)
+	s.memory.Add(int64(s.heap.Size(*ref)))
+	return s.heap.At(*ref, n)[:n:n]
+}
+
+func (s *Set) free(ref mem.Ref) {
+	if ref != 0 {
+		s.memory.Add(-int64(s.heap.Size(ref)))
+		s.heap.Free(0, ref, mem.Other)
+	}
+}
+
+func words(b []byte) []uint16 {
+	return unsafe.Slice((*uint16)(unsafe.Pointer(unsafe.SliceData(b))), len(b)/2)
+}
+
+// Stats describes the compressed values of a server.
+type Stats struct {
+	Values       int64
+	Saved        int64 // bytes by which the values are shorter than their texts
+	Dictionaries int64
+	Memory       int64 // bytes of the dictionaries, their indexes and the samples
+}
+
+// Stats returns the present counts.
+func (s *Set) Stats() Stats {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st := Stats{Memory: s.memory.Load()}
+	for _, d := range s.byID[:s.ids] {
+		if d == nil {
+			continue
+		}
+		st.Values += d.refs.Load() / valueRef
+		st.Saved += d.saved.Load()
+		if d != &s.empty {
+			st.Dictionaries++
+		}
+	}
+	return st
+}

@@ -1,0 +1,166 @@
+package compress
+
+import (
+	"encoding/binary"
+	"math/bits"
+
+	"github.com/klauspost/compress/s2"
+)
+
+// This file writes S2 blocks, which the library reads. The library's own encoders for dictionaries are deprecated,
+// and made for large inputs. For each value the fast one clears 64 kB of stack, which every TLS connection would
+// then need, and the stronger one clears 576 kB. Their indexes are on Go's heap, where maxmemory does not count them.
+
+// effort is how hard the encoder looks for matches.
+type effort struct {
+	step  int // bytes from one place of a value that it tries to the next
+	tries int // places of the dictionary that it compares with each
+}
+
+var (
+	quick    = effort{step: 3, tries: 1}
+	thorough = effort{step: 1, tries: 6}
+)
+
+const (
+	headBits   = 14
+	recentBits = 12
+	maxNear    = 1<<16 - 1 // the longest distance that fits into two bytes
+	// lastReference is how far into a value a copy from the dictionary may begin. It leaves room for the
+	// second element of a long copy.
+	lastReference = s2.MaxDictSrcOffset - 64
+)
+
+// index finds the places of a text at which some bytes may occur. Place 0 stands for none.
+type index struct {
+	text  []byte                 // at least 8 bytes
+	head  *[1 << headBits]uint16 // by hash: the last place
+	chain []uint16               // by place: the previous one with the same hash
+}
+
+// recent holds, by hash, the low bits of the last place of a value that the encoder has tried.
+type recent [1 << recentBits]uint16
+
+func load(b []byte, i int) uint64   { return binary.LittleEndian.Uint64(b[i : i+8 : i+8]) }
+func load32(b []byte, i int) uint32 { return binary.LittleEndian.Uint32(b[i : i+4 : i+4]) }
+
+const multiplier = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
+
+// hash returns headBits bits for the first six bytes of a word.
+func hash(word uint64) uint64 { return word << 16 * multiplier >> (64 - headBits) }
+
+// fill computes head, and chain if there is one. Only more than one try needs it.
+func (x *index) fill() {
+	text, head, chain := x.text, x.head, x.chain
+	clear(head[:])
+	for i := 0; i+8 <= len(text); i++ {
+		h := hash(load(text, i))
+		if chain != nil {
+			chain[i] = head[h]
+		}
+		head[h] = uint16(i)
+	}
+}
+
+// encode appends src to dst as an S2 block. The format treats x.text as if it came just before src.
+func (x *index) encode(dst, src []byte, e effort, seen *recent) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(src)))
+	mask := uint64(1)<<min(bits.Len(uint(len(src))), recentBits) - 1
+	clear(seen[:mask+1])
+	done := 0 // bytes of src that dst holds
+	for i := 0; i+8 <= len(src); {
+		word := load(src, i)
+		h := hash(word)
+		last := &seen[h&mask%(1<<recentBits)]
+		distance := int(uint16(i) - *last)
+		*last = uint16(i)
+
+		length, from, at := 0, src, i-distance
+		if load32(src, at) == uint32(word) && distance > 0 {
+			length = common(src[i:], src[at:])
+		}
+		for place, left := int(x.head[h]), e.tries; i <= lastReference; place = int(x.chain[place]) {
+			if load32(x.text, place) == uint32(word) {
+				if n := common(src[i:], x.text[place:]); n > length {
+					length, from, at, distance = n, x.text, place, len(x.text)-place+i
+				}
+			}
+			if left--; left == 0 || place == 0 {
+				break
+			}
+		}
+		if length == 0 {
+			i += e.step + (i-done)>>5 // go faster through data that has no matches
+			continue
+		}
+		end := i + length
+		for i > done && at > 0 && src[i-1] == from[at-1] {
+			i, at = i-1, at-1
+		}
+		dst = appendCopy(appendLiteral(dst, src[done:i]), distance, end-i)
+		i, done = end, end
+	}
+	return appendLiteral(dst, src[done:])
+}
+
+// common returns the length of the common prefix.
+func common(a, b []byte) (n int) {
+	most := min(len(a), len(b))
+	for ; n+8 <= most; n += 8 {
+		if diff := load(a, n) ^ load(b, n); diff != 0 {
+			return n + bits.TrailingZeros64(diff)>>3
+		}
+	}
+	for n < most && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+// The low two bits of an element's first byte, as the S2 format defines them.
+const (
+	tagLiteral = iota
+	tagCopy1
+	tagCopy2
+	tagCopy4
+)
+
+func appendLiteral(dst, text []byte) []byte {
+	switch n := len(text) - 1; {
+	case n < 0:
+		return dst
+	case n < 60:
+		dst = append(dst, byte(n)<<2|tagLiteral)
+	case n < 1<<8:
+		dst = append(dst, 60<<2|tagLiteral, byte(n))
+	default:
+		dst = append(dst, 62<<2|tagLiteral, byte(n), byte(n>>8), byte(n>>16))
+	}
+	return append(dst, text...)
+}
+
+// appendCopy appends a copy of at least four bytes.
+func appendCopy(dst []byte, distance, length int) []byte {
+	first := length
+	if length > 64 {
+		first = 56 // the rest follows as a repeat of the distance, whose forms start at a length of 8
+	}
+	switch {
+	case distance < 1<<11 && first < 12:
+		dst = append(dst, byte(distance>>8)<<5|byte(first-4)<<2|tagCopy1, byte(distance))
+	case distance <= maxNear:
+		dst = append(dst, byte(first-1)<<2|tagCopy2, byte(distance), byte(distance>>8))
+	default:
+		dst = binary.LittleEndian.AppendUint32(append(dst, byte(first-1)<<2|tagCopy4), uint32(distance))
+	}
+	switch n := length - first - 4; {
+	case length == first:
+		return dst
+	case n < 1<<8:
+		return append(dst, 5<<2|tagCopy1, 0, byte(n-4))
+	case n < 1<<16:
+		return append(dst, 6<<2|tagCopy1, 0, byte(n), byte(n>>8-1))
+	default:
+		return append(dst, 7<<2|tagCopy1, 0, byte(n), byte(n>>8), byte(n>>16-1))
+	}
+}

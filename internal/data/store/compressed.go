@@ -1,0 +1,99 @@
+package store
+
+import (
+	"github.com/skeindb/skein/internal/data/compress"
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// A string with the layout Compressed refers to a dictionary of its database (package compress). Obj.Bytes
+// returns its compressed form; Obj.Text and Obj.Len work for every string. A change between the two forms is no
+// change of the value, so no snapshot needs to know.
+
+// SetCompression sets whether new strings are compressed. It changes no existing value.
+func (st *Store) SetCompression(on bool) {
+	was := st.Strings.Enabled()
+	st.Strings.SetEnabled(on)
+	if was && !on {
+		for _, db := range st.AllDBs() {
+			db.strings.Reset()
+		}
+	}
+}
+
+// Compressor returns the compressor of the database's strings.
+func (db *DB) Compressor() *compress.Compressor { return db.strings }
+
+// Compresses reports whether a new value with this layout is to be offered to the Compressor.
+func (db *DB) Compresses(id LayoutID) bool { return id == Raw && db.st.Strings.Enabled() }
+
+// Text returns the text of a string. If that had to be expanded, it lies in b. The caller releases b, which may be nil.
+func (o *Obj) Text() (text []byte, b *compress.Buffer) {
+	if o.Layout() != Compressed {
+		return o.Bytes(), nil
+	}
+	b = o.db.st.Strings.Text(o.Bytes())
+	return b.Bytes, b
+}
+
+// Edit prepares a string for changes in place. The caller has claimed GrowBytes.
+func (o *Obj) Edit() {
+	if o.Layout() != Compressed {
+		o.SetLayout(Edited)
+		return
+	}
+	text, b := o.Text()
+	copy(o.Reset(Edited, len(text)), text)
+	b.Release()
+}
+
+// Recompress compresses a string that is plain or has an outdated dictionary, if that saves memory. It leaves other
+// values alone, and returns how many bytes it has worked on.
+func (o *Obj) Recompress(from compress.Source) (work int) {
+	try, must := o.Layout() == Raw && compress.Eligible(o.Bytes()), false
+	if o.Layout() == Compressed {
+		try, must = o.db.Compressor().Outdated(o.Bytes())
+	}
+	if !try || !o.db.st.Strings.Enabled() || o.Reader() != nil {
+		return 0
+	}
+	heap, need := o.db.st.Heap, int64(o.valOff)+int64(o.Len())
+	if !heap.Claim(need, mem.Changing) {
+		return 0
+	}
+	defer heap.Unclaim(need)
+	o.recode(from, must)
+	return o.Len()
+}
+
+// Adopt makes a value that has come from another database independent of that database's dictionaries. The
+// caller has claimed AdoptBytes.
+func (o *Obj) Adopt() {
+	if o.Layout() == Compressed {
+		o.recode(compress.Transfer, true)
+	}
+}
+
+// AdoptBytes returns about how many bytes Adopt may allocate.
+func (o *Obj) AdoptBytes() int64 {
+	if o.Layout() != Compressed {
+		return 0
+	}
+	return int64(o.valOff) + int64(o.Len())
+}
+
+// recode stores a string again with the current dictionary. Only with must may it grow.
+func (o *Obj) recode(from compress.Source, must bool) {
+	text, expanded := o.Text()
+	defer expanded.Release()
+	b := o.db.Compressor().Compress(text, from)
+	defer b.Release()
+	switch {
+	case b != nil && (must || len(b.Bytes) < o.valLen()):
+		copy(o.Reset(Compressed, len(b.Bytes)), b.Bytes)
+		o.Shrink()
+	case b != nil:
+		o.db.st.Strings.Free(b.Bytes)
+	case must:
+		copy(o.Reset(Raw, len(text)), text)
+	}
+}
