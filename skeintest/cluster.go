@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -21,14 +20,10 @@ func (c *Nodes) Dial(ctx context.Context, network, addr string) (net.Conn, error
 	return n.Dial(ctx, network, addr)
 }
 
-// Owner returns the primary that has a key, whether or not it exists.
+// Owner returns the primary that has a key of database 0, whether or not it exists.
 func (c *Nodes) Owner(key string) *Node {
 	c.w.t.Helper()
-	n := c.w.owners()[hashslot.Slot([]byte(key))]
-	if n == nil {
-		c.w.t.Fatalf("skeintest: Owner(%q): no node has slot %d", key, hashslot.Slot([]byte(key)))
-	}
-	return n
+	return c.DB(0).Owner(key)
 }
 
 // Replicas returns the nodes that follow n and run.

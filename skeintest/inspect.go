@@ -12,7 +12,9 @@ import (
 )
 
 // do runs a command on the node, past its users, faults and Calls.
-func (n *Node) do(args ...string) (resp.Reply, error) {
+func (n *Node) do(args ...string) (resp.Reply, error) { return n.doIn(0, args...) }
+
+func (n *Node) doIn(db int, args ...string) (resp.Reply, error) {
 	s := n.server()
 	if s == nil {
 		return resp.Reply{}, fmt.Errorf("%v is down", n)
@@ -31,13 +33,23 @@ func (n *Node) do(args ...string) (resp.Reply, error) {
 			return resp.Reply{}, err
 		}
 	}
+	if db != 0 {
+		if _, err := c.Ask(time.Minute, "SELECT", fmt.Sprint(db)); err != nil {
+			return resp.Reply{}, err
+		}
+	}
 	return c.Ask(time.Minute, args...)
 }
 
 // must is do for what cannot fail on a node that runs.
 func (n *Node) must(args ...string) resp.Reply {
 	n.w.t.Helper()
-	v, err := n.do(args...)
+	return n.mustIn(0, args...)
+}
+
+func (n *Node) mustIn(db int, args ...string) resp.Reply {
+	n.w.t.Helper()
+	v, err := n.doIn(db, args...)
 	if err != nil {
 		n.w.t.Fatalf("skeintest: %v: %s: %v", n, args[0], err)
 	}
@@ -47,78 +59,25 @@ func (n *Node) must(args ...string) resp.Reply {
 // Keys returns the names of all keys in database 0, sorted.
 func (n *Node) Keys() []string {
 	n.w.t.Helper()
-	keys := texts(n.must("KEYS", "*").Elems)
-	slices.Sort(keys)
-	return keys
+	return n.DB(0).Keys()
 }
 
-// Keys returns the names of all keys in the cluster, sorted.
+// Keys returns the names of all keys in the cluster's database 0, sorted.
 func (c *Nodes) Keys() []string {
 	c.w.t.Helper()
-	owns := map[*Node]bool{}
-	for _, n := range c.w.owners() {
-		owns[n] = true
-	}
-	var keys []string
-	for _, n := range c.w.nodes {
-		if owns[n] && n.server() != nil {
-			keys = append(keys, n.Keys()...)
-		}
-	}
-	slices.Sort(keys)
-	return keys
+	return c.DB(0).Keys()
 }
 
-// Value returns what a key in database 0 holds, nil if there is none:
-//
-//	string                   string
-//	list                     []string
-//	set                      []string, sorted
-//	hash                     map[string]string
-//	sorted set               []string, by rank: member, score, member, score ...
-//	stream                   []map[string]string, each entry's fields, and its id as ""
-//	array                    map[string]string, from decimal index to element
+// Value returns what a key in database 0 holds: see [Database.Value].
 func (n *Node) Value(key string) any {
 	n.w.t.Helper()
-	switch kind := n.must("TYPE", key).Text(); kind {
-	case "none":
-		return nil
-	case "string":
-		return n.must("GET", key).Text()
-	case "list":
-		return texts(n.must("LRANGE", key, "0", "-1").Elems)
-	case "set":
-		all := texts(n.must("SMEMBERS", key).Elems)
-		slices.Sort(all)
-		return all
-	case "hash":
-		return pairs(n.must("HGETALL", key).Elems)
-	case "zset":
-		return texts(n.must("ZRANGE", key, "0", "-1", "WITHSCORES").Elems)
-	case "stream":
-		var entries []map[string]string
-		for _, e := range n.must("XRANGE", key, "-", "+").Elems {
-			fields := pairs(e.Elems[1].Elems)
-			fields[""] = e.Elems[0].Text()
-			entries = append(entries, fields)
-		}
-		return entries
-	case "array":
-		elements := map[string]string{}
-		for _, e := range n.must("ARSCAN", key, "0", "18446744073709551614").Elems {
-			elements[e.Elems[0].Text()] = e.Elems[1].Text()
-		}
-		return elements
-	default:
-		n.w.t.Fatalf("skeintest: Value(%q): a value of type %s", key, kind)
-		return nil
-	}
+	return n.DB(0).Value(key)
 }
 
-// Value returns what a key in the cluster holds: see Node.Value.
+// Value returns what a key in the cluster's database 0 holds: see [Database.Value].
 func (c *Nodes) Value(key string) any {
 	c.w.t.Helper()
-	return c.Owner(key).Value(key)
+	return c.DB(0).Value(key)
 }
 
 func texts(all []resp.Reply) []string {

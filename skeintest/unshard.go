@@ -3,7 +3,6 @@ package skeintest
 import (
 	"context"
 
-	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/dbrule"
@@ -20,7 +19,7 @@ func (c *Nodes) Unshard(db int) {
 			shards[n.i] = append(shards[n.i], slot)
 		}
 	}
-	slot, _ := dbrule.ChooseSlot(shards, hashslot.PinsOf(client.Fields(w.nodes[0].must("INFO", "cluster").Text())))
+	slot, _ := dbrule.ChooseSlot(shards, hashslot.PinsOf(w.nodes[0].info("cluster")))
 	all := dbrule.Cluster{Nodes: c.Addrs(), Do: func(addr string, args ...string) (resp.Reply, error) { return w.at(addr).do(args...) }}
 	if err := all.Set(context.Background(), db, slot); err != nil {
 		w.t.Fatalf("skeintest: Unshard(%d): %v", db, err)
