@@ -7,6 +7,42 @@
 // Until then they stay in place, so a crash leaves the node with the data that it had. If they cannot
 // be set aside, that save or rewrite fails.
 //
+// # When a copy is made
+//
+// "Far fewer" means less than half.
+//
+//   - A full sync lacks some of the node's writes, or its snapshot does not name the node's replication history.
+//     Redis, Valkey and 0.4.0 name none, and an append-only file records only the last two.
+//   - A full sync replaces a backup that the node has just loaded. After a crash, or outside a cluster, a primary
+//     cannot always tell a backup from its own files, and keeps them if the new data has far fewer keys.
+//   - A full sync brings far fewer keys to a replica whose own clients have written to it.
+//   - The first save has far fewer keys than dump.rdb, without a FLUSHALL, and that file is a restored backup or
+//     has writes that the append-only file lacks.
+//   - The node has neither loaded nor written the files, or has saved dump.rdb with appendonly no and has then
+//     started from an older append-only file.
+//   - The node deletes the keys of a slot that was taken without a migration, or that an earlier migration has left.
+//     Deletions less than a minute apart normally share the first copy.
+//   - An atomic import breaks off. The target makes a copy, and so does a source that stays a primary if its bus
+//     link broke between the hand-over and the target's claim.
+//
+// If the files are too old to stand for the data in memory, a new snapshot is written first: before a slot's keys are
+// deleted, and before a full sync that lacks writes if it has a tenth fewer keys or dump.rdb has far fewer. A
+// node that loads straight from the socket cannot count the new keys first.
+//
+// # Which copy stays
+//
+// Ordinary failovers make copies too, and these must not displace the only trace of a real loss. An old copy is protected if:
+//
+//   - the data that replaced it had far fewer keys;
+//   - that data had a tenth fewer keys, and the new copy would save less than half as many lost keys; or
+//   - the node never loaded the file, unless it is a snapshot with at most twice the keys of the data that replaced it.
+//
+// It gives way only to a copy of ten times its size, or of half its size if that one's data was also replaced by far fewer
+// keys. The size of an append-only file is the memory that its data took, if that is known. The copy of an import gives
+// way to any that saves at least half as many migrated keys.
+//
+// # Files and locks
+//
 // Read aside.go (when files are kept), shelf.go (how, and for how long), stamp.go (which files the
 // node has written itself), count.go, imports.go and info.go. Any goroutine may call the methods of Keeper. Its
 // locks are held during disk operations, so nobody takes them under slot locks.

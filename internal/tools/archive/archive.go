@@ -10,6 +10,25 @@
 // and file.go. Then come deletion (retention.go, trim.go, sweep.go, prune.go) and rebuild.go. Package
 // s3store has the storage in a bucket. Any goroutine may use an Archive. A Backup belongs to one
 // goroutine while it is changed.
+//
+// # Retention
+//
+// Keys are counted at each snapshot and at the end of each restorable span. To find a sudden fall, each count is compared with
+// the others within the period, and with the last one before it. Before a whole backup is deleted, the last snapshots of
+// --keep newer backups are read back, and those of the backup with the newest state from before the period. Before a part
+// of a continuous backup is deleted, the snapshot that replaces it is.
+//
+// # Backups with different clocks
+//
+// Of two that run at once, the one that ends last normally counts as the latest. The order can be wrong if:
+//
+//   - the one with the slower clock ended first, but by less than the other's idle interval plus 2 s;
+//   - the one with the slower clock was written by 0.4.0, or its clock was corrected while it ran;
+//   - the manifest of the one with the faster clock was rebuilt; or
+//   - the one with the faster clock was stalled when the other began, and the primaries restarted or failed over after it ended.
+//
+// A restore that chooses the faster clock warns unless replication offsets support that choice. One that chooses the
+// slower clock warns only if they contradict it.
 package archive
 
 import (
