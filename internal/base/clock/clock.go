@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,8 +25,11 @@ type Clock struct {
 	ahead atomic.Int64 // nanoseconds
 
 	mu      sync.Mutex
-	held    bool      // see Hold
-	origin  time.Time // of aligned tickers
+	held    bool        // see Hold
+	origin  time.Time   // of aligned tickers
+	ticks   *time.Timer // wakes all of those
+	ticksAt time.Time   // zero: it is not set
+	aligned []*Timer    // those that run
 	running map[*Timer]struct{}
 	moved   map[*func()]struct{}
 }
@@ -77,11 +81,12 @@ func (c *Clock) Move(d time.Duration) {
 	c.mu.Lock()
 	c.ahead.Add(int64(d))
 	now := c.Now()
+	c.ticksAt = time.Time{}
 	for t := range c.running {
 		if !t.due.After(now) {
 			t.fire(now)
 		} else {
-			t.wake.Reset(t.due.Sub(now))
+			t.schedule(now)
 		}
 	}
 	told := make([]func(), 0, len(c.moved))
@@ -103,9 +108,9 @@ func (c *Clock) Hold() (release func()) {
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.held = false
+		c.held, c.ticksAt = false, time.Time{}
 		for t := range c.running {
-			t.wake.Reset(c.Until(t.due))
+			t.schedule(c.Now())
 		}
 	}
 }
@@ -136,7 +141,7 @@ type Timer struct {
 	aligned bool          // see NewAlignedTicker
 
 	due  time.Time   // of c; guarded by c.mu, as is what follows
-	wake *time.Timer // calls check
+	wake *time.Timer // calls check; nil if the timer is aligned
 }
 
 // NewTimer returns a timer that fires once after d.
@@ -183,10 +188,41 @@ func (t *Timer) arm(d time.Duration) {
 		t.c.running = map[*Timer]struct{}{}
 	}
 	t.c.running[t] = struct{}{}
-	if t.wake == nil {
+	if t.aligned {
+		t.c.aligned = append(t.c.aligned, t)
+	}
+	t.schedule(now)
+}
+
+// schedule sets the system's timer for t. The caller holds c.mu.
+func (t *Timer) schedule(now time.Time) {
+	switch c, d := t.c, t.due.Sub(now); {
+	case !t.aligned && t.wake == nil:
 		t.wake = time.AfterFunc(d, t.check)
-	} else {
+	case !t.aligned:
 		t.wake.Reset(d)
+	case c.ticks == nil:
+		c.ticks, c.ticksAt = time.AfterFunc(d, c.tick), t.due
+	case c.ticksAt.IsZero() || t.due.Before(c.ticksAt):
+		c.ticksAt = t.due
+		c.ticks.Reset(d)
+	}
+}
+
+// tick fires the aligned tickers that are due.
+func (c *Clock) tick() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ticksAt = (time.Time{}); c.held {
+		return
+	}
+	now := c.Now()
+	for _, t := range c.aligned {
+		if t.due.After(now) {
+			t.schedule(now)
+		} else {
+			t.fire(now)
+		}
 	}
 }
 
@@ -235,7 +271,7 @@ func (t *Timer) fire(now time.Time) {
 	if t.due = t.due.Add(t.every); !t.due.After(now) {
 		t.due = now.Add(t.delay(now, t.every))
 	}
-	t.wake.Reset(t.due.Sub(now))
+	t.schedule(now)
 }
 
 // Stop ends the timer and reports whether it was running. Nothing is received from C after
@@ -249,7 +285,11 @@ func (t *Timer) Stop() bool {
 func (t *Timer) stop() bool {
 	_, running := t.c.running[t]
 	delete(t.c.running, t)
-	t.wake.Stop()
+	if t.aligned {
+		t.c.aligned = slices.DeleteFunc(t.c.aligned, func(o *Timer) bool { return o == t })
+	} else {
+		t.wake.Stop()
+	}
 	select {
 	case <-t.ch:
 	default:
