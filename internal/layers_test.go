@@ -15,7 +15,7 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: resp reasons client replclient bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
+	base: rawio resp reasons client replclient bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem compress ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
@@ -23,7 +23,7 @@ const layerFolders = `
 	durable: role insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy proxy/lease unshard
 	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
-	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
+	server: netio alarm uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testseed fakepeer labtest
 `
 
@@ -57,6 +57,8 @@ const layers = `
 	lua:
 	lualib: lua
 	uring:
+	alarm:
+	rawio:
 	clock:
 	mem:
 	disk:
@@ -114,7 +116,7 @@ const layers = `
 	evict: command engine resp store
 	tunables: command config
 	clientcmd: clientinfo command engine tracking
-	netio: connlimit engine clock stats uring
+	netio: connlimit engine clock stats uring alarm rawio
 	acl: command config engine glob clock
 	admin: command compat compress config engine glob rdb store
 	observe: resp command compat config engine hotkeys journal mem stats store
@@ -136,7 +138,7 @@ const layers = `
 	migration/bykey: command engine rdb resp stats client
 	migration/byslot: hashslot command config engine rdb resp stats store yield client
 	nodelogin: acl model command config engine resp client
-	bus: protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
+	bus: rawio protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
 	peers: acl command client config engine model nodelogin resp
 	fanout: bus model command config engine peers resp route
 	definitions: clock command config engine model peers
@@ -144,7 +146,7 @@ const layers = `
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
 	courier: clock command engine glob model pubsub resp
 	proxy/lease:
-	proxy: proxy/lease courier client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
+	proxy: rawio proxy/lease courier client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
 	commands: bus model command config engine insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	definitions/kinds: acl command config definitions definitions/legacy engine function model search/* unshard
@@ -176,7 +178,7 @@ const layers = `
 
 	# the parts of a server process
 	tlsconf: config stats
-	network: config netio tlsconf
+	network: config rawio netio tlsconf
 	web: client resp acl model config connlimit dashboard health network nodelogin observe peers
 	process: config connlimit logfmt netio
 	memlimit: command config engine evict mem clock netio stats store yield
@@ -185,7 +187,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock rawio netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:
@@ -252,6 +254,7 @@ const modules = `
 	disk: golang.org/x/sys/unix
 	clock: golang.org/x/sys/unix
 	netio: golang.org/x/sys/unix
+	alarm: golang.org/x/sys/unix
 	terminal: golang.org/x/term
 	cmdline: github.com/spf13/cobra github.com/spf13/pflag
 	status: github.com/spf13/cobra

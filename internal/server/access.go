@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -50,7 +51,7 @@ func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.Rea
 		return nil, err
 	}
 	if s.logins == nil {
-		return netio.Direct(conn), nil
+		return rawio.Wrap(conn), nil
 	}
 	secret, primary := s.Config.ClusterSecret.Get(), s.newestView().Myself().Primary
 	switch loggedIn, err := s.logins.AsReplicationUser(ctx, conn, primary, nodelogin.Needed); {
@@ -58,9 +59,9 @@ func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.Rea
 		conn.Close()
 		return nil, fmt.Errorf("cannot log in to the primary: %v", err)
 	case loggedIn != nil:
-		return repl.LoggedIn{ReadWriteCloser: s.logins.UntilRotation(netio.Direct(conn), conn, primary, secret)}, nil
+		return repl.LoggedIn{ReadWriteCloser: s.logins.UntilRotation(rawio.Wrap(conn), conn, primary, secret)}, nil
 	}
-	return netio.Direct(conn), nil
+	return rawio.Wrap(conn), nil
 }
 
 // logInForMigration is byslot.Options.LogIn.

@@ -20,7 +20,6 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/server/network"
 )
 
@@ -78,7 +77,6 @@ func (s *Server) newBus() error {
 		Logins:    s.logins,
 		Budget:    s.budget,
 		Transport: busTransport{s},
-		Direct:    netio.Direct,
 	})
 	if err != nil {
 		return err

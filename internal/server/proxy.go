@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/courier"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -39,7 +40,7 @@ func (s *Server) newProxy() *proxy.Proxy {
 			if tcp, ok := conn.(*net.TCPConn); ok {
 				tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
 			}
-			return netio.Direct(conn)
+			return rawio.Wrap(conn)
 		}})
 }
 

@@ -125,9 +125,6 @@ type Options struct {
 	Bind      []string  // addresses to listen on, as the bind directive
 	Port      int       // bus port to listen on
 	Transport Transport // nil: plain TCP
-	// Direct, unless it is nil, wraps a link's connection so that reads and writes do not wake the
-	// runtime's monitor thread, which would cost an idle node more than its messages do.
-	Direct func(net.Conn) net.Conn
 	// Config has the directives that the bus reads itself: bind-source-addr,
 	// cluster-link-sendbuf-limit, and the credentials for other nodes.
 	Config *config.Config

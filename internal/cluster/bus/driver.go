@@ -126,8 +126,9 @@ func (b *Bus) drive() {
 			good = b.leaseEnd()
 			b.checkLinks()
 			b.saveAgain()
-			b.early.apply(b.m, b.now())
-			b.m.Step(b.now(), b.local())
+			now := b.now()
+			b.early.apply(b.m, now)
+			b.m.Step(now, b.local())
 			b.m.Step(b.now(), model.Tick{})
 		case <-wake.C:
 			wakeAt = 0

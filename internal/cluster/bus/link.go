@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/cluster/linkauth"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/protocol"
@@ -27,7 +28,7 @@ type link struct {
 	bus    *Bus
 	mu     sync.Mutex
 	conn   net.Conn // nil while connecting
-	direct net.Conn // conn, wrapped by Options.Direct; set with serving
+	direct net.Conn // conn, with raw system calls; set with serving
 	queue  [][]byte
 	size   int // bytes in the queue
 	closed bool
@@ -133,9 +134,26 @@ func (t *linkTable) send(e model.Envelope) {
 	switch l := t.get(e.Link); {
 	case l == nil:
 	case e.Compact:
-		l.write(wire.EncodeCompact(make([]byte, 0, 512), e.Msg))
+		l.writeAtOnce(wire.EncodeCompact(make([]byte, 0, 512), e.Msg))
 	default:
-		l.write(wire.Encode(nil, e.Msg))
+		l.writeAtOnce(wire.Encode(nil, e.Msg))
+	}
+}
+
+// writeAtOnce is write, but needs no goroutine if the link is idle.
+func (l *link) writeAtOnce(b []byte) {
+	l.mu.Lock()
+	socket := rawio.Under(l.direct)
+	if l.writing || l.closed || !socket.Ready(len(b)) {
+		l.mu.Unlock()
+		l.write(b)
+		return
+	}
+	defer l.mu.Unlock()
+	l.bus.sent.add(b)
+	l.sent += int64(len(b))
+	if _, err := socket.TryWrite(l.direct, b); err != nil {
+		l.bus.wg.Go(func() { l.down(false) })
 	}
 }
 
@@ -187,6 +205,9 @@ func (l *link) close() {
 	if l.cancel != nil {
 		l.cancel()
 	}
+	if socket := rawio.Under(l.conn); socket != nil && !socket.Ready(0) {
+		socket.Close() // TLS would wait to send its closing message
+	}
 	if l.conn != nil {
 		l.conn.Close()
 	}
@@ -215,7 +236,7 @@ func (b *Bus) dial(d model.Dial) {
 		conn, err := b.connect(ctx, nd, d)
 		l.connected.Store(err == nil)
 		if _, conf := b.opt.Transport.TLS(); err == nil && conf != nil {
-			t := tls.Client(conn, conf)
+			t := tls.Client(rawio.Wrap(conn), conf)
 			if err = t.HandshakeContext(ctx); err != nil {
 				b.opt.Transport.HandshakeFailed(conn.RemoteAddr().String(), err)
 				conn.Close()
@@ -285,10 +306,7 @@ const dialTimeout = 15 * time.Second
 // serve reads messages until the link is closed.
 func (l *link) serve() {
 	l.mu.Lock()
-	l.serving, l.direct = true, l.conn
-	if wrap := l.bus.opt.Direct; wrap != nil {
-		l.direct = wrap(l.conn)
-	}
+	l.serving, l.direct = true, rawio.Wrap(l.conn)
 	l.startWriter()
 	l.mu.Unlock()
 	l.readLoop()
@@ -432,7 +450,7 @@ func (b *Bus) accept(ln net.Listener) {
 			default:
 			}
 			if conf, _ := b.opt.Transport.TLS(); conf != nil {
-				t := tls.Server(conn, conf)
+				t := tls.Server(rawio.Wrap(conn), conf)
 				if err := t.Handshake(); err != nil {
 					b.opt.Transport.HandshakeFailed(conn.RemoteAddr().String(), err)
 					b.links.close(l.id)

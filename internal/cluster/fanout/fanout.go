@@ -184,6 +184,9 @@ func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all 
 	}
 	all = answer{served: new(model.SlotSet), shared: map[int]model.NodeID{}}
 	nodes, silent := slices.Collect(maps.Keys(p)), s.silent.Load()
+	if len(p) > 1 || p[v.Myself()] == nil {
+		engine.SessionOf(c).BeforeWait()
+	}
 	if i := slices.IndexFunc(nodes, func(n *model.NodeView) bool { return silent != nil && n.ID == *silent }); i >= 0 {
 		q.slots = p[nodes[i]]
 		if all, errText = s.ask(ctx, nodes[i], &q); errText != "" {

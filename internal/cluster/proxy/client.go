@@ -192,7 +192,7 @@ func (c *Client) single(b engine.Batch, i int) {
 	}
 	spec, argv := b.Command(i)
 	if spec.Flags&command.ChangesUsers != 0 || spec.Proxy == command.ChangesSettings || spec.Proxy == command.ChangesFunctions {
-		b.BeforeWait()
+		c.BeforeWait()
 		if failure := c.refusedElsewhere(request{spec, argv}); failure != nil {
 			c.tx.spoiled = c.tx.open
 			c.answer(spec, failure)
@@ -250,6 +250,7 @@ func (c *Client) single(b engine.Batch, i int) {
 		if spec.Flags&command.Blocking != 0 {
 			c.block(b, i)
 		} else {
+			c.BeforeWait()
 			c.answer(spec, c.execute(r))
 		}
 	}

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"math"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
@@ -61,7 +61,12 @@ type link struct {
 	unsent  []*group // the writer has not taken them yet
 	sent    []*group // the reader has not taken them yet
 
-	conn       net.Conn // once it is connected
+	flushing sync.Mutex // held while requests are taken and written; before mu
+	taken    requests
+	head     []byte
+
+	conn       net.Conn    // once it is connected
+	socket     *rawio.Conn // under conn; may be nil
 	writer     sync.WaitGroup
 	publishers publishers
 	unwatch    func() bool // for the blocked command that has borrowed it
@@ -146,10 +151,11 @@ func (l *link) awaitCurrent() bool {
 	return l.current()
 }
 
-// send queues a group. The link owns it and its calls until g.done is signalled.
+// send queues a group, or writes it if no other is under way. The link owns it and its calls until g.done is signalled.
 func (l *link) send(g *group) {
 	g.done.Add(1)
-	if l.waiting.Add(1) == 1 {
+	alone := l.waiting.Add(1) == 1
+	if alone {
 		l.moved.Store(true)
 	}
 	l.mu.Lock()
@@ -158,10 +164,14 @@ func (l *link) send(g *group) {
 		l.abandon(g, unsent)
 		return
 	}
-	defer l.mu.Unlock()
 	l.p.addGroup(&l.out, g)
 	l.callers = appendCallers(l.callers, g)
 	l.unsent = append(l.unsent, g)
+	if alone && l.phase != connecting && l.mayWriteAtOnce() {
+		l.flush((*atOnce)(l))
+		return
+	}
+	defer l.mu.Unlock()
 	if l.phase == resting {
 		l.enter(writing)
 	}
@@ -192,7 +202,7 @@ func (l *link) run() {
 		l.stop(nil, err)
 		return
 	}
-	l.conn = conn
+	l.conn, l.socket = conn, rawio.Under(far.raw)
 	l.peer.Store(far)
 	close(l.connected)
 	l.mu.Lock()
@@ -257,39 +267,6 @@ func (l *link) abandon(g *group, outcome state) {
 		}
 	}
 	g.finish()
-}
-
-// write sends what is queued. It runs during the phase writing.
-func (l *link) write() {
-	var out requests
-	var head []byte
-	for shared := l.key.lane >= 0; ; {
-		if shared {
-			select {
-			case <-l.wake:
-			case <-l.ctx.Done():
-			}
-			runtime.Gosched() // other clients are about to add their requests
-		}
-		l.mu.Lock()
-		if !l.open() || len(l.unsent) == 0 {
-			if l.phase == writing && len(l.unsent) == 0 {
-				l.enter(resting)
-			}
-			l.mu.Unlock()
-			return
-		}
-		out, l.out = l.out, out
-		head = l.appendHead(head[:0])
-		l.callers = l.callers[:0]
-		l.sent = append(l.sent, l.unsent...)
-		clear(l.unsent)
-		l.unsent = l.unsent[:0]
-		l.mu.Unlock()
-		if err := out.flush(l.conn, head); err != nil {
-			l.close(err)
-		}
-	}
 }
 
 // read passes replies to their calls until the link fails.

@@ -36,7 +36,7 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 			return i
 		}
 		if !calls[0].settled() {
-			b.BeforeWait()
+			c.BeforeWait()
 		}
 		c.finish(b, f, calls)
 		for _, one := range calls[:f.calls] {
@@ -242,6 +242,7 @@ func (c *Client) runAlone(b engine.Batch, from, unanswered, to int) {
 	}
 	c.answerQueued(b, unanswered, to-1)
 	spec, argv := b.Command(to - 1)
+	c.BeforeWait()
 	c.answer(spec, c.execute(request{spec, argv}))
 }
 

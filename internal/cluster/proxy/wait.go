@@ -34,7 +34,7 @@ func (c *Client) wrote(node model.NodeID, runID string) {
 
 // noteLocalWrites reports whether the session itself has written since the last call.
 func (c *Client) noteLocalWrites(b engine.Batch) bool {
-	if b.BeforeWait(); c.LogOffset == c.written.offset {
+	if b.LogWrites(); c.LogOffset == c.written.offset {
 		return false
 	}
 	c.written.offset = c.LogOffset

@@ -118,7 +118,11 @@ func (s *Session) logEffects() (deferred bool) {
 
 func (s *Session) appendLog(db, last int, cmds []byte) {
 	s.flushDeferred()
-	s.LogOffset = s.e.log.Append(db, last, cmds)
+	if s.repliesNext() {
+		s.LogOffset = s.e.quiet.AppendQuietly(db, last, cmds)
+	} else {
+		s.LogOffset = s.e.log.Append(db, last, cmds)
+	}
 	s.wrote = true
 }
 

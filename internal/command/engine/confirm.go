@@ -82,12 +82,13 @@ func (s *Session) awaitConfirmed(wrote bool) bool {
 		return true
 	}
 	// The deletion of an expired key needs no minimum of replicas: any successor would repeat it.
-	if !s.e.Ack.AwaitReplicas(wrote && s.touched&command.Write != 0) {
+	if !s.e.Ack.AwaitReplicas(s, wrote && s.touched&command.Write != 0) {
 		return false
 	}
 	if s.touched&(command.Global|command.Write) == command.Global|command.Write {
 		<-s.e.Confirmed() // a flush posts its invalidations without a session
 	} else if posting != nil && posting.last != nil {
+		s.BeforeWait()
 		<-posting.last.sent
 	}
 	return s.e.era.Load() == era
@@ -170,7 +171,7 @@ func (e *Engine) sendMail() {
 			e.Store.Lock(0)
 			e.Store.Unlock(0)
 		}
-		ok := e.Ack.AwaitLocal(nil, false) && e.Ack.AwaitReplicas(false)
+		ok := e.Ack.AwaitLocal(nil, false) && e.Ack.AwaitReplicas(nil, false)
 		era := e.era.Load()
 		for _, n := range m.notices {
 			if ok && n.era == era {

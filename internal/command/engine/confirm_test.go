@@ -32,7 +32,7 @@ func safeLab(t *testing.T) (*lab, *replicaSet) {
 
 func (r *replicaSet) AwaitLocal(*engine.Session, bool) bool { return true }
 
-func (r *replicaSet) AwaitReplicas(write bool) bool {
+func (r *replicaSet) AwaitReplicas(_ *engine.Session, write bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.waiting++

@@ -256,8 +256,8 @@ func (s *Session) invalid(p *planned) (errText string) {
 // Flush sends the replies so far, once the writes of their commands are durable and confirmed.
 func (b Batch) Flush() { b.s.endBatch() }
 
-// BeforeWait puts the batch's writes into the change log.
-func (b Batch) BeforeWait() { b.s.flushDeferred() }
+// LogWrites puts the batch's writes into the change log.
+func (b Batch) LogWrites() { b.s.flushDeferred() }
 
 // KeptReply is the size from which Answer takes over a reply instead of copying it.
 const KeptReply = 1 << 20

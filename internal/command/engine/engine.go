@@ -74,7 +74,8 @@ type Engine struct {
 
 	Hooks
 	Auth    Authenticator
-	log     Log // the change log
+	log     Log      // the change log
+	quiet   quietLog // log, if it is one
 	slowlog SlowLog
 	busy    func() bool   // reports whether a command must stop waiting for a script and reply BUSY
 	exec    *command.Spec // EXEC
@@ -349,7 +350,10 @@ func (e *Engine) SetTable(t *command.Table) {
 }
 
 // SetLog installs the log of effects. Call it once, before the first session.
-func (e *Engine) SetLog(l Log) { e.log = l }
+func (e *Engine) SetLog(l Log) {
+	e.log = l
+	e.quiet, _ = l.(quietLog)
+}
 
 // SetLogOn says whether anyone reads the log. The caller holds the global lock, so that no
 // command with effects is halfway through. Only one goroutine may call it at a time.

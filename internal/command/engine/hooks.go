@@ -33,7 +33,7 @@ type Acknowledger interface {
 	// AwaitReplicas waits until no failover can lose what is in the data now, and returns false
 	// if that cannot be found out. After a client's write it also returns false if too few
 	// replicas have the write.
-	AwaitReplicas(write bool) bool
+	AwaitReplicas(s *Session, write bool) bool
 }
 
 // Evictor enforces maxmemory; evict.Evictor implements it.

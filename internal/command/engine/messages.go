@@ -81,6 +81,7 @@ func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 func (s *Session) awaitOtherNodes() {
 	proxied, subscribed := s.Dispatcher() != nil, s.touched&command.RepliesByPush != 0
 	if c := s.e.PubSub.Cluster; c != nil && (proxied || subscribed) {
+		s.BeforeWait()
 		if c.Await(!proxied); proxied && subscribed {
 			s.subscriber.Confirm()
 		}

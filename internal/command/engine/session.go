@@ -483,6 +483,9 @@ func (s *Session) awaitReplies(repeats bool) {
 	if s.e.Ack != nil && (wrote || s.e.holdAll.Load() != 0 && s.touched&(command.ReadOnly|command.Write|command.MayReplicate) != 0) {
 		ok = s.e.Ack.AwaitLocal(s, wrote)
 	}
+	if wrote {
+		s.e.deliver(s.LogOffset)
+	}
 	if !ok || s.era != 0 && !s.awaitConfirmed(wrote) {
 		s.out.Buf = s.out.Buf[:0]
 		if ok && !wrote && !s.dirtied && !marked && s.touched&command.PubSubFlag == 0 && !s.closing && repeats {

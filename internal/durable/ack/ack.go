@@ -57,8 +57,8 @@ func (p *Policy) readsNeedDisk() bool {
 
 // AwaitReplicas waits until no failover can lose what is in the data now. It returns false if the
 // node loses its role first or, after a write, has too few replicas left.
-func (p *Policy) AwaitReplicas(write bool) bool {
-	if !p.Repl.AwaitConfirmed(write) {
+func (p *Policy) AwaitReplicas(s *engine.Session, write bool) bool {
+	if !p.Repl.AwaitConfirmed(s, write) {
 		return false
 	}
 	if p.AwaitShared != nil {

@@ -125,4 +125,4 @@ func resting(info string) bool {
 type localAck func(s *engine.Session, wrote bool) bool
 
 func (f localAck) AwaitLocal(s *engine.Session, wrote bool) bool { return f(s, wrote) }
-func (localAck) AwaitReplicas(bool) bool                         { return true }
+func (localAck) AwaitReplicas(*engine.Session, bool) bool        { return true }

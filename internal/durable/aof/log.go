@@ -123,7 +123,7 @@ func (a *AOF) reached(target int64, strict bool) bool {
 // EndTurn waits before a client's replies are sent (see ack.Policy) until
 // everything logged so far is written and, with appendfsync always, synced. With other
 // settings it waits for a running fsync only once that has taken slowSync.
-func (a *AOF) EndTurn(_ *engine.Session, wrote bool) (ok bool) {
+func (a *AOF) EndTurn(s *engine.Session, wrote bool) (ok bool) {
 	target := a.appended.Load()
 	if a.is(off) || a.synced.Load() >= target {
 		return true
@@ -131,6 +131,9 @@ func (a *AOF) EndTurn(_ *engine.Session, wrote bool) (ok bool) {
 	strict := a.strict()
 	if a.reached(target, strict) {
 		return true
+	}
+	if strict && s != nil {
+		s.BeforeWait()
 	}
 	return a.wait(target, math.MaxInt64, strict, wrote)
 }

@@ -19,7 +19,8 @@ type Log struct {
 	file     File   // may be nil
 	onSynced func() // may be nil
 
-	quiet atomic.Int64 // see KeepAliveBytes
+	quiet       atomic.Int64 // see KeepAliveBytes
+	undelivered atomic.Bool  // see AppendQuietly
 
 	mu        sync.Mutex
 	history   uint64 // counts from 1, and rises whenever readers cannot go on; see Mark
@@ -91,6 +92,13 @@ func (l *Log) Append(db, last int, cmds []byte) (end int64) {
 // AppendFor is Append for the replicas, for the tap, or for both.
 func (l *Log) AppendFor(to engine.Readers, db, last int, cmds []byte) (end int64) {
 	l.mu.Lock()
+	end = l.appendFor(to, db, last, cmds)
+	l.mu.Unlock()
+	return end
+}
+
+// appendFor is AppendFor for a caller that holds mu.
+func (l *Log) appendFor(to engine.Readers, db, last int, cmds []byte) (end int64) {
 	if l.following {
 		if !changesData(cmds) {
 			to = 0
@@ -125,9 +133,7 @@ func (l *Log) AppendFor(to engine.Readers, db, last int, cmds []byte) (end int64
 	if to == engine.ToReplicas {
 		l.moved()
 	}
-	end = l.off
-	l.mu.Unlock()
-	return end
+	return l.off
 }
 
 // AppendControl adds a command that belongs to no database (PING, REPLCONF GETACK) to a
@@ -163,10 +169,7 @@ func (l *Log) append(p []byte) {
 	}
 	if len(l.asleep) != 0 {
 		for i, r := range l.asleep {
-			select {
-			case r.wake <- struct{}{}:
-			default:
-			}
+			r.rouse()
 			l.asleep[i] = nil
 		}
 		l.asleep = l.asleep[:0]

@@ -1,8 +1,14 @@
 package changelog
 
+import "slices"
+
 // Reader is one consumer's position in the stream. The backlog keeps the bytes that a Reader
 // has not read, up to the limit given to SetLimits.
 type Reader struct {
+	// Direct, if set before the first Next, may read on a writer's goroutine while the reader's own sleeps. It
+	// must not wait, or read beyond the given offset. It returns true if its last Next has found no more bytes.
+	Direct func(upTo int64) (done bool)
+
 	start Mark
 	cur   Cursor
 	lost  bool          // the bytes it needs are gone, or no longer ours
@@ -12,6 +18,13 @@ type Reader struct {
 
 // Wake returns a channel that, after Next returned nil, signals that there are more bytes.
 func (r *Reader) Wake() <-chan struct{} { return r.wake }
+
+func (r *Reader) rouse() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
 
 // Attach returns a reader of the bytes after pos, which must be in the backlog. Call it within
 // Cut, so that they stay there.
@@ -62,7 +75,7 @@ func (l *Log) Next(r *Reader, sent int) (p []byte, ok bool) {
 		return nil, false
 	}
 	l.back.Advance(&r.cur, sent)
-	if p = l.back.Read(&r.cur); p == nil {
+	if p = l.back.Read(&r.cur); p == nil && !slices.Contains(l.asleep, r) {
 		l.asleep = append(l.asleep, r)
 	}
 	return p, true

@@ -94,6 +94,7 @@ func (r *Repl) Pace(s *engine.Session) {
 			break
 		}
 		waited = true
+		s.BeforeWait()
 		time.Sleep(d)
 	}
 	if waited {

@@ -2,7 +2,6 @@ package repl
 
 import (
 	"net"
-	"runtime"
 	"slices"
 	"strconv"
 	"sync"
@@ -266,6 +265,7 @@ func (p *peer) feed(rd *changelog.Reader) {
 	l := p.r.log
 	defer l.Detach(rd)
 	round := rounds{near: sameHost(p.conn.LocalAddr(), p.conn.RemoteAddr())}
+	d := newDirect(p, rd)
 	for sent := 0; ; {
 		b, ok := l.Next(rd, sent)
 		if !ok {
@@ -279,15 +279,10 @@ func (p *peer) feed(rd *changelog.Reader) {
 			return
 		}
 		if sent = len(b); sent == 0 {
-			select {
-			case <-rd.Wake():
-				// Let the goroutines that can run now add to the stream first, so that
-				// one write carries the effects of a round of connections.
-				runtime.Gosched()
-				continue
-			case <-p.gone:
+			if !d.sleep() {
 				return
 			}
+			continue
 		}
 		if !round.mayBegin(p, rd, len(b)) {
 			sent = 0

@@ -110,7 +110,7 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 	awaits("it has everything", func(*Settings) {}, true)
 	awaits("the primary's disk lags", func(s *Settings) { s.AwaitDisks = true }, false)
 	awaits("too few members", func(s *Settings) { s.AwaitDisks, s.SafeReplicas = false, 2 }, false)
-	if write, read := n.repl.AwaitConfirmed(true), n.repl.AwaitConfirmed(false); write || !read {
+	if write, read := n.repl.AwaitConfirmed(nil, true), n.repl.AwaitConfirmed(nil, false); write || !read {
 		t.Errorf("with too few members, a write is answered: %v, and a read: %v", write, read)
 	}
 
@@ -130,7 +130,7 @@ func TestCutOffReplicaDoesNotVouchForUnconfirmedWrites(t *testing.T) {
 	waitForSync(t, p, r)
 	r.repl.SetSafe(insync.State{On: true})
 	r.links.cut(true)
-	if r.repl.AwaitConfirmed(false) || !r.e.Gate(engine.GateUnconfirmed) {
+	if r.repl.AwaitConfirmed(nil, false) || !r.e.Gate(engine.GateUnconfirmed) {
 		t.Error("the replica answers reads")
 	}
 }

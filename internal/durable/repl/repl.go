@@ -375,6 +375,7 @@ func (r *Repl) Ahead() int64 { return r.ahead.now.Load() }
 
 // tick does the periodic work. During DEBUG SLEEP nobody gets a sign of life.
 func (r *Repl) tick(now time.Time) {
+	r.log.Deliver(0) // a writer may be held up before it does that
 	if r.e.Gate(engine.GateStall) {
 		return
 	}

@@ -122,16 +122,16 @@ func (r *Repl) dropUnconfirmed() {
 
 // AwaitConfirmed returns when every member of the in-sync set has all that was written here
 // before the call, by anybody: what a client has read must not be lost either. It returns false
-// if this node loses its role first, or, after a client's write, too many replicas.
-func (r *Repl) AwaitConfirmed(write bool) bool {
+// if this node loses its role first, or, after a client's write, too many replicas. s may be nil.
+func (r *Repl) AwaitConfirmed(s *engine.Session, write bool) bool {
 	w := &r.safe
 	switch {
 	case !w.state.Load().Holds():
 		return true
 	case r.IsReplica():
-		return w.await(r, r.lastChange())
+		return w.await(r, s, r.lastChange())
 	}
-	return w.await(r, r.log.Offset()) && (!write || !w.state.Load().Holds() || r.safeEnough(len(w.state.Load().Must)))
+	return w.await(r, s, r.log.Offset()) && (!write || !w.state.Load().Holds() || r.safeEnough(len(w.state.Load().Must)))
 }
 
 // lastChange returns the offset of the last write that a replica has applied.
@@ -253,7 +253,7 @@ func (r *Repl) safeEnough(replicas int) bool {
 	return replicas >= max(s.MinReplicas, s.SafeReplicas)
 }
 
-func (w *safeWrites) await(r *Repl, target int64) bool {
+func (w *safeWrites) await(r *Repl, s *engine.Session, target int64) bool {
 	if w.confirmed.Load() >= target {
 		return true
 	}
@@ -274,6 +274,9 @@ func (w *safeWrites) await(r *Repl, target int64) bool {
 	}
 	w.waits = slices.Insert(w.waits, i, c)
 	w.mu.Unlock()
+	if s != nil {
+		s.BeforeWait()
+	}
 	ok := <-c.over
 	safeWaits.Put(c)
 	return ok

@@ -75,15 +75,18 @@ func (l *Limiter) UseCgroupLimit() {
 // cron, which does not run while data is loaded.
 func (l *Limiter) WatchContainer(ctx context.Context) {
 	c := &l.container
+	tick := l.clock.Unmoved().NewAlignedTicker(readEvery)
+	defer tick.Stop()
 	for waited := time.Duration(0); c.group != nil; {
 		pause := readEvery
 		if c.limit.Load() > 0 {
 			pause = lookEvery
 		}
+		tick.Reset(pause)
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-tick.C:
 		}
 		if waited += pause; waited >= readEvery {
 			waited = 0

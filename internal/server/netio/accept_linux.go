@@ -11,6 +11,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/skeindb/skein/internal/base/rawio"
 )
 
 // bareListener accepts TCP connections for loops. Package net would enter each into the runtime's poller, from which
@@ -57,7 +59,12 @@ func (l *bareListener) Accept() (net.Conn, error) {
 	var size uint32
 	var fd uintptr
 	var e syscall.Errno
+	first := true
 	closed := l.rc.Read(func(from uintptr) bool {
+		if first && !hasInput(from) { // a failing accept costs more: it makes a socket, and frees it
+			first, l.inherited = false, true
+			return false
+		}
 		for e = unix.EINTR; e == unix.EINTR || e == unix.ECONNABORTED; {
 			size = unix.SizeofSockaddrInet6
 			fd, _, e = unix.RawSyscall6(unix.SYS_ACCEPT4, from, uintptr(unsafe.Pointer(&name)), uintptr(unsafe.Pointer(&size)),
@@ -84,6 +91,14 @@ func (l *bareListener) Accept() (net.Conn, error) {
 		setOption(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	}
 	return c, nil
+}
+
+// hasInput returns false if there is certainly nothing to accept.
+func hasInput(fd uintptr) bool {
+	p := unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}
+	var noWait unix.Timespec
+	n, _, _ := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&p)), 1, uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
+	return n != 0
 }
 
 // tcpAddr decodes an address of either family.
@@ -113,11 +128,11 @@ type bareConn struct {
 func (c *bareConn) LocalAddr() net.Addr              { return c.local }
 func (c *bareConn) RemoteAddr() net.Addr             { return c.remote }
 func (c *bareConn) Read([]byte) (int, error)         { return 0, errors.ErrUnsupported }
-func (c *bareConn) Write(b []byte) (int, error)      { return writeFD(c.fd, b) }
+func (c *bareConn) Write(b []byte) (int, error)      { return rawio.Write(c.fd, b) }
 func (c *bareConn) SetDeadline(time.Time) error      { return nil }
 func (c *bareConn) SetReadDeadline(time.Time) error  { return nil }
 func (c *bareConn) SetWriteDeadline(time.Time) error { return nil }
-func (c *bareConn) Close() error                     { return closeFD(c.take()) }
+func (c *bareConn) Close() error                     { return rawio.Close(c.take()) }
 
 // take leaves the descriptor to the caller.
 func (c *bareConn) take() (fd int) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -28,8 +29,8 @@ type Conn struct {
 	raw     net.Conn // as it was accepted; with sock only for its addresses
 	nc      net.Conn // raw, or TLS over it
 	tlsConf *tls.Config
-	plain   *direct // nc, if that is a plain socket that no loop serves
-	under   *direct // the socket under TLS, or nil
+	plain   *rawio.Conn // nc, if that is a plain socket that no loop serves
+	under   *rawio.Conn // the socket under TLS, or nil
 	created time.Time
 	arrived time.Time // created, by the system's clock
 
@@ -40,7 +41,6 @@ type Conn struct {
 	need  needer // h, if it is one
 	wake  time.Time
 	eof   bool // the client has closed its side
-	first bool // it has its turn among the arrivals
 
 	// See links.go.
 	uncounted, fromNode, needsGreeting bool
@@ -82,8 +82,8 @@ func newConn(s *Server, raw net.Conn, conf *tls.Config) *Conn {
 	c.sweepKick = -1
 	number := s.next.Add(1)
 	c.totals = &s.traffic[number%uint64(len(s.traffic))]
-	if n := len(s.loops); n > 0 && conf == nil {
-		c.sock = takeOver(raw, s.loops[number%uint64(n)])
+	if len(s.loops) > 0 && conf == nil {
+		c.sock = s.takeOver(raw, uint32(number))
 	}
 	return c
 }
@@ -104,7 +104,7 @@ func (c *Conn) serve() {
 		return
 	}
 	if c.sock == nil {
-		c.plain = newDirect(c.nc)
+		c.plain = rawio.New(c.nc)
 	}
 	c.h = c.s.opt.Open(c)
 	c.need, _ = c.h.(needer)
@@ -116,7 +116,11 @@ func (c *Conn) serve() {
 	alive := true
 	for alive && !c.h.Closing() {
 		n, err := c.fill()
+		if n > 0 {
+			c.s.alarm.Begin(c.s.now())
+		}
 		c.eof, alive = err == io.EOF, err == nil && c.turn(n)
+		c.s.alarm.End()
 	}
 	c.linger(c.end(alive))
 	c.Close()
@@ -126,12 +130,12 @@ func (c *Conn) serve() {
 // join leaves the connection to its loop.
 func (c *Conn) join() {
 	c.s.wg.Add(1) // until release
-	c.s.arrivals.add(c)
-	if err := c.sock.loop.add(c); err != nil {
+	l := c.sock.loop.Load()
+	if err := l.watch(c); err != nil {
 		c.s.opt.Log.Warn("closing client whose socket cannot be watched", "client", c.RemoteAddr(), "err", err)
 		c.Close()
-		c.attend(0)
 	}
+	l.start(c)
 }
 
 // end sends what is left and closes the Handler. asked says that the Handler wants that; otherwise the client
@@ -139,7 +143,7 @@ func (c *Conn) join() {
 func (c *Conn) end(asked bool) (last time.Duration) {
 	defer c.h.Close()
 	if !asked {
-		if c.eof && !c.h.Parked() && c.out.pending.Load() > 0 { // it has closed its side, but may still read
+		if c.eof && !c.h.Parked() && (c.out.pending.Load() > 0 || c.under != nil) { // it has closed its side, but may still read
 			c.drain()
 		}
 		return 0
@@ -201,19 +205,6 @@ func (c *Conn) turn(n int) bool {
 	return c.step(h, n)
 }
 
-// rawConn returns the system's side of a connection that is a plain socket, else nil.
-func rawConn(c net.Conn) syscall.RawConn {
-	sc, ok := c.(syscall.Conn)
-	if !ok {
-		return nil
-	}
-	rc, err := sc.SyscallConn()
-	if err != nil {
-		return nil
-	}
-	return rc
-}
-
 // took records that n bytes were read into the buffer after w.
 func (c *Conn) took(n int) {
 	c.w += n
@@ -240,7 +231,7 @@ func (c *Conn) awake(err error) bool {
 func (c *Conn) handshake() bool {
 	c.raw.SetDeadline(time.Now().Add(connlimit.HandshakeTime))
 	transport := c.raw
-	c.under = newDirect(c.raw)
+	c.under = rawio.New(c.raw)
 	if c.under != nil {
 		transport = c.under
 	}
@@ -333,7 +324,7 @@ func (c *Conn) moreRecords(room []byte) (total int) {
 	if c.under == nil {
 		return 0
 	}
-	c.under.noWait = true
+	c.under.NoWait = true
 	for total < len(room) {
 		n, err := c.nc.Read(room[total:])
 		total += n
@@ -341,7 +332,7 @@ func (c *Conn) moreRecords(room []byte) (total int) {
 			break
 		}
 	}
-	c.under.noWait = false
+	c.under.NoWait = false
 	return total
 }
 
@@ -366,7 +357,9 @@ var longAgo = time.Unix(1, 0)
 // Kick has Feed called, although nothing may have arrived. If that is running, it is called again.
 func (c *Conn) Kick() {
 	if c.sock != nil {
-		c.sock.loop.kick(c)
+		l := c.sock.lockLoop()
+		l.note(c, kicked)
+		l.mu.Unlock()
 		return
 	}
 	c.dl.Lock()
@@ -446,7 +439,7 @@ func (c *Conn) FD() int {
 func (c *Conn) control(f func(fd int)) {
 	if c.sock != nil {
 		c.sock.control(f)
-	} else if rc := rawConn(c.raw); rc != nil {
+	} else if rc := rawio.System(c.raw); rc != nil {
 		rc.Control(func(fd uintptr) { f(int(fd)) })
 	}
 }

@@ -1,16 +1,17 @@
 package netio
 
-// deputy polls for a loop while the loop's own goroutine for that runs a Handler, which may wait. It is a poller
+// deputy polls for a loop while the loop's own goroutine for that runs a Handler, which waits. It is a poller
 // that has the loop's poller as its only descriptor, so nothing is woken unless a request comes meanwhile. A nil
-// deputy may be unwatched and closed.
+// deputy does nothing.
 type deputy struct {
 	poller *poller
-	of     int // the descriptor of the loop's poller
+	of     int  // the descriptor of the loop's poller
+	on     bool // guarded by the loop's lock
 }
 
 // newDeputy returns nil if the system refuses.
 func newDeputy(l *loop) *deputy {
-	p, err := newPoller(true)
+	p, err := newPoller()
 	if err != nil {
 		return nil
 	}
@@ -25,11 +26,15 @@ func newDeputy(l *loop) *deputy {
 			l.poll()
 		})
 	})
-	return &deputy{p, l.poller.fd}
+	return &deputy{poller: p, of: l.poller.fd}
 }
 
 // standIn begins or ends the deputy's duty.
 func (d *deputy) standIn(on bool) {
+	if d == nil || d.on == on {
+		return
+	}
+	d.on = on
 	var ev events
 	if on {
 		ev = readable

@@ -5,10 +5,9 @@
 // Read server.go (Server: settings, the set of connections, the sweep that enforces time
 // limits), listen.go (addresses), conn.go (a connection's life), input.go (its buffer),
 // output.go (replies, pushes and output limits), value.go (big values, which are not copied).
-// Then, for Linux: loop.go and deputy.go (who serves plain sockets), socket.go (one turn of
-// theirs), round.go (several turns that share system calls), arrival.go (who is served first),
-// accept_linux.go (how they come). direct.go has raw system calls for a connection that this server
-// has made.
+// Then, for Linux: loop.go (who serves plain sockets), socket.go (one turn of theirs), round.go
+// (several turns that share system calls), spread.go (how many loops are in use), slow.go and
+// deputy.go (turns that wait or take long), accept_linux.go (how connections come).
 //
 // # Goroutines
 //
@@ -37,8 +36,8 @@
 // On Linux a plain socket has no goroutine, and the runtime's poller does not know it. Waking a
 // goroutine for each request cost an eighth of a GET, and more with 1000 connections, whose stacks
 // fall out of the cache. A TLS connection keeps its goroutine, because it waits inside a read.
-// Before a worker runs a command, it makes another worker runnable. So any command may block or take
-// long without announcing it, and an idle processor joins in.
+// Any command may block or take long. Package alarm notices that within milliseconds, so a Handler
+// needs to announce only the waits that are part of ordinary requests (Conn.BeforeWait).
 //
 // Reads and writes are raw system calls. They cannot block, and if the runtime knew of them it would
 // take the processor away from each one that runs for over 20 µs. After a short read the worker

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/skeindb/skein/internal/base/rawio"
 )
 
 // Hangup returns a channel that is closed when the client has closed its side. It is for a
@@ -17,8 +19,8 @@ func (c *Conn) Hangup() <-chan struct{} {
 	if k == nil {
 		return nil
 	}
-	k.loop.mu.Lock()
-	defer k.loop.mu.Unlock()
+	l := k.lockLoop()
+	defer l.mu.Unlock()
 	if k.hangup == nil {
 		k.hangup = make(chan struct{})
 		if k.hungUp {
@@ -95,7 +97,7 @@ func (c *Conn) readSoon(buf []byte) (n int, ended bool) {
 		if _, err := unix.Poll([]unix.PollFd{{Fd: int32(c.sock.fd), Events: unix.POLLIN}}, int(aheadQuiet.Milliseconds())); err == syscall.EINTR {
 			continue
 		}
-		if n, err := readFD(c.sock.fd, buf); err != syscall.EINTR {
+		if n, err := rawio.Read(c.sock.fd, buf); err != syscall.EINTR {
 			return max(n, 0), n <= 0 && err != syscall.EAGAIN
 		}
 	}

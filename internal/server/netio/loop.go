@@ -3,16 +3,12 @@ package netio
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // A goroutine for each connection would be put to sleep and woken for each request, and with a thousand
 // connections its stack would have left the processor's cache in between. So plain sockets have none. A loop
 // keeps those that have something to do in a line, and a worker goes through it.
-//
-// A Handler may wait for anything, for as long as it likes, and the line must not wait with it. So before a
-// worker turns to one connection of several, it makes a second worker runnable. That one runs when the first
-// waits, is preempted or has finished, or at once if a processor is idle; and it does the same. No Handler has to
-// say that it will wait, and a line of quick requests costs two switches of goroutines in all.
 
 // events are reasons to attend to a connection.
 type events uint8
@@ -25,7 +21,7 @@ const (
 	kicked // see Conn.Kick
 )
 
-// loop serves some of the plain sockets of a server. There is one for each processor.
+// loop serves some of the plain sockets of a server. There is one for each processor, but see spread.go.
 type loop struct {
 	s      *Server
 	poller *poller
@@ -34,16 +30,21 @@ type loop struct {
 
 	watcher, workers sync.WaitGroup
 
-	mu      sync.Mutex    // guards what follows, and pending and busy of its sockets; nothing is acquired under it
-	conns   map[int]*Conn // by descriptor; nil when the loop is closed.
-	read    line          // connections for which a round has read; they come first
-	waiting line          // the others
-	turns   uint          // of connections, so far
-	reading bool          // a worker has round
-	outbox  *outbox       // nil: no reply waits
-	spare   *outbox       // an empty one, or nil
-	called  bool          // a worker is runnable that has not looked at the lines yet
-	idle    []worker      // the one that has worked last is at the end
+	mu      sync.Mutex // guards what follows, and pending and busy of its sockets; only the lock of spread is taken under it
+	conns   []*Conn    // by descriptor; nil when the loop is closed.
+	read    line       // connections for which a round has read; they come first
+	waiting line       // the others
+	turns   uint       // of connections, so far
+	reading bool       // a worker has round
+	outbox  *outbox    // nil: no reply waits
+	spare   *outbox    // an empty one, or nil
+	called  bool       // a worker is runnable that has not looked at the lines yet
+	away    bool       // the poller's goroutine is a worker at present
+	running turnCounts
+	load    load
+	idle    []worker // the one that has worked last is at the end
+
+	quickSince atomic.Int64 // when the latest quick turn began; 0 if none runs
 
 	round round
 }
@@ -53,11 +54,11 @@ type worker chan struct{}
 
 // newLoop returns an error on systems where connections need goroutines of their own.
 func newLoop(s *Server) (*loop, error) {
-	p, err := newPoller(true)
+	p, err := newPoller()
 	if err != nil {
 		return nil, err
 	}
-	l := &loop{s: s, poller: p, conns: map[int]*Conn{}}
+	l := &loop{s: s, poller: p, conns: []*Conn{}}
 	if runtime.GOMAXPROCS(0) > 1 {
 		l.deputy = newDeputy(l)
 	}
@@ -80,42 +81,48 @@ func (l *loop) close() {
 	l.ring.close()
 }
 
-// add begins to serve a connection that has its Handler.
-func (l *loop) add(c *Conn) error {
-	k := c.sock
-	l.mu.Lock()
-	l.conns[k.fd] = c
-	l.mu.Unlock()
-	if err := l.poller.add(k.fd, readable|writable|ended|urgent); err != nil {
-		return err
-	}
+// watch has the poller report a connection, whose socket is still marked as busy.
+func (l *loop) watch(c *Conn) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	k.busy = false
+	k := c.sock
+	if k.fd >= len(l.conns) {
+		l.conns = append(l.conns, make([]*Conn, k.fd+1-len(l.conns))...)
+	}
+	l.conns[k.fd] = c
+	return l.poller.add(k.fd, k.watched)
+}
+
+// start lets the connection have turns.
+func (l *loop) start(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.sock.busy = false
 	l.note(c, 0) // it may have been kicked, or polled
-	return nil
 }
 
 // forget comes before a socket is closed.
 func (l *loop) forget(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.conns, c.sock.fd)
+	l.conns[c.sock.fd] = nil
 }
 
 // woken is what the poller's goroutine does when there may be reports. With several processors it is the first
 // worker itself: to make one runnable would wake a thread, which costs more than a request.
 func (l *loop) woken() {
 	l.mu.Lock()
-	itself := l.deputy != nil && !l.called
+	itself := l.deputy != nil && !l.called && (l.load.workers == 0 || l.eager())
 	l.called = l.called || itself
 	l.mu.Unlock()
 	if l.poll(); itself {
-		l.deputy.standIn(true)
 		l.mu.Lock()
+		l.away = true
 		l.shift()
-		l.mu.Unlock()
+		l.away = false
 		l.deputy.standIn(false)
+		l.mu.Unlock()
+		l.s.alarm.End()
 	}
 }
 
@@ -126,10 +133,10 @@ func (l *loop) poll() {
 		reports := l.poller.take(room[:])
 		l.mu.Lock()
 		for _, r := range reports {
-			c, ev := l.conns[r.fd()], r.events()
-			if c == nil {
+			if r.fd() >= len(l.conns) || l.conns[r.fd()] == nil {
 				continue
 			}
+			c, ev := l.conns[r.fd()], r.events()
 			if ev&writable != 0 && c.sock.full.Load() {
 				c.sock.wakeWriter()
 			}
@@ -145,20 +152,13 @@ func (l *loop) poll() {
 	}
 }
 
-// kick has c attended to, although it may have received nothing.
-func (l *loop) kick(c *Conn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.note(c, kicked)
-}
-
 // note adds to the events of c, and sees to it that they are attended to. The caller holds mu.
 func (l *loop) note(c *Conn, ev events) {
 	k := c.sock
 	if k.pending |= ev; k.pending != 0 && !k.busy {
 		k.busy = true
 		l.waiting.push(c)
-		l.call()
+		l.needWorker()
 	}
 }
 
@@ -176,9 +176,9 @@ func (l *loop) call() {
 	}
 }
 
-// callIfNeeded is call, if there is anything to do. It comes before whatever takes time.
-func (l *loop) callIfNeeded() {
-	if l.read.n+l.waiting.n > 0 || l.outbox.due() {
+// needWorker is call, unless a worker is about to look at the lines anyway.
+func (l *loop) needWorker() {
+	if l.load.workers == 0 || l.eager() {
 		l.call()
 	}
 }
@@ -194,14 +194,17 @@ func (l *loop) work() {
 			l.idle = append(l.idle, w)
 		}
 		l.mu.Unlock()
+		l.s.alarm.End()
 	}
 }
 
 // shift is what a worker does when it was called. The caller holds mu, which is released meanwhile.
 func (l *loop) shift() {
 	l.called = false
+	l.load.addWorkers(1, l.s.now())
 	for from := l.turns; l.step() || l.pollAgain(l.turns-from); {
 	}
+	l.load.addWorkers(-1, l.s.now())
 }
 
 // step does one piece of work, and returns false if there is none. The caller holds mu, which is released meanwhile.
@@ -211,7 +214,7 @@ func (l *loop) step() bool {
 		l.send()
 	case l.read.n > 0:
 		l.attend(l.read.pop(), true)
-	case l.waiting.n > 1 && !l.reading && !l.s.arrivals.lowLoad.Load():
+	case l.waiting.n > 1 && !l.reading:
 		l.readRound()
 	case l.waiting.n > 0:
 		l.attend(l.waiting.pop(), false)
@@ -240,18 +243,27 @@ func (l *loop) attend(c *Conn, inRound bool) {
 	ev := k.pending
 	k.pending, k.inRound, k.resumed = 0, inRound, false
 	l.turns++
-	l.callIfNeeded()
+	now := l.s.now()
+	l.load.turn(&l.s.spread, k.number, now)
+	l.beginTurn(k, now)
 	l.mu.Unlock()
+	l.s.alarm.Begin(now)
 	more, open := c.attend(ev)
 	if more != 0 { // a client that never pauses must not keep the others from being seen
 		l.poll()
 		runtime.Gosched()
 	}
 	l.mu.Lock()
-	if k.pending |= more; open && k.pending != 0 {
+	l.endTurn(k)
+	k.pending |= more
+	switch to := l.s.loopFor(k.number); {
+	case !open:
+	case to != l:
+		l.move(c, to)
+	case k.pending != 0:
 		l.waiting.push(c)
-	} else {
-		k.busy = !open
+	default:
+		k.busy = false
 	}
 }
 

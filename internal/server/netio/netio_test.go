@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
@@ -31,6 +32,7 @@ import (
 //	SUBSCRIBE    pushes, output class pubsub
 //	NEXT         a number that counts up for all connections
 //	STALL        holds its goroutine until the world's stall is closed
+//	WAIT         the same, but announced
 type echo struct {
 	world  *world
 	c      *Conn
@@ -96,6 +98,10 @@ func (h *echo) run(args [][]byte) {
 		h.w.Int(h.world.next.Add(1))
 	case "STALL":
 		<-h.world.stall
+	case "WAIT":
+		h.c.BeforeWait()
+		<-h.world.stall
+		h.c.Resumed()
 	case "QUIT":
 		h.w.OK()
 		h.done = true
@@ -187,10 +193,17 @@ func (w *world) last() *echo {
 	return w.hs[len(w.hs)-1]
 }
 
-// busy makes the server behave as under high load, so that it works in rounds.
+// busy makes the server behave as under high load.
 func (w *world) busy() {
-	w.s.arrivals.close()
-	w.s.arrivals.lowLoad.Store(false)
+	w.useLoops(len(w.s.loops))
+}
+
+// useLoops fixes the number of loops in use.
+func (w *world) useLoops(n int) {
+	w.s.spread.mu.Lock()
+	defer w.s.spread.mu.Unlock()
+	w.s.spread.fixed = true
+	w.s.spread.used.Store(uint32(max(n, 1)))
 }
 
 // looped reports whether the connections are served by loops.
@@ -993,7 +1006,7 @@ func TestInputBehindUrgentByte(t *testing.T) {
 	c.send("STALL")
 	poll(t, "stalled", func() bool { return c.h.c.reads.Load() == 2 })
 	c.send("ECHO", "before")
-	rawConn(c.Conn).Control(func(fd uintptr) { syscall.Sendto(int(fd), []byte("!"), syscall.MSG_OOB, nil) })
+	rawio.System(c.Conn).Control(func(fd uintptr) { syscall.Sendto(int(fd), []byte("!"), syscall.MSG_OOB, nil) })
 	c.send("ECHO", "behind")
 	close(w.stall)
 	for _, want := range []string{"before", "behind"} {

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/server/uring"
 )
 
@@ -23,9 +24,6 @@ const (
 	largeChunk = 16 << 10
 	ownChunk   = 1 << 20
 )
-
-// batchChunks is the most chunks that are given to the kernel at once.
-const batchChunks = 64
 
 // chunk is a piece of the queue.
 type chunk struct {
@@ -92,17 +90,27 @@ var errOutputLimit = errors.New("netio: output limit reached")
 // socket does not take at once is queued. If kept is true, b itself is queued, and no
 // longer belongs to the caller. After an error the connection is closed.
 func (c *Conn) Reply(b []byte) (kept bool, err error) {
-	o := &c.out
-	if !c.allow(o.pending.Add(int64(len(b)))) {
+	if !c.allow(c.out.pending.Add(int64(len(b)))) {
 		return false, errOutputLimit
 	}
-	n := 0
+	return c.sendOrQueue(b, true)
+}
+
+// Send is Write for a few kilobytes, but queues what the socket does not take at once.
+func (c *Conn) Send(b []byte) {
+	c.out.pending.Add(int64(len(b)))
+	c.sendOrQueue(b, false)
+}
+
+// sendOrQueue does the work of Reply and Send. b is already counted in pending.
+func (c *Conn) sendOrQueue(b []byte, isReply bool) (kept bool, err error) {
+	o, n := &c.out, 0
 	if o.wr.TryLock() {
 		switch {
 		case c.closed.Load():
 			err = net.ErrClosed
 		case o.queued.Load():
-		case c.sock != nil && c.sock.loop.post(c, b): // posted releases wr
+		case isReply && c.sock != nil && c.sock.loop.Load().post(c, b): // posted releases wr
 			return false, nil
 		default:
 			n, err = c.sendNow(b)
@@ -124,7 +132,7 @@ func (c *Conn) Reply(b []byte) (kept bool, err error) {
 	if n > 0 {
 		defer o.attach(o.detach())
 	}
-	if kept = len(b) >= ownChunk && len(b) >= cap(b)/2; kept {
+	if kept = isReply && len(b) >= ownChunk && len(b) >= cap(b)/2; kept {
 		o.link(&chunk{buf: b})
 		c.s.queued.Add(int64(len(b)))
 		c.startFlush()
@@ -138,14 +146,16 @@ func (c *Conn) Reply(b []byte) (kept bool, err error) {
 func (c *Conn) sendNow(b []byte) (n int, err error) {
 	switch {
 	case c.sock != nil:
-		n, err = writeFD(c.sock.fd, b)
-	case c.plain == nil: // TLS, whose records must not be sent in part, or a pipe
-		if p, ok := c.raw.(*pipeEnd); ok && p.room() < len(b) || !ok && !c.hasRoom(len(b)) {
+		n, err = rawio.Write(c.sock.fd, b)
+	case c.under.Ready(len(b)):
+		return c.under.TryWrite(c.nc, b)
+	case c.plain == nil:
+		if p, ok := c.raw.(*pipeEnd); !ok || p.room() < len(b) {
 			return 0, nil
 		}
 		return c.nc.Write(b)
 	default:
-		n, err = c.plain.writeNow(b)
+		n, err = c.plain.WriteNow(b)
 	}
 	if err == syscall.EAGAIN || err == syscall.EINTR {
 		err = nil
@@ -197,8 +207,9 @@ func (o *output) attach(first, last *chunk) {
 func (c *Conn) Write(b []byte) error {
 	o := &c.out
 	o.pending.Add(int64(len(b)))
-	o.wr.Lock()
+	c.lockWriter()
 	defer o.wr.Unlock()
+	c.under.Flush()
 	if c.closed.Load() { // the socket may still take it: see Close
 		o.pending.Add(-int64(len(b)))
 		return net.ErrClosed
@@ -313,22 +324,23 @@ func (c *Conn) endOutput() {
 
 // drain sends what is queued, at the end of the connection.
 func (c *Conn) drain() {
-	c.out.wr.Lock()
+	c.lockWriter()
 	defer c.out.wr.Unlock()
 	c.sendQueue()
+	c.under.Flush()
 }
 
 // sendQueue writes everything queued. The caller holds wr.
 func (c *Conn) sendQueue() error {
 	o := &c.out
-	var space [batchChunks][]byte
+	var space [rawio.MaxParts][]byte
 	for {
 		o.mu.Lock()
 		from := o.first
 		list := space[:0]
 		size := 0
 		k := from
-		for ; k != nil && len(list) < batchChunks; k = k.next {
+		for ; k != nil && len(list) < rawio.MaxParts; k = k.next {
 			list = append(list, k.buf)
 			size += len(k.buf)
 		}

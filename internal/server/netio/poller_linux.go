@@ -16,10 +16,9 @@ type poller struct {
 
 const edges = 1 << 31 // EPOLLET
 
-// newPoller returns a poller, which is for watch if watched is set.
-func newPoller(watched bool) (*poller, error) {
+func newPoller() (*poller, error) {
 	fd, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
-	if err == nil && watched {
+	if err == nil {
 		if err = syscall.SetNonblock(fd, true); err != nil { // without that the runtime does not wait for it
 			syscall.Close(fd)
 		}
@@ -44,7 +43,8 @@ func (p *poller) unwatch() { p.f.SetReadDeadline(longAgo) }
 
 // add asks for reports of a descriptor until that is closed, and change for others.
 func (p *poller) add(fd int, of events) error { return p.control(syscall.EPOLL_CTL_ADD, fd, of) }
-func (p *poller) change(fd int, of events)    { p.control(syscall.EPOLL_CTL_MOD, fd, of) } // which cannot fail
+func (p *poller) change(fd int, of events)    { p.control(syscall.EPOLL_CTL_MOD, fd, of) }
+func (p *poller) remove(fd int)               { p.control(syscall.EPOLL_CTL_DEL, fd, 0) }
 
 func (p *poller) control(op, fd int, of events) error {
 	ev := syscall.EpollEvent{Events: edges, Fd: int32(fd)}

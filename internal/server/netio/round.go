@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/server/uring"
 )
 
@@ -41,7 +42,9 @@ func (l *loop) readRound() {
 		}
 	}
 	l.reading = true
-	l.callIfNeeded()
+	if l.eager() {
+		l.cover()
+	}
 	l.mu.Unlock()
 	for _, c := range conns {
 		if c.sock.hasRead {
@@ -81,14 +84,6 @@ type outbox struct {
 // due reports whether there are replies for a worker to send. b may be nil.
 func (b *outbox) due() bool { return b != nil && (!b.gathering || b.full()) }
 
-// Resumed says that the Handler has waited for something that probably woke other Handlers too, such as the
-// replies of another node. Its next reply is then sent together with theirs. Call it only during Feed.
-func (c *Conn) Resumed() {
-	if c.sock != nil {
-		c.sock.inRound, c.sock.resumed = true, true
-	}
-}
-
 func (b *outbox) full() bool { return b.n == maxRound }
 
 // post puts a copy of a reply into the outbox, and reports whether it has. The caller holds wr, and nothing is
@@ -120,16 +115,33 @@ func (l *loop) post(c *Conn, reply []byte) bool {
 		b.gathering = false
 	}
 	if b.gathering = b.gathering && c.sock.resumed; l.outbox.due() {
-		l.call() // the Handler may go on to wait
+		l.needWorker() // the Handler may go on to wait
 	}
 	return true
+}
+
+// lockWriter takes wr. A reply in the outbox may hold that, and the caller may be the worker that would send it.
+func (c *Conn) lockWriter() {
+	if c.out.wr.TryLock() {
+		return
+	}
+	if c.sock != nil {
+		l := c.sock.lockLoop()
+		if l.outbox != nil {
+			l.send()
+		}
+		l.mu.Unlock()
+	}
+	c.out.wr.Lock()
 }
 
 // send empties the outbox. The caller holds mu, which is released meanwhile.
 func (l *loop) send() {
 	b := l.outbox
 	l.outbox, b.gathering = nil, false
-	l.callIfNeeded()
+	if l.eager() {
+		l.cover()
+	}
 	l.mu.Unlock()
 	l.ring.do(b.ops[:b.n])
 	for i, c := range b.conns[:b.n] {
@@ -195,9 +207,9 @@ func (g *ring) count(t *Stats) {
 func transfer(o *uring.Op) {
 	var err error
 	if o.Send {
-		o.N, err = writeFD(o.FD, o.Buf)
+		o.N, err = rawio.Write(o.FD, o.Buf)
 	} else {
-		o.N, err = readFD(o.FD, o.Buf)
+		o.N, err = rawio.Read(o.FD, o.Buf)
 	}
 	o.Err, _ = err.(syscall.Errno)
 }

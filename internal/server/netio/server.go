@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/server/alarm"
 	"github.com/skeindb/skein/internal/server/uring"
 )
 
@@ -155,11 +156,14 @@ type Server struct {
 	swept []*Conn            // for the sweep; empty in between
 	asked chan chan struct{} // see Sweep
 
-	loops    []*loop   // none: every connection has a goroutine
-	closing  sync.Once // of loops and arrivals
-	next     atomic.Uint64
-	traffic  []traffic
-	arrivals arrivals
+	loops   []*loop   // none: every connection has a goroutine
+	closing sync.Once // of loops and the alarm
+	next    atomic.Uint64
+	traffic []traffic
+	_       [64]byte
+	born    time.Time
+	alarm   *alarm.Alarm // may be nil
+	spread  spread
 
 	ctx  context.Context // ends with the server
 	stop context.CancelFunc
@@ -211,7 +215,7 @@ func New(o Options) *Server {
 	l := DefaultLimits()
 	s.limits.Store(&l)
 	s.traffic = make([]traffic, runtime.GOMAXPROCS(0))
-	s.arrivals.init()
+	s.born = time.Now()
 	for range cmp.Or(o.loops, runtime.GOMAXPROCS(0)) {
 		if o.NoPoller {
 			break
@@ -219,6 +223,11 @@ func New(o Options) *Server {
 		if l, err := newLoop(s); err == nil {
 			s.loops = append(s.loops, l)
 		}
+	}
+	s.spread.most = uint32(len(s.loops))
+	s.spread.used.Store(1)
+	if len(s.loops) > 1 {
+		s.alarm = alarm.New(s.born, s.inspect)
 	}
 	if o.Ring {
 		s.openRings()
@@ -294,7 +303,7 @@ func (s *Server) Stats() (t Stats) {
 	return t
 }
 
-// traffic counts for some of the connections: those of one loop, if there are loops.
+// traffic counts for some of the connections: those of one loop, while all loops are in use.
 type traffic struct {
 	bytesIn, bytesOut, reads, sends atomic.Int64
 	_                               [32]byte // to a cache line
@@ -353,7 +362,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			for _, l := range s.loops {
 				l.close()
 			}
-			s.arrivals.close()
+			s.alarm.Close()
 		})
 		close(done)
 	}()
@@ -494,7 +503,7 @@ func (s *Server) sweep(now time.Time) {
 	s.swept = s.snapshot(s.swept)
 	defer clear(s.swept)
 	s.listStrangers(s.swept)
-	recent := int64(0)
+	s.spread.narrow(0, s.now())
 	for _, c := range s.swept {
 		c.checkLimit(now)
 		if c.lateForLogin(set.LoginTimeout) {
@@ -503,7 +512,9 @@ func (s *Server) sweep(now time.Time) {
 			continue
 		}
 		reads := c.reads.Load()
-		recent += reads - c.sweepReads
+		if c.strayed() {
+			c.Kick()
+		}
 		if reads != c.sweepReads || c.sweepAt.IsZero() {
 			c.idle.Store(reads == 0)
 			c.active()
@@ -526,7 +537,6 @@ func (s *Server) sweep(now time.Time) {
 			c.Kick()
 		}
 	}
-	s.arrivals.swept(recent)
 	for _, l := range s.loops {
 		l.trim()
 	}

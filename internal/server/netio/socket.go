@@ -9,16 +9,19 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/server/uring"
 )
 
 // socket is the descriptor of a connection that a loop serves. The runtime's poller does not know it, or each
 // request would be reported twice.
 type socket struct {
-	fd   int // open while the connection is attended to, and under out.wr unless Conn.closed is set
-	loop *loop
+	fd     int                  // open while the connection is attended to, and under out.wr unless Conn.closed is set
+	loop   atomic.Pointer[loop] // changes between turns, under the lock of the old loop
+	number uint32               // see loopFor
 
 	// Guarded by loop.mu.
+	watched events // what the poller reports
 	pending events
 	busy    bool  // the connection is in a line or attended to; or not served yet, or no longer
 	next    *Conn // in its line
@@ -29,6 +32,8 @@ type socket struct {
 	read     uring.Op
 	hasRead  bool        // a round has carried read out
 	inRound  bool        // a reply may wait in the outbox
+	waits    bool        // see Conn.BeforeWait
+	epoch    uint32      // see turnCounts
 	resumed  bool        // see Conn.Resumed
 	drains   bool        // a short read may have left input, or the end of it, unread
 	timer    *time.Timer // kicks the connection
@@ -43,11 +48,11 @@ type socket struct {
 
 // takeOver moves a plain socket from package net to a loop. raw is closed, but still tells its addresses. It
 // returns nil, and leaves raw as it is, if that is not possible.
-func takeOver(raw net.Conn, l *loop) *socket {
+func (s *Server) takeOver(raw net.Conn, number uint32) *socket {
 	fd, err := -1, error(syscall.EBADF)
 	if b, ok := raw.(interface{ take() (fd int) }); ok { // from a bare listener
 		fd, err = b.take(), nil
-	} else if rc := rawConn(raw); rc != nil {
+	} else if rc := rawio.System(raw); rc != nil {
 		rc.Control(func(old uintptr) { fd, err = unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0) })
 		if err == nil {
 			raw.Close()
@@ -56,7 +61,9 @@ func takeOver(raw net.Conn, l *loop) *socket {
 	if err != nil {
 		return nil
 	}
-	return &socket{fd: fd, loop: l, busy: true}
+	k := &socket{fd: fd, number: number, watched: readable | ended | urgent, busy: true}
+	k.loop.Store(s.loopFor(number))
+	return k
 }
 
 // control calls f with the descriptor, unless that is closed. Any goroutine may call it.
@@ -95,15 +102,12 @@ func (c *Conn) attend(ev events) (more events, open bool) {
 		}
 	}
 	if alive && ev&readable != 0 && !c.h.Closing() {
-		c.s.arrivals.await(c)
 		transfer(c.nextRead())
 		alive = c.consume(&more)
-		c.s.arrivals.leave(c)
 	}
 	if alive && !c.h.Closing() {
 		return more, true
 	}
-	c.s.arrivals.forget(c)
 	if limit := c.end(alive); limit > 0 && syscall.Shutdown(k.fd, syscall.SHUT_WR) == nil {
 		k.lingerTo = time.Now().Add(limit)
 		c.kickAt(k.lingerTo)
@@ -161,7 +165,7 @@ func (k *socket) lingers() bool { return !k.lingerTo.IsZero() }
 // discard is attend for a connection that lingers.
 func (c *Conn) discard() (more events, open bool) {
 	var waste [4 << 10]byte
-	n, err := readFD(c.sock.fd, waste[:])
+	n, err := rawio.Read(c.sock.fd, waste[:])
 	switch {
 	case c.closed.Load() || !time.Now().Before(c.sock.lingerTo):
 	case err == syscall.EAGAIN:
@@ -178,11 +182,11 @@ func (c *Conn) release() {
 	k := c.sock
 	c.Close()
 	c.kickAt(time.Time{})
-	k.loop.forget(c)
-	c.out.wr.Lock()
+	k.loop.Load().forget(c)
+	c.lockWriter()
 	k.control(func(fd int) {
 		k.closed = true
-		closeFD(fd)
+		rawio.Close(fd)
 	})
 	c.out.wr.Unlock()
 	c.gone()
@@ -194,15 +198,19 @@ func (c *Conn) release() {
 // writeAll writes list, which it spoils, and waits while the socket is full. The caller holds wr.
 func (c *Conn) writeAll(list [][]byte) (total int, err error) {
 	k := c.sock
-	if k.room.Load() == nil { // before closed is read, so that Close either finds the channel or is seen
+	if k.room.Load() == nil && !c.closed.Load() { // before closed is read, so that Close either finds the channel or is seen
 		k.room.Store(new(make(chan struct{}, 1)))
+		l := k.lockLoop()
+		k.watched |= writable // not from the start, or each new socket would wake the loop
+		l.poller.change(k.fd, k.watched)
+		l.mu.Unlock()
 	}
 	defer k.full.Store(false)
 	for len(list) > 0 {
 		if c.closed.Load() {
 			return total, net.ErrClosed
 		}
-		n, err := writeParts(k.fd, list)
+		n, err := rawio.WriteParts(k.fd, list)
 		if err != nil {
 			return total, err
 		}

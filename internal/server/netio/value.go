@@ -1,5 +1,7 @@
 package netio
 
+import "github.com/skeindb/skein/internal/base/rawio"
+
 // ReplyValue sends the replies in b, then value and the end of its line, without copying
 // what the socket takes at once. Only the connection's goroutine calls it. It does nothing
 // and returns false if earlier output is still waiting, or no loop serves the
@@ -18,7 +20,7 @@ func (c *Conn) ReplyValue(b, value []byte) (done bool, err error) {
 		return true, errOutputLimit
 	}
 	parts := [...][]byte{b, value, lineEnd}
-	n, err := writeParts(c.sock.fd, parts[:])
+	n, err := rawio.WriteParts(c.sock.fd, parts[:])
 	c.sent(n, n, err)
 	if n == size {
 		return true, nil

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/server/netio"
+	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/server/tlsconf"
 )
 
@@ -43,5 +43,5 @@ func (d *Dialer) Dial(ctx context.Context, host, port string, secure, multipath 
 	if err != nil || !secure {
 		return conn, err
 	}
-	return d.TLS.Handshake(ctx, netio.Direct(conn))
+	return d.TLS.Handshake(ctx, rawio.Wrap(conn))
 }

@@ -1,19 +1,20 @@
 //go:build !race
 
-package netio
+package rawio
 
 import (
 	"syscall"
 	"unsafe"
 )
 
-// readFD and writeFD transfer bytes through a non-blocking socket. They do not tell the
+// Read and Write transfer bytes through a non-blocking socket. They do not tell the
 // scheduler about the system call, which cannot take long. The scheduler would take the
 // processor away from a call that works in the kernel for more than 20 us, as a write over
 // loopback does, and give it to another thread, again and again. Unlike read and write, the
 // calls for sockets do not pass through the layer of files.
 
-func readFD(fd int, p []byte) (int, error) {
+// Read reads what has arrived.
+func Read(fd int, p []byte) (int, error) {
 	n, _, e := syscall.RawSyscall6(syscall.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), 0, 0, 0)
 	if e != 0 {
 		return -1, e
@@ -21,7 +22,8 @@ func readFD(fd int, p []byte) (int, error) {
 	return int(n), nil
 }
 
-func writeFD(fd int, p []byte) (int, error) {
+// Write writes what the socket takes.
+func Write(fd int, p []byte) (int, error) {
 	n, _, e := syscall.RawSyscall6(syscall.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_NOSIGNAL, 0, 0)
 	if e != 0 {
 		return -1, e
@@ -29,17 +31,18 @@ func writeFD(fd int, p []byte) (int, error) {
 	return int(n), nil
 }
 
-func closeFD(fd int) error {
+// Close closes a socket.
+func Close(fd int) error {
 	if _, _, e := syscall.RawSyscall(syscall.SYS_CLOSE, uintptr(fd), 0, 0); e != 0 {
 		return e
 	}
 	return nil
 }
 
-// writeParts writes up to batchChunks pieces with one system call. It returns how much the socket has
+// WriteParts writes up to MaxParts pieces with one system call. It returns how much the socket has
 // taken, which may be nothing.
-func writeParts(fd int, parts [][]byte) (int, error) {
-	var v [batchChunks]syscall.Iovec
+func WriteParts(fd int, parts [][]byte) (int, error) {
+	var v [MaxParts]syscall.Iovec
 	for i, p := range parts {
 		v[i].Base = unsafe.SliceData(p)
 		v[i].SetLen(len(p))

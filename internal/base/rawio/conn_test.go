@@ -1,4 +1,4 @@
-package netio
+package rawio
 
 import (
 	"bytes"
@@ -6,10 +6,12 @@ import (
 	"io"
 	"net"
 	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
-// More than a socket holds arrives whole, then the end; Close ends reads.
-func TestDirect(t *testing.T) {
+func pair(t *testing.T) (from, to *Conn) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +25,16 @@ func TestDirect(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	from, to := Direct(near), Direct(far)
+	for _, c := range []net.Conn{near, far} {
+		c.SetDeadline(time.Now().Add(testlimit.Patience))
+		t.Cleanup(func() { c.Close() })
+	}
+	return New(near), New(far)
+}
+
+// More than a socket holds arrives whole, then the end; Close ends reads.
+func TestLongTransfer(t *testing.T) {
+	from, to := pair(t)
 	want := bytes.Repeat([]byte("0123456"), 2<<20)
 	sent := make(chan error, 1)
 	go func() {

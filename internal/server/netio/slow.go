@@ -1,0 +1,117 @@
+package netio
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/server/alarm"
+)
+
+// A Handler may wait for anything, or compute for as long as it likes, and the line must not wait with it. But to
+// have a second worker stand by costs a third of a request. So a turn is taken to be quick until its Handler
+// announces a wait, or the server's alarm finds it slow. Only then does the loop get cover for that worker.
+
+// turnCounts are the turns that are running on a loop.
+type turnCounts struct {
+	quick, slow, waiting int
+	epoch                uint32 // rises when the quick ones become slow
+}
+
+// now reads the clock by which loops measure their work.
+func (s *Server) now() time.Duration { return time.Since(s.born) }
+
+// eager reports whether each turn gets cover in advance: when all processors are needed, and while a turn is
+// slow, since whatever holds it up may hold up the next one too. The caller holds mu.
+func (l *loop) eager() bool { return l.running.slow > 0 || l.s.alarm == nil || l.s.spread.full() }
+
+// cover makes sure that the loop goes on without the present worker. The caller holds mu.
+func (l *loop) cover() {
+	l.deputy.standIn(l.away)
+	if l.read.n+l.waiting.n > 0 || l.outbox.due() {
+		l.call()
+	}
+}
+
+// beginTurn counts a turn as quick. The caller holds mu, and tells the alarm after releasing it.
+func (l *loop) beginTurn(k *socket, now time.Duration) {
+	k.epoch = l.running.epoch
+	l.running.quick++
+	l.quickSince.Store(int64(now))
+	if l.eager() {
+		l.cover()
+	}
+}
+
+// endTurn takes a turn out of the counts. Its worker is at work again. The caller holds mu.
+func (l *loop) endTurn(k *socket) {
+	switch r := &l.running; {
+	case k.waits:
+		k.waits = false
+		r.waiting--
+	case k.epoch != r.epoch:
+		r.slow--
+	default:
+		if r.quick--; r.quick == 0 {
+			l.quickSince.Store(0)
+		}
+		return
+	}
+	l.load.addWorkers(1, l.s.now())
+}
+
+// BeforeWait says that the Handler is about to wait, for example for another node. Without it, other clients
+// would wait too, for some milliseconds. Call it only during Feed.
+func (c *Conn) BeforeWait() {
+	if k := c.sock; k != nil && !k.waits {
+		l := k.lockLoop()
+		l.endTurn(k)
+		k.waits, k.inRound = true, false
+		l.running.waiting++
+		l.load.addWorkers(-1, l.s.now())
+		l.cover()
+		l.mu.Unlock()
+	}
+	c.s.alarm.End()
+}
+
+// Resumed says that the wait is over, and that its end has probably woken other Handlers too. The next reply
+// is then sent together with theirs. Call it only during Feed.
+func (c *Conn) Resumed() {
+	k := c.sock
+	if k == nil || !k.waits {
+		return
+	}
+	l, now := k.lockLoop(), c.s.now()
+	shares := l.running.waiting > 1 || l.outbox != nil
+	if shares {
+		l.endTurn(k)
+		l.beginTurn(k, now)
+		k.inRound, k.resumed = true, true
+	}
+	if l.mu.Unlock(); shares {
+		c.s.alarm.Begin(now)
+	}
+}
+
+// inspect gives cover to the loops whose turns have become slow, and reports whether quick ones are left.
+func (s *Server) inspect(now time.Duration) (running bool) {
+	for _, l := range s.loops {
+		since := l.quickSince.Load()
+		if since == 0 {
+			continue
+		}
+		if now-time.Duration(since) < alarm.Slow {
+			running = true
+			continue
+		}
+		l.mu.Lock()
+		if r := &l.running; l.quickSince.CompareAndSwap(since, 0) {
+			l.load.addWorkers(-r.quick, now)
+			r.quick, r.slow, r.epoch = 0, r.slow+r.quick, r.epoch+1
+			l.cover()
+		} else {
+			running = true
+		}
+		l.mu.Unlock()
+	}
+	return running
+}

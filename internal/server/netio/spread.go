@@ -1,0 +1,136 @@
+package netio
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// One busy thread costs much less than several that keep falling asleep. So all connections begin on one loop,
+// which also serves them in the order in which their requests came. Whenever a loop is saturated, the number of
+// loops in use doubles. A connection moves to its new loop at the end of its next turn.
+const (
+	loadWindow = 4 * time.Millisecond   // over which a loop measures its load
+	saturated  = 0.95                   // share of that time at work
+	minClients = 4                      // changes of connection in a window; more loops do not help a single one
+	calmWindow = 100 * time.Millisecond // over which the server finds that fewer loops will do
+	calm       = 0.8                    // share of the time that those would be at work, at most
+)
+
+// load measures for how long the workers of a loop are at work. The loop's lock guards it.
+type load struct {
+	workers int // at work: neither asleep, nor in a turn that is slow or waits
+	at      time.Duration
+
+	// Of the present window.
+	began, busy time.Duration
+	last        uint32 // the connection that had the last turn
+	clients     int
+}
+
+func (m *load) addWorkers(n int, now time.Duration) {
+	if now > m.at {
+		m.busy += time.Duration(m.workers) * (now - m.at)
+		m.at = now
+	}
+	m.workers += n
+}
+
+// turn counts a connection's turn, and reports to s at the end of a window.
+func (m *load) turn(s *spread, conn uint32, now time.Duration) {
+	if conn != m.last {
+		m.last = conn
+		m.clients++
+	}
+	if now-m.began < loadWindow {
+		return
+	}
+	m.addWorkers(0, now)
+	if m.clients >= minClients && float64(m.busy) >= saturated*float64(now-m.began) {
+		s.widen(m.began, now)
+	}
+	s.narrow(m.busy, now)
+	m.began, m.busy, m.clients = now, 0, 0
+}
+
+// spread decides how many loops are in use. Its lock is a leaf.
+type spread struct {
+	used atomic.Uint32
+	most uint32
+	_    [64]byte // every turn reads the fields above
+
+	mu          sync.Mutex
+	fixed       bool // for tests
+	widened     time.Duration
+	began, busy time.Duration // of all loops, in the present window
+}
+
+func (s *spread) full() bool { return s.used.Load() == s.most }
+
+// widen reacts to a loop that has been saturated since the given time.
+func (s *spread) widen(since, now time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if since >= s.widened && !s.full() && !s.fixed {
+		s.used.Store(min(2*s.used.Load(), s.most))
+		s.widened, s.began, s.busy = now, now, 0
+	}
+}
+
+// narrow adds a loop's time at work, and gives up the loops that were not needed in the last window.
+func (s *spread) narrow(busy, now time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.busy += busy; now-s.began < calmWindow || s.fixed {
+		return
+	}
+	need := uint32(1)
+	for float64(s.busy) > calm*float64(need)*float64(now-s.began) {
+		need *= 2
+	}
+	s.used.Store(min(need, s.used.Load()))
+	s.began, s.busy = now, 0
+}
+
+// loopFor returns the loop that should now serve the connection with the given number.
+func (s *Server) loopFor(number uint32) *loop { return s.loops[number%s.spread.used.Load()] }
+
+// lockLoop locks and returns the socket's loop.
+func (k *socket) lockLoop() *loop {
+	for {
+		l := k.loop.Load()
+		if l.mu.Lock(); l == k.loop.Load() {
+			return l
+		}
+		l.mu.Unlock()
+	}
+}
+
+// move passes a connection whose turn has just ended to another loop. If the system refuses that, the connection
+// stays. The caller holds mu, which is released meanwhile.
+func (l *loop) move(c *Conn, to *loop) {
+	k := c.sock
+	l.conns[k.fd] = nil
+	k.loop.Store(to)
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	if to.watch(c) == nil { // a poller also reports what was there before
+		l.poller.remove(k.fd)
+		to.start(c)
+		return
+	}
+	to.mu.Lock()
+	to.conns[k.fd] = nil
+	k.loop.Store(l)
+	to.mu.Unlock()
+	l.mu.Lock()
+	l.conns[k.fd] = c
+	l.poller.change(k.fd, k.watched)
+	l.mu.Unlock()
+	l.start(c)
+}
+
+// strayed reports whether one loop is in use, but the connection has been idle on another.
+func (c *Conn) strayed() bool {
+	return c.sock != nil && c.s.spread.used.Load() == 1 && c.sock.loop.Load() != c.s.loops[0]
+}

@@ -1,0 +1,150 @@
+package netio
+
+import (
+	"fmt"
+	"runtime"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+)
+
+// light starts a server that has four loops, and keeps to one.
+func light(t *testing.T) *world {
+	procs := runtime.GOMAXPROCS(4)
+	t.Cleanup(func() { runtime.GOMAXPROCS(procs) })
+	w := start(t, Options{manualSweep: true})
+	w.useLoops(1)
+	return w
+}
+
+// On a busy machine, a turn may count as slow because its thread was held up.
+func TestOrderOfArrival(t *testing.T) {
+	w := light(t)
+	clients := []*client{w.dial(), w.dial(), w.dial()}
+	const rounds = 200
+	mixed := map[int]bool{}
+	for round := range rounds {
+		for i := range clients {
+			clients[(round+i)%3].send("NEXT")
+		}
+		for i := range clients {
+			v, err := clients[(round+i)%3].Next()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if v.String() != fmt.Sprint(":", 3*round+i+1) {
+				mixed[round] = true
+			}
+		}
+	}
+	if len(mixed) > rounds/5 {
+		t.Errorf("%d of %d rounds ran out of order", len(mixed), rounds)
+	}
+}
+
+func (l *loop) counts() (turnCounts, int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := l.running
+	r.epoch = 0
+	return r, l.load.workers
+}
+
+// Nothing but the alarm relieves a Handler that has not announced its wait, and only the announcement one that has.
+func TestOneLoopOutlastsWaitingHandlers(t *testing.T) {
+	for command, want := range map[string]turnCounts{"STALL": {slow: 10}, "WAIT": {waiting: 10}} {
+		t.Run(command, func(t *testing.T) {
+			w := light(t)
+			release := sync.OnceFunc(func() { close(w.stall) })
+			defer release()
+			quick := w.dial()
+			for range 10 {
+				w.dial().send(command)
+				quick.want("+PONG", "PING")
+			}
+			counted := func() bool {
+				got, workers := w.s.loops[0].counts()
+				return got == want && workers == 0
+			}
+			poll(t, "the turns are counted", counted)
+			release()
+			want = turnCounts{}
+			poll(t, "no turn is counted", counted)
+		})
+	}
+}
+
+func TestLoopsFollowTheLoad(t *testing.T) {
+	s, now := &spread{most: 12}, time.Duration(0)
+	s.used.Store(1)
+	var loops [12]load
+	const turn = 100 * time.Microsecond
+	for _, step := range []struct {
+		cores   float64 // of work that is offered
+		clients uint32
+		length  time.Duration
+		want    uint32
+	}{
+		{0.8, 50, time.Second, 1},
+		{1, 1, time.Second, 1},
+		{3, 50, 20 * time.Millisecond, 4},
+		{3, 50, time.Second, 4},
+		{20, 50, 20 * time.Millisecond, 12},
+		{1.2, 50, 300 * time.Millisecond, 2},
+		{0.1, 50, 300 * time.Millisecond, 1},
+	} {
+		for end := now + step.length; now < end; now += turn {
+			used := s.used.Load()
+			for i := range used {
+				loops[i].addWorkers(1, now)
+				loops[i].turn(s, uint32(now/turn)%step.clients, now)
+				loops[i].addWorkers(-1, now+time.Duration(min(step.cores/float64(used), 1)*float64(turn)))
+			}
+		}
+		if got := s.used.Load(); got != step.want {
+			t.Errorf("%+v: %d loops", step, got)
+		}
+	}
+}
+
+// Requests, kicks and the room in a full socket are all noticed while connections change their loops.
+func TestConnectionsMoveBetweenLoops(t *testing.T) {
+	w := light(t)
+	var clients []*client
+	for range 8 {
+		clients = append(clients, w.dial())
+	}
+	const big = 8 << 20
+	clients[0].send("BIG", strconv.Itoa(big))
+	for round := range 200 {
+		w.useLoops(1 + round%4)
+		clients[0].h.c.Kick()
+		for _, c := range clients[1:] {
+			c.send("BLOCK", "0")
+			c.send("ECHO", strconv.Itoa(round))
+		}
+		for _, c := range clients[1:] {
+			poll(t, "it blocks", func() bool { return c.h.serve("+served\r\n") })
+			c.want("+served")
+			c.want(strconv.Quote(strconv.Itoa(round)))
+		}
+	}
+	if v, err := clients[0].Next(); err != nil || len(v.Text()) != big {
+		t.Fatalf("%d bytes, %v", len(v.Text()), err)
+	}
+	inUse := func() int {
+		loops := map[*loop]bool{}
+		for _, c := range clients {
+			loops[c.h.c.sock.loop.Load()] = true
+		}
+		return len(loops)
+	}
+	poll(t, "all loops serve", func() bool { return inUse() == 4 })
+	w.useLoops(1)
+	now := time.Now()
+	poll(t, "idle connections are back", func() bool {
+		w.s.sweep(now)
+		return inUse() == 1
+	})
+}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package netio
+
+import "time"
+
+func sinceLastSend(int) (time.Duration, bool) { return 0, false }
