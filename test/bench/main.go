@@ -9,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/skeindb/skein/test/bench/everyday"
 	"github.com/skeindb/skein/test/bench/growth"
 	"github.com/skeindb/skein/test/bench/results"
 	"github.com/skeindb/skein/test/bench/rig"
@@ -25,6 +26,8 @@ type benchmark struct {
 
 // parts have a place on the page of results, and run in this order.
 var parts = []benchmark{
+	{"everyday", "CPU time, system calls and wake-ups at everyday loads", everyday.Cost},
+	{"distance", "writes to three nodes that are 1 ms apart", everyday.Distance},
 	{"cpu", "CPU time per command", cpu},
 	{"sweep", "CPU time of all ordinary commands, at two sizes", sweep.Run},
 	{"jobs", "CPU time per job of BullMQ and asynq", jobs},

@@ -1,15 +1,6 @@
 package main
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"encoding/pem"
-	"os"
-	"path/filepath"
-	"time"
-
 	"github.com/skeindb/skein/test/bench/rig"
 )
 
@@ -19,7 +10,7 @@ func overTLS(r *rig.Rig) {
 	requests := r.Flags.Int("requests", 20_000, "GETs of a measurement; that of connections has a fiftieth")
 	r.ProfileFlag("also show where Skein's time goes")
 	r.Parse("--rounds=1", "--requests=2500")
-	cert, key := writeCertificate(r.Dir)
+	cert, key := r.WriteCertificate()
 	var servers []*rig.Server
 	ports := map[*rig.Server]string{}
 	for _, p := range r.Programs() {
@@ -51,17 +42,4 @@ func overTLS(r *rig.Rig) {
 			rig.Row(ownColumns(rig.Shares(row.name, pid, r.Record(func() { run(servers[0], j) }, "-p", itoa(pid))))...)
 		}
 	}
-}
-
-// writeCertificate writes a self-signed certificate and its P-256 key, and returns their paths.
-func writeCertificate(dir string) (certFile, keyFile string) {
-	key := rig.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template := &x509.Certificate{DNSNames: []string{"localhost"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
-	write := func(name, kind string, der []byte) string {
-		path := filepath.Join(dir, name)
-		rig.Check(os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
-		return path
-	}
-	return write("server.crt", "CERTIFICATE", rig.Must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))),
-		write("server.key", "PRIVATE KEY", rig.Must(x509.MarshalPKCS8PrivateKey(key)))
 }

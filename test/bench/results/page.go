@@ -14,8 +14,9 @@ import (
 var headlines = []struct{ part, row, label string }{
 	{"cpu", "GET", "CPU time per pipelined `GET`, µs"},
 	{"cpu", "SET", "CPU time per pipelined `SET`, µs"},
-	{"cpu", "GET, unpipelined", "CPU time per `GET` without pipelining, µs"},
-	{"cpu", "SET, unpipelined", "CPU time per `SET` without pipelining, µs"},
+	{"everyday", "Busy GET", "CPU time per `GET` from 50 busy connections, without pipelining, µs"},
+	{"everyday", "Light GET", "CPU time per `GET` at 1,000 requests a second, µs"},
+	{"everyday", "Three nodes, light SET", "The same for `SET` on three nodes with TLS; only Skein waits for its replicas, µs"},
 	{"memory", "64-byte string", "Resident bytes per key with a 64-byte value"},
 	{"connections", "Unused connection", "Resident bytes per unused connection"},
 	{"save", "Peak resident MB", "Peak memory during `BGSAVE` under writes, MB"},

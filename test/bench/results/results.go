@@ -131,6 +131,7 @@ func checkPackages(parts []string) (err error) {
 		{"search", "dataset-fashion-mnist", images},
 		{"search", "dict-gcide", "/usr/share/dictd/gcide.dict.dz"},
 		{"search", "python3-hnswlib", "/usr/lib/python3/dist-packages/hnswlib*"},
+		{"everyday", "linux-perf", "/usr/bin/perf"},
 		{"proxy", "nutcracker", "/usr/*bin/nutcracker"},
 	} {
 		if found, _ := filepath.Glob(need.pattern); found == nil && slices.Contains(parts, need.part) {
