@@ -22,9 +22,9 @@ const layerFolders = `
 	search: search/*
 	durable: role insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy proxy/lease unshard
-	tools: dbrule terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
+	tools: dbrule terminal cmdline status health prompt saving balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
 	server: netio alarm uring tlsconf network web process memlimit confcheck dataload shutdown embedded
-	testkit: testlimit testport testseed fakepeer labtest
+	testkit: testlimit testport testseed testvalues fakepeer labtest
 `
 
 // shortName is how layers calls a package: by its path without the layer.
@@ -159,8 +159,9 @@ const layers = `
 	health: hashslot config resp client terminal reasons
 	status: client cmdline health terminal
 	prompt: resp terminal
-	balance: config client health resp terminal
-	explorer: client hashslot health prompt resp terminal
+	saving: client compress mem
+	balance: saving config client health resp terminal
+	explorer: saving client hashslot health prompt resp terminal
 	dashboard: balance client explorer health
 	kube: client cmdline health terminal
 	libcopy: client resp rdb
@@ -168,8 +169,8 @@ const layers = `
 	indexcopy: client resp search/*
 	archive: hashslot resp
 	s3store: archive
-	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
-	transfer: balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
+	dataset: search/* compress glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
+	transfer: saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
 	importer: libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
 	restorer: transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
@@ -193,6 +194,7 @@ const layers = `
 	testlimit:
 	testport:
 	testseed:
+	testvalues:
 	parttest: model step membership
 	fakepeer: model testlimit wire
 	labtest: changelog clientcmd command config disk disk/disktest engine mem persist repl resp snapshot store testlimit types

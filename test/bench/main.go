@@ -55,6 +55,7 @@ var parts = []benchmark{
 var diagnostics = []benchmark{
 	{"growth", "how CPU time grows with the size of the job", growth.Run},
 	{"running", "full caches, expiry and the defragmenter", running},
+	{"compression", "what string-compression saves and costs", compression},
 	{"scaling", "requests a second by the number of cores that the server has", scaling},
 	{"locks", "for how long commands hold locks that all cores share", locks},
 }

@@ -82,6 +82,9 @@ func newDifferential(t *testing.T, cluster bool) *differential {
 		primary := proc.StartNode(t, proc.Skein(t), args...)
 		d.shards = []differentialShard{{primary, proc.StartNode(t, proc.Skein(t), append(args, "--replicaof", "127.0.0.1", strconv.Itoa(primary.Port))...)}}
 	}
+	// The reference does not compress strings. In a cluster, data goes both ways between nodes that differ in this.
+	d.shards[0].primary.Must("CONFIG", "SET", "string-compression", "yes")
+	d.shards[len(d.shards)-1].replica.Must("CONFIG", "SET", "string-compression", "yes")
 	d.reference.Must("FUNCTION", "LOAD", workload.RandomLibrary)
 	var primaries []*proc.Node
 	for _, s := range d.shards {

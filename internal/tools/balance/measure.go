@@ -1,5 +1,5 @@
 // Package balance estimates the keys, memory or load of each slot (measure.go, usage.go), plans the moves
-// that even them out (plan.go), and finds targets without room (intake.go, room.go).
+// that even them out (plan.go), and finds targets without room (intake.go, room.go, compression.go).
 // It only reads: the dashboard shows a plan, and
 // "skein cluster rebalance" carries one out.
 package balance
@@ -102,6 +102,8 @@ type probe struct {
 	slotOf  func(db int, key []byte) uint16
 	sampled bool           // memory is estimated from some keys of each slot
 	ttls    bool           // find out which keys expire
+	expands bool           // some keys go to a node where they are no longer compressed
+	shrinks bool           // some go to a node that compresses them
 	usage   map[int]*usage // for Memory, by database
 	slots   []int
 	weights []float64 // in the order of slots
@@ -157,6 +159,10 @@ func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error)
 // scanDatabase adds the memory of every key of the selected database to its usage.
 func (p *probe) scanDatabase(db int, ttls bool) error {
 	u := p.usage[db]
+	if p.expands || p.shrinks {
+		u.strings = new(stringUsage)
+		p.conn.Ask(replyTime, "CLIENT", "NO-TOUCH", "ON") // if this is refused, STRLEN counts as a use of each key
+	}
 	for cursor, done := "0", false; !done; done = cursor == "0" {
 		page, err := p.conn.Ask(replyTime, "SCAN", cursor, "COUNT", "1000")
 		if err != nil {
@@ -183,7 +189,15 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 				u.expiring[slot] += float64(replies[i].Int)
 			}
 		}
+		if u.strings != nil {
+			if err := p.addStrings(db, keys, replies); err != nil {
+				return err
+			}
+		}
 		cursor = page.Elems[0].Text()
+	}
+	if p.shrinks {
+		return p.estimateShare(u.strings)
 	}
 	return nil
 }
@@ -244,11 +258,11 @@ func (p *probe) sample(u *usage, slots []int, counts []resp.Reply, keys int64) e
 // ErrRefused says that a node does not let its keys be measured.
 var ErrRefused = errors.New("was refused")
 
-// ask runs commands, and fails if one is refused. A key that has just moved away counts as missing.
+// ask runs commands, and fails if one is refused. A key that has just moved away or changed its type counts as missing.
 func (p *probe) ask(commands [][]string) ([]resp.Reply, error) {
 	replies, err := p.conn.Pipeline(replyTime, commands)
 	for i, v := range replies {
-		if err := v.Err(); err != nil && !client.HasCode(err, "MOVED", "ASK") { // the whole error may quote a key
+		if err := v.Err(); err != nil && !client.HasCode(err, "MOVED", "ASK", "WRONGTYPE") { // the whole error may quote a key
 			return nil, fmt.Errorf("%s %w with %s", strings.Join(commands[i][:min(2, len(commands[i])-1)], " "), ErrRefused, client.Code(err))
 		}
 	}

@@ -17,24 +17,32 @@ type Shortage struct {
 	Added, Excess int64 // bytes
 	Evictable     int64 // the bytes that it can free
 	Databases     []int // where those are
+	expanded      bool  // some of the keys are compressed at their source
 }
 
 func (s Shortage) String() string {
+	added := terminal.Size(s.Added)
+	if s.expanded {
+		added += " (uncompressed, because it does not have string-compression on)"
+	}
 	return fmt.Sprintf("%s uses %s and would receive about %s, which exceeds its %s of %s",
-		s.Node.Addr, terminal.Size(s.Node.CountedMemory()), terminal.Size(s.Added), LimitName(s.Node), terminal.Size(s.Node.MemoryLimit()))
+		s.Node.Addr, terminal.Size(s.Node.CountedMemory()), added, LimitName(s.Node), terminal.Size(s.Node.MemoryLimit()))
 }
 
 // overfilled returns the targets that have no room for moves of the given sizes.
 func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all []Shortage) {
-	added := map[string]int64{}
+	added, expanded := map[string]int64{}, map[string]bool{}
 	for _, m := range moves {
 		added[m.To] += int64(size(m))
+		expanded[m.To] = expanded[m.To] || expands(p.ByID(m.From), p.ByID(m.To))
 	}
 	for _, n := range p.Nodes {
 		in := NewIntake(n)
 		in.Added = added[n.ID]
 		if in.Added > 0 && in.Limit > 0 && in.Excess() > 0 {
-			all = append(all, in.Shortage())
+			s := in.Shortage()
+			s.expanded = expanded[n.ID]
+			all = append(all, s)
 		}
 	}
 	return all
@@ -42,7 +50,7 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all [
 
 // SurelyFits reports whether the targets have room even for all that their sources hold.
 func SurelyFits(p *health.Picture, moves []Move) bool {
-	return len(overfilled(p, moves, func(m Move) float64 { return float64(p.ByID(m.From).CountedMemory()) })) == 0
+	return len(overfilled(p, moves, func(m Move) float64 { return float64(p.ByID(m.From).CountedMemory()) * meanGrowth(p, m) })) == 0
 }
 
 // CheckRoom returns an error if the moves would take a node past its memory limit, where it would evict
@@ -55,7 +63,7 @@ func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) e
 	if err != nil {
 		return err
 	}
-	if all := overfilled(p, plan.Moves, func(m Move) float64 { return bytes.sum(m.Slots) }); len(all) > 0 {
+	if all := overfilled(p, plan.Moves, func(m Move) float64 { return bytes.sum(m.Slots) * meanGrowth(p, m) }); len(all) > 0 {
 		return fmt.Errorf("%s. Raise the limit, or add a shard", all[0])
 	}
 	return nil
@@ -63,7 +71,7 @@ func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) e
 
 // Shortages measures every key of the sources. It returns the targets that lack room, with what they could evict.
 func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []Move) ([]Shortage, error) {
-	s := survey{p: p, connect: connect, probes: map[string]*probe{}}
+	s := survey{p: p, connect: connect, moves: moves, probes: map[string]*probe{}}
 	var sources, targets []string
 	for _, m := range moves {
 		sources = append(sources, m.From)
@@ -73,7 +81,8 @@ func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []
 	}
 	all := overfilled(p, moves, func(m Move) (bytes float64) {
 		for _, u := range s.probes[m.From].usage {
-			bytes += u.all.sum(m.Slots)
+			size, _ := u.arriving(p, m)
+			bytes += size
 		}
 		return bytes
 	})
@@ -84,7 +93,7 @@ func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []
 		return nil, err
 	}
 	for i := range all {
-		s.findEvictable(&all[i], moves)
+		s.findEvictable(&all[i])
 	}
 	return all, nil
 }
@@ -93,6 +102,7 @@ func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []
 type survey struct {
 	p       *health.Picture
 	connect Connect
+	moves   []Move
 	probes  map[string]*probe // by node ID
 }
 
@@ -105,6 +115,12 @@ func (s *survey) add(ctx context.Context, ids []string) error {
 			continue
 		}
 		pr := &probe{node: s.p.ByID(id), slotOf: s.p.Pins().Slot, ttls: true}
+		for _, m := range s.moves {
+			if to := s.p.ByID(m.To); m.From == id {
+				pr.expands = pr.expands || expands(pr.node, to)
+				pr.shrinks = pr.shrinks || shrinks(pr.node, to)
+			}
+		}
 		s.probes[id] = pr
 		wg.Go(func() {
 			if err := pr.run(ctx, s.connect, Memory); err != nil {
@@ -118,18 +134,20 @@ func (s *survey) add(ctx context.Context, ids []string) error {
 
 // findEvictable adds up what a target may evict of its own keys and of those that it receives. Keys cannot be
 // evicted until their slot has arrived, so an unsharded database must fit as a whole.
-func (s *survey) findEvictable(short *Shortage, moves []Move) {
+func (s *survey) findEvictable(short *Shortage) {
 	in, pins := NewIntake(short.Node), s.p.Pins()
 	in.Added = short.Added
 	for db, u := range s.probes[in.Node.ID].usage {
 		in.addKeys(db, u.all.total(), u.expiring.total())
 	}
-	for _, m := range moves {
+	for _, m := range s.moves {
 		for db, u := range s.probes[m.From].usage {
 			if _, pinned := pins[db]; m.To == in.Node.ID && !pinned {
-				in.addKeys(db, u.all.sum(m.Slots), u.expiring.sum(m.Slots))
+				all, expiring := u.arriving(s.p, m)
+				in.addKeys(db, all, expiring)
 			}
 		}
 	}
-	*short = in.Shortage()
+	found := in.Shortage()
+	short.Evictable, short.Databases = found.Evictable, found.Databases
 }

@@ -12,6 +12,7 @@ import (
 type usage struct {
 	all, expiring Weights // expiring is known only with probe.ttls
 	indexes       []*searchIndex
+	strings       *stringUsage // only with probe.expands or probe.shrinks
 }
 
 // searchIndex is what it takes to divide the memory of an index among the slots.

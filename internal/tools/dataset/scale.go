@@ -3,6 +3,7 @@ package dataset
 import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command/tunables"
+	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
@@ -16,6 +17,7 @@ type Scale struct {
 	store  *store.Store
 	values rdb.Payloads
 	obj    store.Obj
+	text   []byte
 }
 
 // NewScale returns a scale for a server with these settings. Those that Skein does not accept keep their defaults.
@@ -44,6 +46,7 @@ func (s *Scale) Close() {
 
 // Measure returns the type and the size of a key whose value is a payload of DUMP.
 func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, size int64, err error) {
+	s.text = s.text[:0]
 	v, err := s.values.Open(payload, s.store.Types)
 	if err == nil {
 		err = s.values.Build(v, s.store, store.StripeOf(0))
@@ -54,5 +57,12 @@ func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, si
 	db := s.store.DB(0)
 	s.values.Create(db, 0, store.Hash(name), name, expireAtMs, 0, &s.obj)
 	defer db.DeleteIn(&s.obj, false)
+	if s.obj.Type() == store.String && compress.Eligible(s.obj.Bytes()) {
+		s.text = append(s.text, s.obj.Bytes()...)
+	}
 	return s.obj.TypeInfo().Name, int64(s.obj.MemUsed()), nil
 }
+
+// Compressible returns the value that was measured last, if it is a string that a server may compress. Otherwise the
+// result is empty. It is valid until the next Measure.
+func (s *Scale) Compressible() []byte { return s.text }

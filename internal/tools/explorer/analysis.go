@@ -10,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/saving"
 )
 
 // AnalysisQuery says how to sample a database.
@@ -33,6 +34,10 @@ type Analysis struct {
 	Warnings []string `json:"warnings"`
 	Measured int64    `json:"measured"`       // keys whose size was read, sampled or not
 	Used     int64    `json:"used,omitempty"` // used_memory of the primaries, with their other databases, indexes and buffers
+
+	Saved       int64  `json:"saved,omitempty"`       // by string-compression on the primaries, in all databases
+	Saving      *int64 `json:"saving,omitempty"`      // estimated for this database on the primaries that have it switched off
+	SavingError string `json:"savingError,omitempty"` // why that estimate is missing or incomplete
 }
 
 // Group is an estimate for the keys that have something in common.
@@ -75,6 +80,7 @@ func (u *User) Analyze(ctx context.Context, q AnalysisQuery, report func(Analysi
 	if primaries := l.primaries(); !slices.ContainsFunc(primaries, func(n *health.Node) bool { return !n.Up }) {
 		for _, n := range primaries {
 			a.Used += n.Memory
+			a.Saved += n.Saved
 		}
 	}
 	nodes := l.sources()
@@ -100,6 +106,7 @@ func (u *User) Analyze(ctx context.Context, q AnalysisQuery, report func(Analysi
 		a.Warnings = append(a.Warnings, fmt.Sprintf("Large keys may be missing or overstated. To measure every key, choose a sample of at least %d.", (a.Keys+sweepFactor-1)/sweepFactor))
 	}
 	for i, n := range nodes {
+		a.strings = saving.Sample{}
 		var err error
 		if samples[i] < sizes[i] && sweeps {
 			err = a.sweep(l, n, samples[i], sizes[i])
@@ -112,6 +119,8 @@ func (u *User) Analyze(ctx context.Context, q AnalysisQuery, report func(Analysi
 			return nil
 		} else if err != nil {
 			a.Warnings = append(a.Warnings, leftOut(n, err))
+		} else {
+			a.estimateSaving(l, n)
 		}
 	}
 	a.Done = true
@@ -123,6 +132,7 @@ type analyzer struct {
 	Analysis
 	depth                 int
 	prefixes, types, ttls groups
+	strings               saving.Sample // of the present node
 	report                func(Analysis)
 	reported              time.Time
 }
@@ -222,6 +232,9 @@ func (a *analyzer) add(keys []Key, weight float64) {
 		a.types.add(k.Type, weight, size)
 		a.ttls.add(ttlGroup(*k.TTL), weight, size)
 		a.Largest = append(a.Largest, k)
+		if k.Type == "string" {
+			a.strings.Add(k.ID, nil, *k.Bytes, weight)
+		}
 	}
 	a.Largest = keepLargest(a.Largest)
 	if len(a.prefixes) > maxGroups {

@@ -57,6 +57,7 @@ func (e *examination) run() []Finding {
 	for _, n := range p.Nodes {
 		if n.Replica {
 			e.replica(n, outage)
+			e.compression(n)
 		} else if n.Witness {
 			e.witness(n, outage)
 		}

@@ -83,6 +83,9 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		n.payload = rdb.AppendPayload(n.payload[:0], k.Type, k.Body)
 		_, measured, _ := n.scale.Measure(k.Name, n.payload, k.ExpireAtMs) // the target judges a value that cannot be built
 		memory = cmp.Or(measured, memory)
+		if text := n.scale.Compressible(); len(text) > 0 {
+			d.AddString(int(slot), k.Name, text, memory, 1)
+		}
 	}
 	d.Bytes[int(slot)] += memory
 	if k.ExpireAtMs != 0 {

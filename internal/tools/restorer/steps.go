@@ -182,6 +182,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })
 		err := parallel(ctx, parts, func(ctx context.Context, p *dataset.Part) error {
 			w := r.target.writer(ctx)
+			w.compressed = r.plan.Compresses()
 			defer r.tally.addWriter(w)
 			if r.Add {
 				w.kept = map[int]int64{}

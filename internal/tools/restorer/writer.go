@@ -27,6 +27,8 @@ type writer struct {
 	payload []byte
 	sent    map[int]int64 // keys, by database
 	kept    map[int]int64 // if set, keys that exist are kept, and counted here
+	// compressed says that the target compresses strings. It does that harder for RESTORE than for SET, so that they fit again.
+	compressed bool
 }
 
 type pipe struct {
@@ -70,7 +72,7 @@ func (w *writer) put(k *dataset.Key) error {
 	if w.t.needsRebuild(k, w.shiftMs != 0) {
 		return w.rebuild(k, bytes.Clone(expiry))
 	}
-	if k.Type == rdb.TypeString && w.kept == nil { // SET spares both sides a checksum and a copy
+	if k.Type == rdb.TypeString && w.kept == nil && !w.compressed { // SET spares both sides a checksum and a copy
 		if value, ok := rdb.PlainString(k.Body); ok && k.ExpireAtMs == 0 {
 			return w.send(w.t.slotOf(k), k.DB, setWord, k.Name, value)
 		} else if ok && w.t.hasPXAT {

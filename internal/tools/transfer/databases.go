@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/dbrule"
+	"github.com/skeindb/skein/internal/tools/saving"
 )
 
 // Database is a database of the source.
@@ -21,6 +22,10 @@ type Database struct {
 	Bytes         map[int]int64
 	ExpiringBytes int64 // of those with a TTL
 	IndexBytes    int64 // as at the source
+
+	strings     saving.Sample
+	stringBytes map[int]int64 // of the keys that were offered to strings, by slot
+	saving      int64         // the part of Bytes that string-compression would save
 }
 
 // Database returns a database, and adds it if it is new.
@@ -29,7 +34,7 @@ func (c *Contents) Database(db int) *Database {
 		c.Databases = map[int]*Database{}
 	}
 	if c.Databases[db] == nil {
-		c.Databases[db] = &Database{Bytes: map[int]int64{}}
+		c.Databases[db] = &Database{Bytes: map[int]int64{}, stringBytes: map[int]int64{}}
 	}
 	return c.Databases[db]
 }

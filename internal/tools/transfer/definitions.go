@@ -92,7 +92,7 @@ func (p *Plan) planDefinitions() error {
 			return err
 		case v.Text() == "absent" && p.o.InUse && !d.Secret:
 			note(&p.Warnings, "the target has keys, so the %s %q is left out; the source had %q", d.Kind, d.Name, d.Text)
-		case v.Text() == "absent" && d.sets(defaultPolicyName):
+		case v.Text() == "absent" && (d.sets(defaultPolicyName) || switchesCompressionOn(d)):
 			note(&p.Steps, "The %s %q is added before the data", d.Kind, d.Name)
 			p.early = append(p.early, d)
 		case v.Text() == "absent":

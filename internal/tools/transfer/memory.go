@@ -53,7 +53,8 @@ func (d *Database) size() int64 { return d.keyBytes() + d.IndexBytes }
 // place chooses a slot for each database that becomes unsharded, and adds it to that primary.
 func (p *Plan) place(rooms []*room) error {
 	t := p.t
-	size := func(db int) int64 { return p.from.Databases[db].size() + 1 } // empty ones are spread too
+	compressed := !slices.ContainsFunc(rooms, func(r *room) bool { return !r.compresses })
+	size := func(db int) int64 { return p.from.Databases[db].sizeAt(compressed) + 1 } // empty ones are spread too
 	slices.SortStableFunc(p.unshard, func(a, b int) int { return cmp.Compare(size(b), size(a)) })
 	var sizes, free []int64
 	for _, db := range p.unshard {
@@ -80,7 +81,7 @@ func (p *Plan) place(rooms []*room) error {
 		}
 		p.Pins[db], i = uint16(slot), t.Owners[slot]
 		d := p.from.Databases[db]
-		rooms[i].add(db, d, d.keyBytes())
+		rooms[i].add(db, d, d.keyBytes(), d.saving)
 		note(&p.Steps, "Database %d becomes unsharded, as in the source. It goes to %s", db, t.Primaries[i].Addr)
 	}
 	return nil

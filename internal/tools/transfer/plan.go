@@ -71,20 +71,21 @@ type Plan struct {
 	// Pins are the unsharded databases of the target after Prepare.
 	Pins hashslot.Pins
 
-	t             *Target
-	from          Contents
-	o             Options
-	unshard       []int
-	databases     int                     // the value to which cluster-databases is raised, or 0
-	tight         bool                    // a primary gets close to its memory limit
-	victims       map[int]bool            // see Victims
-	policies      config.DatabasePolicies // all that the target will have; nil: as before
-	early         []Definition            // for SetPolicies
-	lent          []loan
-	indexCommands []indexCommand
-	libraries     []library
-	shared        []string     // the libraries that the cluster is to give to later nodes
-	definitions   []Definition // to be set
+	t                *Target
+	from             Contents
+	o                Options
+	unshard          []int
+	databases        int                     // the value to which cluster-databases is raised, or 0
+	tight            bool                    // a primary gets close to its memory limit
+	needsCompression bool                    // a primary would get close to it without string-compression
+	victims          map[int]bool            // see Victims
+	policies         config.DatabasePolicies // all that the target will have; nil: as before
+	early            []Definition            // for SetPolicies
+	lent             []loan
+	indexCommands    []indexCommand
+	libraries        []library
+	shared           []string     // the libraries that the cluster is to give to later nodes
+	definitions      []Definition // to be set
 }
 
 // Plan compares a source with the target. The error lists everything that makes the transfer impossible.

@@ -97,12 +97,12 @@ func (p *Plan) policy(n *health.Node, db int) config.EvictionPolicy {
 	return n.Policy(db)
 }
 
-// SetPolicies gives the target its eviction policies. It comes before any key is deleted or written. A refusal
+// SetPolicies gives the target its eviction policies, and string-compression. It comes before any key is deleted or written. A refusal
 // is an error only if the check for room has relied on them.
 func (p *Plan) SetPolicies(out *terminal.Progress) error {
 	for _, d := range p.early {
 		err := p.t.setEverywhere(d)
-		if client.Refused(err) && !(p.tight && p.changesPolicy()) {
+		if client.Refused(err) && !(p.tight && p.changesPolicy()) && !(p.needsCompression && switchesCompressionOn(d)) {
 			out.Linef("Warning: %s was not set to %q: %v.", d.Name, d.Text, err)
 		} else if err != nil {
 			return fmt.Errorf("%s cannot be set to %q: %w", d.Name, d.Text, err)

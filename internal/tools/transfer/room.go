@@ -16,15 +16,22 @@ import (
 // room is a primary in the check for room, which is that of slot moves (balance.Intake).
 type room struct {
 	balance.Intake
-	indexes  int64                // the part of Added that is only estimated
-	arriving map[int]balance.Size // by database
-	lent     bool                 // an interrupted restore has raised its limit
+	indexes    int64                // the part of Added that is only estimated
+	arriving   map[int]balance.Size // by database
+	lent       bool                 // an interrupted restore has raised its limit
+	compresses bool
+	saving     int64 // by string-compression; Added is without it if the primary compresses
 }
 
-// add counts some bytes of the keys of a database, with their share of its indexes.
-func (r *room) add(db int, d *Database, bytes int64) {
+// add counts some bytes of the keys of a database, with their share of its indexes. Compression would save some of them.
+func (r *room) add(db int, d *Database, bytes, saving int64) {
 	share := float64(bytes) / float64(max(d.keyBytes(), 1))
 	indexes := int64(share * float64(d.IndexBytes))
+	r.saving += saving
+	if r.compresses {
+		bytes = max(bytes-saving, 0)
+		share = float64(bytes) / float64(max(d.keyBytes(), 1))
+	}
 	r.Added, r.indexes = r.Added+bytes+indexes, r.indexes+indexes
 	if bytes > 0 {
 		r.arriving[db] = balance.Size{All: bytes, Expiring: int64(share * float64(d.ExpiringBytes))}
@@ -36,6 +43,9 @@ func (r *room) ample(more int64) bool { return r.Limit == 0 || r.Excess()+more <
 
 // planMemory places the databases that become unsharded, and checks that each primary has room.
 func (p *Plan) planMemory() error {
+	if err := p.estimateCompression(); err != nil {
+		return err
+	}
 	rooms, unplaced := p.rooms(), int64(0)
 	for _, db := range p.unshard {
 		unplaced += p.from.Databases[db].size()
@@ -49,6 +59,7 @@ func (p *Plan) planMemory() error {
 	}
 	err := p.place(rooms)
 	for _, r := range rooms {
+		p.needsCompression = p.needsCompression || r.compresses && !r.ample(r.saving)
 		if r.Added > 0 && !r.ample(0) {
 			err = errors.Join(err, p.judge(r))
 		}
@@ -60,7 +71,7 @@ func (p *Plan) planMemory() error {
 func (p *Plan) rooms() (rooms []*room) {
 	t := p.t
 	for _, primary := range t.Primaries {
-		r := &room{Intake: balance.NewIntake(primary.node()), arriving: map[int]balance.Size{}}
+		r := &room{Intake: balance.NewIntake(primary.node()), arriving: map[int]balance.Size{}, compresses: p.compresses(primary)}
 		r.Policy = func(db int) config.EvictionPolicy { return p.policy(r.Node, db) }
 		if earlier, ok := p.earlierLoan(primary); ok {
 			r.Limit, r.lent, p.lent = earlier.limit, true, append(p.lent, earlier)
@@ -70,14 +81,14 @@ func (p *Plan) rooms() (rooms []*room) {
 	}
 	for db, d := range p.from.Databases {
 		if slot, pinned := t.Pins[db]; pinned {
-			rooms[t.Owners[slot]].add(db, d, d.keyBytes())
+			rooms[t.Owners[slot]].add(db, d, d.keyBytes(), d.saving)
 		} else if !slices.Contains(p.unshard, db) {
 			byPrimary := make([]int64, len(rooms))
 			for slot, bytes := range d.Bytes {
 				byPrimary[t.Owners[slot]] += bytes
 			}
 			for i, bytes := range byPrimary {
-				rooms[i].add(db, d, bytes)
+				rooms[i].add(db, d, bytes, d.savingAt(func(slot int) bool { return t.Owners[slot] == i }))
 			}
 		}
 	}
@@ -93,7 +104,7 @@ func (p *Plan) weigh(r *room) error {
 		}
 		same := p.o.Overwrites(db, key)
 		if d := p.from.Databases[db]; same && d != nil && p.keeps(db) { // the key stays, and that of the source is left out
-			r.Added = max(r.Added-d.size()/max(d.Keys, 1), 0)
+			r.Added = max(r.Added-d.sizeAt(r.compresses)/max(d.Keys, 1), 0)
 			return false
 		}
 		return same
@@ -125,6 +136,9 @@ func (p *Plan) judge(r *room) error {
 	}
 	limit := balance.LimitName(r.Node) + " of " + terminal.Size(r.Limit)
 	if excess > short.Evictable {
+		if !r.compresses && r.Node.CanCompress() && excess-r.saving <= short.Evictable {
+			limit += ", or switch string-compression on, which would save about " + terminal.Size(r.saving)
+		}
 		return fmt.Errorf("%s; raise its %s", facts, limit)
 	}
 	victims := short.Databases

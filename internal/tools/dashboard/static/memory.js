@@ -29,6 +29,7 @@ function drawAnalysis(a, db) {
       : a.planned < a.keys ? `Estimated from ${count(a.sampled, 'sample')} of the ${count(a.keys, 'key')} in database ${db}.`
         : `Scanned ${count(a.sampled, 'key')} in database ${db}.`,
     ...a.done && a.used ? [`They take about ${bytes(total)}. The primaries use ${bytes(a.used)}, which includes other databases, search indexes and buffers.`] : [],
+    ...a.done ? compressionNotes(a, total) : [],
     ...a.denied ? [`Left out ${count(a.denied, 'key')} for which TYPE, PTTL or MEMORY USAGE was refused.`] : [], ...a.warnings ?? []].join('\n');
   if (!a.types) return;
   const card = (title, head, rows) => make('div', { className: 'card' }, make('h3', {}, title), grid(head, rows, 'numbers'));
@@ -39,6 +40,14 @@ function drawAnalysis(a, db) {
   }));
   $('memory-result').replaceChildren(groups('prefix', a.prefixes, prefix => prefixLink(prefix, db)), card('Largest keys seen', keyColumns, a.largest.map(k => keyCells(k, db))),
     groups('type', a.types, typeName), groups('TTL', a.ttls, String));
+}
+
+function compressionNotes(a, total) {
+  const notes = a.saved ? [`String compression saves ${bytes(a.saved)} on the primaries, in all databases.`] : [];
+  if (a.savingError) notes.push(`The effect of string-compression could not be estimated: ${a.savingError}.`);
+  else if (a.saving > total / 100) notes.push(`Switching string-compression on would save about ${bytes(a.saving)} (${percent(a.saving / total)}) in this database.`);
+  else if (a.saving >= 0) notes.push('Switching string-compression on would save next to nothing in this database.');
+  return notes;
 }
 
 // A prefix leads to its keys, unless it has escapes, which a pattern cannot express.

@@ -159,6 +159,7 @@ function row(n) {
     make('small', { textContent: what }),
     make('small', { textContent: n.up ? bytes(n.memory) + (n.maxMemory ? ` of ${bytes(n.maxMemory)}` : '') : '' }),
     make('small', { textContent: n.up ? count(n.clients, 'client') : '' }));
+  if (n.up && n.compressionSaved) b.append(make('small', { className: 'saved', textContent: `Compression saves ${bytes(n.compressionSaved)}` }));
   b.dataset.addr = n.addr;
   b.setAttribute('aria-label', `${role(n).toLowerCase()} ${name(n.addr)}, ${what}`);
   b.onclick = () => look(n.addr);

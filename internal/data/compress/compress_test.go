@@ -1,0 +1,232 @@
+package compress
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/testkit/testvalues"
+)
+
+// database is a Compressor with the values that it has compressed. Freed memory is poisoned.
+type database struct {
+	*Compressor
+	t             *testing.T
+	values, texts [][]byte
+	next          int
+}
+
+// newDatabase returns a database that claims to have so many keys. At the end of the test, all values
+// must be intact, and all memory must go with them.
+func newDatabase(t *testing.T, keys int) *database {
+	heap, err := mem.New(mem.Options{Poison: true, Reserve: 32 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	set := NewSet(heap)
+	set.SetEnabled(true)
+	db := &database{Compressor: set.NewCompressor(func() int { return keys }), t: t}
+	t.Cleanup(func() {
+		if told := set.Stats().Memory; told != heap.Used() {
+			t.Errorf("Stats counts %d bytes, and the heap %d", told, heap.Used())
+		}
+		db.Reset()
+		db.free(len(db.values))
+		if st := set.Stats(); st != (Stats{}) || heap.Used() != 0 {
+			t.Errorf("after the last value: %+v, and %d bytes of the heap", st, heap.Used())
+		}
+		heap.Close()
+	})
+	return db
+}
+
+// write adds n values of 500 bytes, and returns the share of their size that they take.
+func (db *database) write(kind testvalues.Kind, n int, from Source) float64 {
+	stored := 0
+	for range n {
+		db.next++
+		text := kind(db.next, 500)
+		b := db.Compress(text, from)
+		if b == nil {
+			stored += len(text)
+			continue
+		}
+		stored += len(b.Bytes)
+		db.values, db.texts = append(db.values, bytes.Clone(b.Bytes)), append(db.texts, text)
+		b.Release()
+	}
+	return float64(stored) / float64(500*n)
+}
+
+// free checks the oldest n values, and frees them.
+func (db *database) free(n int) {
+	for i, v := range db.values[:n] {
+		if got := db.set.Expand(nil, v); !bytes.Equal(got, db.texts[i]) {
+			db.t.Errorf("a value has become %q, want %q", got, db.texts[i])
+			return
+		}
+		db.set.Free(v)
+	}
+	db.values, db.texts = db.values[n:], db.texts[n:]
+}
+
+// adopt writes values of a kind until they compress well, and reports whether they did.
+func (db *database) adopt(kind testvalues.Kind) bool {
+	for range 200 {
+		db.stride.Store(1)
+		if db.write(kind, 10, Client) < 0.3 {
+			return true
+		}
+	}
+	return false
+}
+
+func TestDictionaryFollowsTheData(t *testing.T) {
+	db := newDatabase(t, 1e6)
+	for _, kind := range []testvalues.Kind{testvalues.Form(1), testvalues.Random, testvalues.Form(2)} {
+		db.write(kind, 15_000, Client)
+	}
+	if got := db.write(testvalues.Form(2), 100, Client); got > 0.3 || !db.TakeRevisit() {
+		t.Errorf("the last kind takes %.2f of its size, or its first values are not revisited", got)
+	}
+	db.free(len(db.values) - 1)
+	if got := db.set.Stats().Dictionaries; got > 2 { // the last value may have just missed a new one
+		t.Errorf("%d dictionaries are left for one value", got)
+	}
+}
+
+func TestRetiredDictionaryGoesWithItsLastValue(t *testing.T) {
+	db := newDatabase(t, 1e6)
+	db.adopt(testvalues.Form(1))
+	db.Reset()
+	db.free(len(db.values) - 1)
+	if st := db.set.Stats(); st.Dictionaries != 1 || st.Memory != largeDictionary {
+		t.Errorf("with one value: %+v", st)
+	}
+	if _, must := db.Outdated(db.values[0]); !must {
+		t.Error("one small value may keep a whole dictionary")
+	}
+}
+
+func TestDictionariesAreBounded(t *testing.T) {
+	db := newDatabase(t, 1000)
+	for i := range maxPerDatabase + 2 {
+		db.adopt(testvalues.Form(i))
+	}
+	if got := db.set.Stats().Dictionaries; got != maxPerDatabase {
+		t.Errorf("%d dictionaries, want %d", got, maxPerDatabase)
+	}
+	db.free(len(db.values) / 2)
+	if !db.adopt(testvalues.Form(1000)) {
+		t.Error("no new dictionary after old ones have gone")
+	}
+}
+
+func TestSmallDatabaseGetsNoDictionary(t *testing.T) {
+	db := newDatabase(t, 20)
+	db.write(testvalues.JSON, 5000, Client)
+	if st := db.set.Stats(); st.Memory != 0 {
+		t.Errorf("%+v", st)
+	}
+}
+
+func TestRandomDataStopsTheAttempts(t *testing.T) {
+	db := newDatabase(t, 1e6)
+	db.write(testvalues.Random, 5000, Client)
+	if st := db.set.Stats(); st.Values != 0 || st.Dictionaries != 0 {
+		t.Errorf("%+v", st)
+	}
+	zeros := func(_, size int) []byte { return make([]byte, size) }
+	for range 20 {
+		db.write(testvalues.Random, maxFailures, Client)
+		db.write(zeros, 1, Client)
+	}
+	if len(db.values) > 10 {
+		t.Errorf("%d of 20 values were tried", len(db.values))
+	}
+}
+
+func TestRandomDataStaysOutOfDictionaries(t *testing.T) {
+	db := newDatabase(t, 1e6)
+	for i := range 1000 {
+		db.write(testvalues.Random, 9, Client)
+		db.write(testvalues.Form(i%20), 1, Client)
+	}
+	for i := range 20 {
+		if got := db.write(testvalues.Form(i), 1, Client); got > 0.3 {
+			t.Errorf("kind %d takes %.2f of its size", i, got)
+		}
+	}
+}
+
+func TestWhatStaysPlain(t *testing.T) {
+	db := newDatabase(t, 1)
+	for name, text := range map[string]string{
+		"short":       strings.Repeat("x", MinLen-1),
+		"long":        strings.Repeat("x", MaxLen+1),
+		"number":      "-1" + strings.Repeat("0", 200) + ".5",
+		"HyperLogLog": "HYLL" + strings.Repeat("\x00", 200),
+		"small gain":  strings.Repeat("x", 150) + string(testvalues.Random(1, 850)),
+	} {
+		if db.Compress([]byte(text), Client) != nil {
+			t.Errorf("%s: compressed", name)
+		}
+	}
+}
+
+// Goal: no index or text is freed while it is in use, when dictionaries are replaced and reset.
+func TestConcurrentWriters(t *testing.T) {
+	shared := newDatabase(t, 1000)
+	var wg sync.WaitGroup
+	for w := range 4 {
+		wg.Go(func() {
+			db := &database{Compressor: shared.Compressor, t: t}
+			for i := range 20 {
+				db.write(testvalues.Form(i), 300, Source(w%2))
+				db.Reset()
+				db.free(len(db.values))
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// roundTrip checks that the library reads what the encoder writes.
+func roundTrip(t *testing.T, dict, text []byte) {
+	dict = append(make([]byte, s2.MinDictSize), dict[:min(len(dict), largeDictionary)]...)
+	x := index{dict, new([1 << headBits]uint16), make([]uint16, len(dict))}
+	x.fill()
+	for _, e := range []effort{quick, thorough} {
+		got, err := s2.MakeDict(dict, nil).Decode(nil, x.encode(nil, text, e, new(recent)))
+		if err != nil || !bytes.Equal(got, text) {
+			t.Fatalf("%d bytes with %+v come back changed: %v", len(text), e, err)
+		}
+	}
+}
+
+// Goal: each form of a literal and a copy works at the lengths and distances where it begins and ends.
+func TestEncodeAtTheLimits(t *testing.T) {
+	noise := testvalues.Random(1, MaxLen)
+	for _, span := range [][2]int{{0, 330}, {1730, 1760}, {2040, 2056}, {65220, 65245}, {65460, 65610}, {MaxLen - 1, MaxLen}} {
+		for n := span[0]; n <= span[1]; n++ {
+			run := bytes.Repeat([]byte{'x'}, n)
+			roundTrip(t, nil, noise[:n])
+			roundTrip(t, noise[:300], slices.Concat(run, noise[:300]))
+			roundTrip(t, nil, slices.Concat(noise[:10], run, noise[:10], noise[50:70]))
+		}
+	}
+}
+
+func FuzzEncode(f *testing.F) {
+	f.Add(testvalues.JSON(1, 2000), testvalues.JSON(2, 300), uint16(0))
+	f.Add(testvalues.HTML(1, 500), testvalues.HTML(2, 1000), uint16(65000))
+	f.Fuzz(func(t *testing.T, dict, text []byte, gap uint16) {
+		half := len(text) / 2
+		roundTrip(t, dict, slices.Concat(text[:half], make([]byte, gap), text[half:]))
+	})
+}
