@@ -68,7 +68,7 @@ func setItems(s *rig.Server, values []string) {
 }
 
 func compressedMemory(r *rig.Rig, on rig.Program, total int) {
-	rig.Caption("Resident bytes per key with a TTL, for up to %d MB of values", total/1e6)
+	rig.Caption("Resident bytes per key with a TTL, for up to %v MB of values", total/1e6)
 	rig.Header(append([]string{"Values", "Compressed"}, r.Names()...)...)
 	row := func(name string, values []string) {
 		perKey := func(p rig.Program) float64 {
@@ -91,7 +91,7 @@ func compressedMemory(r *rig.Rig, on rig.Program, total int) {
 }
 
 func compressionCosts(r *rig.Rig, on rig.Program, total, rounds int) {
-	rig.Caption("CPU time of the server in µs per key, with values of 1,000 bytes and %d connections", itemClients)
+	rig.Caption("CPU time of the server in µs per key, with values of 1,000 bytes and %v connections", itemClients)
 	rig.Header("Work", "Off", "On", "Ratio")
 	for _, set := range []struct {
 		name string

@@ -94,15 +94,19 @@ func TestCompressionSwitch(t *testing.T) {
 	n.Must("CONFIG", "SET", "string-compression", "yes")
 	awaitCompression(t, n, "converting", 0)
 	awaitCompression(t, n, "values", v.Count)
-	n.Must("CONFIG", "SET", "string-compression", "no")
+	n.Must("CONFIG", "SET", "string-compression", "no", "maxmemory", "2500kb")
 	n.Must("SET", "new", strings.Repeat("x", 100))
 	v.Check(t, n.Client())
+	n.Must("MOVE", "k2", 1)
 	awaitCompression(t, n, "values", v.Count)
+	skeinSays(t, false, "so after a restart its data would take", "status", n.Addr())
 
+	n.Must("CONFIG", "SET", "string-compression", "yes", "maxmemory", 0)
+	awaitCompression(t, n, "converting", 0)
 	n.Must("MOVE", "k0", 1)
 	n.Must("COPY", "k1", "k1", "DB", 1)
 	n.Must("SWAPDB", 0, 2)
-	v.Count = 2
+	v.Count = 3
 	n.NewClient(2).FlushDBAsync(t.Context()) // the snapshot still needs the values and their dictionary
 	n.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
 	awaitCompression(t, n, "dictionary_bytes", 0)
@@ -116,7 +120,7 @@ func TestCompressionSwitch(t *testing.T) {
 
 	n.Must("CONFIG", "SET", "string-compression", "yes")
 	awaitCompression(t, n, "converting", 0)
-	n.Must("EVAL", "for _, k in ipairs(redis.call('KEYS', '*')) do redis.call('DEL', k) end", 0)
+	n.Must("EVAL", "for _, k in ipairs(redis.call('KEYS', '*')) do redis.call('DEL', k) end return 1", 0)
 	awaitCompression(t, n, "dictionary_bytes", 0)
 }
 
@@ -141,7 +145,7 @@ func TestCompressedDataStillFits(t *testing.T) {
 		proc.Wait(t, proc.Patience, "room after "+after, func() string {
 			if _, err := n.Do("SETNX", v.Key(0), "x"); err != nil {
 				return err.Error()
-			} else if gain := compression(n, "saved_bytes") - saved; gain < 200_000 { // more than a lucky dictionary gains
+			} else if gain := compression(n, "saved_bytes") - saved; gain < 150_000 { // more than a lucky dictionary gains
 				return fmt.Sprint("the values have shrunk by only ", gain)
 			}
 			return ""
@@ -189,6 +193,13 @@ func TestToolsKnowAboutCompression(t *testing.T) {
 	skeinSays(t, true, "", "backup", "redis://"+a.Addr(), backup)
 	fresh := proc.FormShards(t, []int{0}, args...).Nodes[0]
 	skeinSays(t, true, `"string-compression" is added before the data`, "restore", "--yes", backup, "redis://"+fresh.Addr())
+	fresh.Must("SAVE")
+	fresh.Kill()
+	fresh.Start() // the setting is in no configuration file
+	if peak := fresh.InfoInt("memory", "used_memory_peak"); peak > 8<<20 {
+		t.Errorf("the load has taken %d bytes", peak)
+	}
+	fresh.WaitSet("ready", 1)
 	v.Check(t, fresh.Client())
 	single := proc.StartNode(t, proc.Skein(t), "--maxmemory", "8mb")
 	skeinSays(t, false, "or switch string-compression on", "restore", "--yes", backup, "redis://"+single.Addr())

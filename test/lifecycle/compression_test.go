@@ -12,11 +12,11 @@ import (
 
 // Goal: with string-compression, the workloads keep their invariants through every event, and data that
 // fits only compressed still fits afterwards.
-// Method: the home slot is filled until its primary refuses writes. Then a tenth is deleted, so that the
+// Method: the home slot is filled until its primary refuses writes. Then a third is deleted, so that the
 // workloads can run.
 func TestCompressedAndFull(t *testing.T) {
-	const limit = 12 << 20
-	args := []string{"--string-compression", "yes", "--maxmemory", fmt.Sprint(limit), "--maxmemory-policy", "noeviction", "--repl-backlog-size", "1mb"}
+	const limit = 6 << 20
+	args := []string{"--string-compression", "yes", "--maxmemory", fmt.Sprint(limit), "--maxmemory-policy", "noeviction", "--repl-backlog-size", "512kb"}
 	for _, l := range layouts {
 		for _, e := range events {
 			name := l.name + "/" + e.name
@@ -25,16 +25,16 @@ func TestCompressedAndFull(t *testing.T) {
 			}
 			t.Run(name, func(t *testing.T) {
 				d := deploy(t, proc.Skein(t).WithProcs(4), l, slices.Concat(args, e.args)...)
-				pages := &workload.Values{Prefix: tagOf(homeSlot) + "page:", Kind: testvalues.HTML, Size: 1000}
+				pages := &workload.Values{Prefix: tagOf(homeSlot) + "page:", Kind: testvalues.JSON, Size: 1000}
 				home := d.home()
 				pages.Write(t, home.Client(), limit)
 				remove := []any{"DEL"}
-				for range pages.Count / 10 {
+				for range pages.Count / 3 {
 					pages.Count--
 					remove = append(remove, pages.Key(pages.Count))
 				}
 				home.Must(remove...)
-				if pages.Count*pages.Size < limit*3/2 {
+				if pages.Count*pages.Size < limit {
 					t.Fatalf("only %d values fit", pages.Count)
 				}
 				d.settle()

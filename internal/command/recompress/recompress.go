@@ -60,8 +60,9 @@ func (v *Converter) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-v.wake:
-			v.convert(ctx)
+		case <-v.engine.Store.Strings.Revisits():
 		}
+		v.convert(ctx)
 	}
 }
 
@@ -92,7 +93,7 @@ const (
 	stepBytes = 32 << 10
 	keyBytes  = 64
 
-	// A walk takes a quarter of a processor.
+	// A walk takes a quarter of a processor, unless it is urgent.
 	workTime = 2 * time.Millisecond
 	restTime = 3 * workTime
 )
@@ -105,7 +106,7 @@ func (v *Converter) walk(ctx context.Context, db *store.DB, from compress.Source
 	visit := func(o *store.Obj) { work += keyBytes + o.Recompress(from) }
 	pin, pos := db.Pin(), uint64(0)
 	for slot := db.NextOccupied(0); slot < store.Slots && ctx.Err() == nil && st.Strings.Enabled(); {
-		if time.Since(began) > workTime || v.holey() || !v.engine.LockOrSkip(uint16(slot)) {
+		if time.Since(began) > workTime && !v.urgent() || v.holey() || !v.engine.LockOrSkip(uint16(slot)) {
 			time.Sleep(restTime)
 			began = time.Now()
 			continue
@@ -126,6 +127,9 @@ func (v *Converter) walk(ctx context.Context, db *store.DB, from compress.Source
 		turns.Pass()
 	}
 }
+
+// urgent reports whether the memory that a walk frees is needed now, or will be when the data is loaded.
+func (v *Converter) urgent() bool { return v.engine.Gate(engine.GateLoading | engine.GateOOM) }
 
 // Collect implements stats.Source.
 func (v *Converter) Collect(s *stats.Set) {

@@ -29,7 +29,9 @@ const (
 	// can therefore reject it without expanding it.
 	marker = 0x8000
 
-	// After this many values in a row have gained too little, only the sampled ones are tried.
+	// When this many values in a row have gained too little, the data may have changed, so more of it is sampled.
+	changedFailures = 256
+	// After this many, only the sampled values are tried.
 	maxFailures = 1024
 )
 
@@ -103,8 +105,8 @@ func (c *Compressor) Compress(text []byte, from Source) *Buffer {
 		}
 		return b
 	}
-	if !futile && from != Leftover {
-		c.failures.Add(1)
+	if !futile && from != Leftover && c.failures.Add(1) == changedFailures {
+		c.pace(min(c.stride.Load(), firstStride))
 	}
 	b.Release()
 	return nil
@@ -147,8 +149,16 @@ func Len(value []byte) int {
 // compression has become much better or a dictionary should go.
 func (c *Compressor) TakeRevisit() bool { return c.revisit.Swap(false) }
 
+func (c *Compressor) askRevisit() {
+	c.revisit.Store(true)
+	select {
+	case c.set.revisits <- struct{}{}:
+	default:
+	}
+}
+
 // Outdated reports whether the current dictionary may suit a compressed value much better than its own. With must,
-// its dictionary takes more memory than it saves, so the value should leave it even if it grows.
+// its dictionary takes more memory than it saves or is of another database, so the value should leave it even if it grows.
 func (c *Compressor) Outdated(value []byte) (outdated, must bool) {
 	d := c.set.of(value)
 	c.mu.RLock()
@@ -156,7 +166,7 @@ func (c *Compressor) Outdated(value []byte) (outdated, must bool) {
 	if d == c.current {
 		return false, false
 	}
-	must = d.wasteful()
+	must = d.wasteful() || d.owner != nil && d.owner != c
 	return must || d == &c.set.empty || 3*len(value) > Len(value), must
 }
 

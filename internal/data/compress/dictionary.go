@@ -21,11 +21,12 @@ const (
 
 // Set holds the dictionaries of all databases of a server. Their memory is in the heap of the data.
 type Set struct {
-	enabled atomic.Bool
-	heap    *mem.Heap
-	byID    [maxDictionaries]*dictionary // an entry does not change while a value refers to it
-	empty   dictionary                   // ID 0, for databases that have no dictionary yet
-	memory  atomic.Int64
+	enabled  atomic.Bool
+	heap     *mem.Heap
+	byID     [maxDictionaries]*dictionary // an entry does not change while a value refers to it
+	empty    dictionary                   // ID 0, for databases that have no dictionary yet
+	memory   atomic.Int64
+	revisits chan struct{}
 
 	mu  sync.Mutex
 	ids int // one more than the highest ID so far
@@ -49,7 +50,7 @@ const valueRef = 2
 
 // NewSet returns a set without dictionaries, with compression switched off.
 func NewSet(heap *mem.Heap) *Set {
-	s := &Set{heap: heap, ids: 1}
+	s := &Set{heap: heap, ids: 1, revisits: make(chan struct{}, 1)}
 	s.empty.index = index{text: make([]byte, s2.MinDictSize), head: new([1 << headBits]uint16)}
 	s.empty.decoder = s2.MakeDict(s.empty.text, nil)
 	s.empty.refs.Store(1)
@@ -62,6 +63,9 @@ func (s *Set) Enabled() bool { return s.enabled.Load() }
 
 // SetEnabled sets what Enabled returns. After switching off, the caller resets each Compressor.
 func (s *Set) SetEnabled(on bool) { s.enabled.Store(on) }
+
+// Revisits returns a channel that is ready when Compressor.TakeRevisit has become true for some database.
+func (s *Set) Revisits() <-chan struct{} { return s.revisits }
 
 func (s *Set) of(value []byte) *dictionary { return s.byID[binary.BigEndian.Uint16(value)-marker] }
 
@@ -148,7 +152,7 @@ func (s *Set) register(d *dictionary, owner *Compressor) bool {
 	id := slices.Index(s.byID[:], nil)
 	if id < 0 || len(owner.owned) == maxPerDatabase {
 		if slices.ContainsFunc(owner.owned, (*dictionary).wasteful) {
-			owner.revisit.Store(true)
+			owner.askRevisit()
 		}
 		return false
 	}

@@ -81,7 +81,7 @@ func (c *Compressor) beginRound(bytes int) {
 		c.round.candidate = c.set.newCandidate(smallDictionary)
 	}
 	if c.round.candidate == nil {
-		c.pace(c.stride.Load() + 1)
+		c.pace(min(c.stride.Load()+1, 2*firstStride))
 		c.round.waited = true
 		return
 	}
@@ -130,16 +130,22 @@ func (c *Compressor) beginTrial() {
 	c.round = round{phase: comparing, candidate: d}
 }
 
-// judge ends a trial. The candidate must save 5 %, since each retired dictionary takes memory too.
+// judge ends a trial. The candidate must save 5 %, since each retired dictionary takes memory too. If it is
+// larger than the current one, any gain will do.
 func (c *Compressor) judge() {
 	r, stride := &c.round, 2*c.stride.Load()+1
-	if 20*r.new <= 19*r.old && c.set.register(r.candidate, c) {
-		first := c.current == &c.set.empty
+	first := c.current == &c.set.empty
+	outgrown := !first && cap(r.candidate.text) > cap(c.current.text)
+	better := 20*r.new <= 19*r.old || outgrown && r.new < r.old
+	if better && c.set.register(r.candidate, c) {
 		c.use(r.candidate)
 		r.candidate, stride = nil, firstStride
 		if first || 5*r.new <= 4*r.old {
-			c.revisit.Store(true)
+			c.askRevisit()
 		}
+	}
+	if cap(c.current.text) == smallDictionary { // so that a growing database soon gets a large one
+		stride = min(stride, 2*firstStride)
 	}
 	c.endRound()
 	c.pace(stride)

@@ -76,7 +76,7 @@ func (b *Builder) Build(v *Value, st *store.Store, shard int) (err error) {
 // given to Build.
 func (b *Builder) Create(db *store.DB, slot uint16, hash uint64, key []byte, expireAtMs int64, second uint32, o *store.Obj) {
 	var packed *compress.Buffer
-	if db.Compresses(b.layout) {
+	if b.layout == store.Raw && db.Compresses() {
 		packed = db.Compressor().Compress(b.inline, compress.Transfer)
 	}
 	if packed != nil {

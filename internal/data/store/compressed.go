@@ -23,8 +23,8 @@ func (st *Store) SetCompression(on bool) {
 // Compressor returns the compressor of the database's strings.
 func (db *DB) Compressor() *compress.Compressor { return db.strings }
 
-// Compresses reports whether a new value with this layout is to be offered to the Compressor.
-func (db *DB) Compresses(id LayoutID) bool { return id == Raw && db.st.Strings.Enabled() }
+// Compresses reports whether new Raw strings are to be offered to the Compressor.
+func (db *DB) Compresses() bool { return db.st.Strings.Enabled() }
 
 // Text returns the text of a string. If that had to be expanded, it lies in b. The caller releases b, which may be nil.
 func (o *Obj) Text() (text []byte, b *compress.Buffer) {
@@ -53,7 +53,7 @@ func (o *Obj) Recompress(from compress.Source) (work int) {
 	if o.Layout() == Compressed {
 		try, must = o.db.Compressor().Outdated(o.Bytes())
 	}
-	if !try || !o.db.st.Strings.Enabled() || o.Reader() != nil {
+	if !try || !o.db.Compresses() || o.Reader() != nil {
 		return 0
 	}
 	heap, need := o.db.st.Heap, int64(o.valOff)+int64(o.Len())
@@ -65,10 +65,10 @@ func (o *Obj) Recompress(from compress.Source) (work int) {
 	return o.Len()
 }
 
-// Adopt makes a value that has come from another database independent of that database's dictionaries. The
-// caller has claimed AdoptBytes.
+// Adopt makes a value that has come from another database independent of that database's dictionaries. While
+// compression is off, that would expand it, so it stays as it is. The caller has claimed AdoptBytes.
 func (o *Obj) Adopt() {
-	if o.Layout() == Compressed {
+	if o.Layout() == Compressed && o.db.Compresses() {
 		o.recode(compress.Transfer, true)
 	}
 }

@@ -36,3 +36,13 @@ func (e *examination) compression(replica *Node) {
 	}
 	e.add(level, without, text, "To make the data fit on both nodes", e.cli(without, "CONFIG SET string-compression yes"))
 }
+
+// switchedOff reports a node whose data fits only because it was compressed earlier.
+func (e *examination) switchedOff(n *Node) {
+	need, limit := n.CountedMemory()+n.Saved, n.MemoryLimit()
+	if n.Compresses() || limit == 0 || n.Saved < limit/100 || need <= limit {
+		return
+	}
+	e.add(atRisk, n, fmt.Sprintf("%s has string-compression switched off, so after a restart its data would take about %s, and its limit is %s",
+		n.title(), terminal.Size(need), terminal.Size(limit)), "Raise the limit. To compress again instead", e.cli(n, "CONFIG SET string-compression yes"))
+}

@@ -63,6 +63,7 @@ func (e *examination) run() []Finding {
 		}
 		if n.Up {
 			e.resources(n)
+			e.switchedOff(n)
 		}
 	}
 	e.logins()

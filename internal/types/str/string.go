@@ -147,13 +147,8 @@ func findString(c *command.Ctx, i int, o *store.Obj) (ok bool) {
 // putString makes v the value of the key in argument i, and replaces a value of any type. o
 // is on that key if it exists.
 func putString(c *command.Ctx, i int, o *store.Obj, v []byte, e store.LayoutID, expireAt int64) {
-	switch { // newString is spelled out, because SET would pay for the call
-	case c.DB.Compresses(e) && putCompressed(c, i, o, v, expireAt):
-	case o.Exists():
-		c.Overwriting(i, o, store.String)
-		copy(o.ResetExpire(e, len(v), expireAt), v)
-	default:
-		copy(c.CreateExpiring(i, o, e, len(v), expireAt), v)
+	if e != store.Raw || !c.DB.Compresses() || !putCompressed(c, i, o, v, expireAt) {
+		copy(newString(c, i, o, len(v), e, expireAt), v)
 	}
 }
 
@@ -240,7 +235,11 @@ func set(c *command.Ctx) {
 	if len(c.Argv) == 3 { // the hot path
 		o := c.Obj(0)
 		c.FindWrite(1, o)
-		putString(c, 1, o, v, stringLayout(v), 0)
+		if c.DB.Compresses() {
+			putString(c, 1, o, v, stringLayout(v), 0)
+		} else { // which saves a call
+			copy(newString(c, 1, o, len(v), stringLayout(v), 0), v)
+		}
 		c.Changed(1, "set")
 		c.OK()
 		return
@@ -323,7 +322,11 @@ func set(c *command.Ctx) {
 	if keepTTL && exists {
 		expireAt = o.ExpireAt()
 	}
-	putString(c, 1, o, v, stringLayout(v), expireAt)
+	if c.DB.Compresses() {
+		putString(c, 1, o, v, stringLayout(v), expireAt)
+	} else {
+		copy(newString(c, 1, o, len(v), stringLayout(v), expireAt), v)
+	}
 	c.Changed(1, "set")
 	if x.given {
 		c.Notify(1, "expire")
