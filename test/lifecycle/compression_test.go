@@ -15,15 +15,20 @@ import (
 // Method: the home slot is filled until its primary refuses writes. Then a third is deleted, so that the
 // workloads can run.
 func TestCompressedAndFull(t *testing.T) {
+	proc.Long(t)
 	const limit = 6 << 20
 	args := []string{"--string-compression", "yes", "--maxmemory", fmt.Sprint(limit), "--maxmemory-policy", "noeviction", "--repl-backlog-size", "512kb"}
 	for _, l := range layouts {
 		for _, e := range events {
 			name := l.name + "/" + e.name
-			if e.needs != nil && !e.needs(l) || testing.Short() && name != "standalone/failover" {
+			if e.needs != nil && !e.needs(l) {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {
+				if e.name == "full-cache-beside-queue" || e.name == "move-database" { // their own data exceeds the limit
+					runEvent(deploy(t, proc.Skein(t).WithProcs(4), l, slices.Concat(args[:2], e.args)...), e)
+					return
+				}
 				d := deploy(t, proc.Skein(t).WithProcs(4), l, slices.Concat(args, e.args)...)
 				pages := &workload.Values{Prefix: tagOf(homeSlot) + "page:", Kind: testvalues.JSON, Size: 1000}
 				home := d.home()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/skeindb/skein/internal/testkit/testvalues"
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -37,11 +38,11 @@ func unshard(d *deployment) {
 
 // addKeys writes n keys with a TTL, whose names begin with a prefix, in the home shard.
 func addKeys(d *deployment, db int, prefix string, n, size int) {
-	c, value := d.home().NewClient(db), strings.Repeat("x", size)
+	c := d.home().NewClient(db)
 	defer c.Close()
 	pipe := c.Pipeline()
 	for i := range n {
-		if pipe.Do(d.t.Context(), "SET", fmt.Sprint(prefix, i), value, "EX", 3600); i%100 == 99 || i == n-1 {
+		if pipe.Do(d.t.Context(), "SET", fmt.Sprint(prefix, i), testvalues.Random(i, size), "EX", 3600); i%100 == 99 || i == n-1 {
 			if _, err := pipe.Exec(d.t.Context()); err != nil {
 				d.t.Fatal(err)
 			}
