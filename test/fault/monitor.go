@@ -47,15 +47,15 @@ const (
 // history has the last time at which each kind of fault was in effect.
 type history struct {
 	cutAt, pauseAt, diskAt, downAt time.Duration
-	suspendedAt                    time.Duration            // as pauseAt, without long commands
-	epochAt                        map[uint64]time.Duration // when each current epoch was first seen
+	hinderedAt                     map[[2]*node]time.Duration // see noteHindrances
+	epochAt                        map[uint64]time.Duration   // when each current epoch was first seen
 	epoch                          uint64
 	winners                        map[uint64]*node // of elections, by epoch
 }
 
 func newHistory() history {
-	return history{cutAt: longAgo, pauseAt: longAgo, suspendedAt: longAgo, diskAt: longAgo, downAt: longAgo, epochAt: map[uint64]time.Duration{},
-		winners: map[uint64]*node{}}
+	return history{cutAt: longAgo, pauseAt: longAgo, diskAt: longAgo, downAt: longAgo, epochAt: map[uint64]time.Duration{},
+		winners: map[uint64]*node{}, hinderedAt: map[[2]*node]time.Duration{}}
 }
 
 // promptSince reports whether nothing has delayed messages between running nodes since t.
@@ -72,9 +72,7 @@ func (r *run) noteFaults() {
 		r.cutAt = now
 	}
 	for _, n := range r.nodes {
-		if n.paused() {
-			r.suspendedAt = now
-		}
+		r.noteHindrances(n)
 		if n.paused() || r.longCommands > 0 {
 			r.pauseAt = now
 		}

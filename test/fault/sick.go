@@ -18,7 +18,7 @@ func (r *run) noteHandOver(primary *node, record slog.Record) {
 	if record.Message != "This primary cannot serve, and asks a replica to take over" {
 		return
 	}
-	stalled := r.safe && max(r.cutAt, r.diskAt, r.suspendedAt) > r.now()-2*primary.timeout()
+	stalled := r.safe && r.mayHaveStalled(primary)
 	if !primary.disk.hasFailed && !stalled {
 		r.fail(checkDeposed, "%s asks to be replaced, although its disk has never failed and nothing has stalled its stream", primary)
 	}
@@ -30,6 +30,43 @@ func (r *run) noteHandOver(primary *node, record slog.Record) {
 		}
 		return true
 	})
+}
+
+// noteHindrances records, under the key {other, n}, that n cannot answer another node promptly: it is
+// suspended, its disk is faulty, or the network between them is cut.
+func (r *run) noteHindrances(n *node) {
+	slow := n.paused() || n.disk.faulty() && !n.retired
+	for _, other := range r.nodes {
+		if slow || r.cut && r.net.Obstructed(other.host, n.host) {
+			r.hinderedAt[[2]*node{other, n}] = r.now()
+		}
+	}
+}
+
+// mayHaveStalled reports whether a recent fault concerns a primary's safe writes. It must have hindered a
+// node of its own shard, or have kept it from the majority of the voters, who renew its lease.
+func (r *run) mayHaveStalled(primary *node) bool {
+	since := r.now() - 2*primary.timeout()
+	hindered := func(n *node) bool {
+		at, ever := r.hinderedAt[[2]*node{primary, n}]
+		return ever && at > since
+	}
+	if slices.ContainsFunc(r.shardOf(primary), hindered) {
+		return true
+	}
+	voters := r.filter(func(n *node) bool {
+		if v := primary.state.View; v != nil && len(v.Voters.List) > 0 {
+			return slices.Contains(v.Voters.List, n.id)
+		}
+		return n.member && n.state.View != nil && !n.state.View.Mine.Empty()
+	})
+	missing := 0
+	for _, n := range voters {
+		if hindered(n) || !n.up() || n.startedAt > since {
+			missing++
+		}
+	}
+	return 2*missing >= len(voters) && slices.ContainsFunc(voters, hindered)
 }
 
 // handedOver reports whether old's request that n take over may still be in effect.

@@ -72,6 +72,18 @@ func (n *Network) passes(from, to *Host) bool {
 	return from == to || !n.cut[route{from, to}] && !from.unplugged && !to.unplugged
 }
 
+// Obstructed reports whether any packets between two hosts are held back, in either direction.
+func (n *Network) Obstructed(a, b *Host) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for p := range n.ports {
+		if p.route == (route{a, b}) || p.route == (route{b, a}) {
+			return true
+		}
+	}
+	return !n.passes(a, b) || !n.passes(b, a)
+}
+
 // Repair ends all cuts, and plugs all hosts in.
 func (n *Network) Repair() {
 	n.mu.Lock()
