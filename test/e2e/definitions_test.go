@@ -188,7 +188,7 @@ func TestDefinitions(t *testing.T) {
 func TestDefinitionsInARollingUpgradeAndBack(t *testing.T) {
 	proc.Long(t)
 	t.Parallel()
-	old := proc.Released(t, proc.LastRelease)
+	old := proc.Released(t, proc.ReleaseWithoutCatalog)
 	s := newDefinitionSuite(t, old, "--cluster-node-timeout", "3000", "--appendonly", "yes", "--cluster-replica-no-failover", "yes",
 		"--cluster-acl-sync", "yes", "--cluster-sync-settings", "proto-max-bulk-len")
 	waitClusterID(t, s.Nodes...)

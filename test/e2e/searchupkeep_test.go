@@ -35,10 +35,10 @@ func TestSearchAnswersAsRedisDoes(t *testing.T) {
 		"FT.CREATE own SCHEMA t TAG", "OK", "FT.DROPINDEX own", "OK", "FT.CREATE own SCHEMA t TAG", "OK", "FT.DROP own KEEPDOCS", "OK")
 }
 
-func TestSearchGroupsBesideAShardOfTheLastRelease(t *testing.T) {
+func TestSearchGroupsBesideAShardOfAnOlderRelease(t *testing.T) {
 	proc.Long(t)
 	t.Parallel()
-	old := proc.Released(t, proc.LastRelease)
+	old := proc.Released(t, proc.ReleaseWithoutCatalog)
 	c := proc.FormShards(t, []int{0, 0}, patientSearch...)
 	c.Nodes[1].Stop()
 	c.Nodes[1].Program = old

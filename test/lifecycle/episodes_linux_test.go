@@ -14,12 +14,19 @@ type episode struct {
 	run      func(*deployment)
 	crash    bool // any client may be disconnected, and not know the outcome of its request
 	restarts bool // one of the original processes ends
+
+	// alone says that the new primary has no replica in sync until its predecessor has rejoined. It refuses
+	// writes meanwhile, so the queues may fail to add a job, or repeat one.
+	alone bool
 }
+
+// upgrade comes once, before all others.
+var upgrade = episode{name: "Rolling upgrade", restarts: true, run: rollingRestart}
 
 var episodes = []episode{
 	{name: "No event", run: func(*deployment) { time.Sleep(5 * time.Second) }},
 	{name: "Planned failover", run: func(d *deployment) { d.manage("failover", d.home().Addr()) }},
-	{name: "Restart of a replica", restarts: true, run: func(d *deployment) { restart(d, d.replicas(d.home())[0]) }},
+	{name: "Restart of a replica", restarts: true, run: func(d *deployment) { restart(d, d.homeReplica()) }},
 	{name: "Restart of a primary", restarts: true, run: func(d *deployment) { restart(d, d.home()) }},
 	{name: "Move of slots", run: thereAndBack(func(d *deployment, from, to *proc.Node) {
 		d.manage("move", from.Addr(), "--from", from.Addr(), "--to", to.Addr(), fmt.Sprint(homeSlot, "-", lastHomeSlot()))
@@ -34,6 +41,23 @@ var episodes = []episode{
 	{name: "Crash of a replica", crash: true, restarts: true, run: crashReplica},
 	{name: "Crash of a primary", crash: true, restarts: true, run: killOwner(homeSlot)},
 	{name: "Frozen primary", crash: true, run: stallUntilReplaced},
+
+	// Partial faults: partial_linux_test.go.
+	{name: "Slow replica", run: func(d *deployment) { throttle(d.homeReplica()) }},
+	{name: "Slow primary", run: func(d *deployment) { throttle(d.home()) }},
+	{name: "All replicas busy", run: occupyReplicas},
+	{name: "Flapping bus at a primary", run: flapBus},
+	{name: "Frozen replica", crash: true, run: freezeReplica},
+	{name: "Primary deaf on the bus", crash: true, run: deafenUntilReplaced},
+	{name: "Slow primary that then crashes", crash: true, restarts: true, run: falterAndCrash},
+
+	// Held phases: phases_linux_test.go.
+	{name: "Failover while a replica waits for a snapshot", alone: true, run: failOverDuring(waitingForSnapshot)},
+	{name: "Failover while a replica receives a snapshot", alone: true, run: failOverDuring(receivingSnapshot)},
+	{name: "Failover while a replica loads a snapshot", alone: true, run: failOverDuring(loadingSnapshot)},
+	{name: "Failover while a replica rewrites its AOF", run: failOverDuring(rewritingFile)},
+	{name: "Failover while a replica starts", restarts: true, alone: true, run: failOverDuring(starting)},
+	{name: "Crash of a primary while a replica loads", crash: true, restarts: true, alone: true, run: crashDuring(loadingSnapshot)},
 }
 
 func moveQueues(d *deployment) {
@@ -61,7 +85,7 @@ func scaleOutAndIn(d *deployment) {
 }
 
 func crashReplica(d *deployment) {
-	replica := d.replicas(d.home())[0]
+	replica := d.homeReplica()
 	d.outage(func() {
 		d.drop(replica).Kill()
 		d.traffic.waitProgress(10)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,6 +34,9 @@ type marathon struct {
 	*deployment
 	queues []*jobQueue
 	worst  map[string]*experience // by episode
+
+	rounds    int
+	levelRows string // of the table of levels
 }
 
 // An experience is the worst that applications have seen in the runs of an episode.
@@ -46,7 +48,8 @@ type experience struct {
 
 // Goal: the features work together, for a long time.
 // Method: a cluster with all of them is upgraded from the last release, and then goes through the episodes. No
-// process restarts in the second half, so that leaks add up. The log ends with a table of what applications have seen.
+// round that begins after the first third of the time restarts a process, so that leaks add up. The log ends with tables of
+// what applications have seen, and of the live heap and other levels after each round.
 func TestEverything(t *testing.T) {
 	if *soakTime == 0 {
 		t.Skip("make soak runs it")
@@ -60,33 +63,32 @@ func TestEverything(t *testing.T) {
 	m.retry(m.home(), "FT.CREATE", "pages", "PREFIX", 1, pagePrefix, "SCHEMA", "kind", "TAG", "size", "NUMERIC")
 	balancer := startHAProxy(m.deployment)
 	m.queues = startQueues(t, balancer)
-
-	m.program = current
-	rollingRestart(m.deployment)
-	m.unshardQueues("--maxmemory-policy", "noeviction")
 	stopCache := m.keepCacheFull(balancer)
 	defer stopCache()
-	backup := startBackup(m.deployment)
 	for _, q := range m.queues {
 		q.counting.Store(true)
 	}
-
+	defer m.reportLevels()
 	defer m.report()
+
+	m.program, m.args = current, append(m.args, "--string-compression", "yes")
+	m.run(upgrade)
+	backup := startBackup(m.deployment)
+
 	began := time.Now()
-	m.pass(true)
-	early := m.levels()
-	for time.Since(began) < *soakTime/2 {
-		m.pass(true)
+	early := m.round(true)
+	for time.Since(began) < *soakTime/3 {
+		m.round(true)
 	}
-	m.pass(false)
-	before := m.levels()
+	before := m.round(false)
 	for _, name := range []string{goroutines, descriptors} { // the memory of a restarted node has yet to reach its level
 		before[name] = min(before[name], early[name])
 	}
-	for m.pass(false); time.Since(began) < *soakTime; {
-		m.pass(false)
+	last := m.round(false)
+	for time.Since(began) < *soakTime {
+		last = m.round(false)
 	}
-	m.awaitLevels(before)
+	m.checkLevels(before, last)
 	stopCache()
 	m.stopQueues()
 	m.checkReplicas()
@@ -138,29 +140,57 @@ func (m *marathon) checkRestored(b *backup) {
 	})
 }
 
-func (m *marathon) unshardQueues(flags ...string) {
+func (m *marathon) unshardQueues() {
 	home := m.home().Addr()
 	for _, db := range []string{"1", "2"} {
-		m.manage(append([]string{"unshard", "--to", home, home, db}, flags...)...)
+		m.manage("unshard", "--to", home, "--maxmemory-policy", "noeviction", home, db)
 	}
 }
 
-// pagePrefix begins the keys of the cache. No key of a workload begins with its first letter.
-const pagePrefix = "page:"
+// These begin the keys of the cache. No key of a workload begins with their first letter.
+const pagePrefix, profilePrefix = "page:", "profile:"
 
-// keepCacheFull writes indexed hashes with a TTL, and returns when every shard evicts. The workloads check for errors.
+// profiles is the number of different strings in the cache.
+const profiles = 50_000
+
+// profile returns the JSON text that belongs to a number. Like the values of a real cache, these texts resemble each other.
+func profile(id int) string {
+	r := rand.New(rand.NewPCG(uint64(id), 0))
+	orders := make([]string, 2+r.IntN(20))
+	for i := range orders {
+		orders[i] = fmt.Sprintf(`{"order":%d,"status":%q,"currency":"EUR","total_in_cents":%d,"shipping":{"carrier":"postal service","insured":false}}`,
+			r.IntN(1e6), []string{"pending", "paid", "delivered"}[r.IntN(3)], r.IntN(1e4))
+	}
+	return fmt.Sprintf(`{"id":%d,"email":"user%x@example.com","orders":[%s]}`, id, r.Uint32(), strings.Join(orders, ","))
+}
+
+// keepCacheFull writes indexed hashes and compressible strings with a TTL, and returns when every shard evicts.
+// It checks the strings that it replaces. The workloads check for errors.
 func (m *marathon) keepCacheFull(addr string) (stop func()) {
 	c := redis.NewClient(&redis.Options{Addr: addr, Username: "app", Password: "secret", ReadTimeout: patience})
 	ctx, cancel := context.WithCancel(m.t.Context())
 	write := func(pages int) error {
 		pipe := c.Pipeline()
+		replaced := map[int]*redis.StatusCmd{}
 		for range pages {
+			id := rand.IntN(profiles)
+			replaced[id] = pipe.SetArgs(ctx, fmt.Sprint(profilePrefix, id), profile(id), redis.SetArgs{TTL: time.Hour, Get: true})
 			size := rand.IntN(8000)
 			pipe.Eval(ctx, "redis.call('HSET', KEYS[1], unpack(ARGV)) return redis.call('EXPIRE', KEYS[1], 3600)",
 				[]string{fmt.Sprint(pagePrefix, rand.IntN(1e6))}, "kind", size%10, "size", size, "body", strings.Repeat("x", size))
 		}
-		_, err := pipe.Exec(ctx)
-		return err
+		cmds, _ := pipe.Exec(ctx)
+		for id, old := range replaced {
+			if old.Val() != "" && old.Val() != profile(id) {
+				m.t.Errorf("%s%d was %q, want %q", profilePrefix, id, old.Val(), profile(id))
+			}
+		}
+		for _, cmd := range cmds {
+			if err := cmd.Err(); err != nil && err != redis.Nil {
+				return err
+			}
+		}
+		return nil
 	}
 	for _, p := range m.primaries() {
 		for p.InfoInt("stats", "evicted_keys") == 0 {
@@ -182,37 +212,33 @@ func (m *marathon) keepCacheFull(addr string) (stop func()) {
 	}
 }
 
-// rest is the time between episodes, in which the balancer takes restarted nodes back. The queues and the cache go on.
+// rest is the time in which the balancer takes a node back after its failure or restart. The queues and the cache go on.
 const rest = 10 * time.Second
 
-// pass runs each episode once.
-func (m *marathon) pass(withRestarts bool) {
+// round runs each episode once, and returns the levels afterwards.
+func (m *marathon) round(withRestarts bool) levels {
 	for _, e := range episodes {
 		if (withRestarts || !e.restarts) && regexp.MustCompile(*onlyEpisodes).MatchString(e.name) {
-			if m.run(e); m.t.Failed() {
-				m.t.FailNow()
-			}
-			time.Sleep(rest)
+			m.run(e)
 		}
 	}
-	m.logMemory()
+	m.rounds++
+	name := fmt.Sprint("round ", m.rounds)
+	if withRestarts {
+		name += ", with restarts"
+	}
+	after := m.measure(name)
+	m.checkCompressed()
+	return after
 }
 
-// logMemory prints sums over all nodes, which show whether memory levels off, and which part grows.
-func (m *marathon) logMemory() {
-	var private int64
+// checkCompressed fails unless every node holds a good part of the cache's strings compressed.
+func (m *marathon) checkCompressed() {
 	for _, n := range m.nodes {
-		private += n.Anonymous()
-	}
-	line := fmt.Sprint("memory in MB: private ", private>>20)
-	for _, field := range []string{"used_memory", "allocator_resident", "mem_go_total", "mem_go_heap"} {
-		var sum int64
-		for _, n := range m.nodes {
-			sum += n.InfoInt("memory", field)
+		if saved := n.InfoInt("memory", "string_compression_saved_bytes"); saved < 1<<20 {
+			m.t.Errorf("compression saves only %d bytes on %s", saved, n)
 		}
-		line += fmt.Sprint(", ", field, " ", sum>>20)
 	}
-	m.t.Log(line)
 }
 
 // run takes new instances of all workloads through an episode, and checks their data.
@@ -227,13 +253,16 @@ func (m *marathon) run(e episode) {
 	if tr.evicts, tr.graceful = true, !e.crash; e.crash {
 		tr.expected = []string{disconnected}
 	}
+	if e.alone {
+		tr.expected = append(tr.expected, "NOREPLICAS")
+	}
 	defer tr.stop()
 	for i, w := range workloads {
 		tr.start(w, tagOf(i))
 	}
 	tr.waitProgress(2 * int64(len(m.nodes))) // each client has connected to each node
 	for _, q := range m.queues {
-		q.crashing.Store(e.crash)
+		q.crashing.Store(e.crash || e.alone)
 		q.longestPause()
 	}
 	tr.longestWait()
@@ -258,6 +287,17 @@ func (m *marathon) run(e episode) {
 	}
 	primaries := m.primaries()
 	checkCopy(m.deployment, "the primaries", primaries, m.shardFinder(primaries))
+	for _, n := range m.nodes {
+		if !strings.Contains(n.Text("CLUSTER", "INFO"), "cluster_safe_gaps:0\r") {
+			m.t.Errorf("%s counts a gap", n)
+		}
+	}
+	if m.t.Failed() {
+		m.t.FailNow()
+	}
+	if e.crash || e.restarts {
+		time.Sleep(rest)
+	}
 }
 
 func (m *marathon) deleteWorkloadKeys() {
@@ -280,42 +320,10 @@ func (m *marathon) checkReplicas() {
 
 func (m *marathon) report() {
 	table := "| Event | Runs | Errors | Longest wait, s | Longest pause of jobs, s |\n|---|---|---|---|---|\n"
-	for _, e := range episodes {
+	for _, e := range append([]episode{upgrade}, episodes...) {
 		if w := m.worst[e.name]; w != nil {
 			table += fmt.Sprintf("| %s | %d | %s | %.1f | %.1f |\n", e.name, w.runs, strings.Join(slices.Sorted(maps.Keys(w.errors)), ", "), w.wait.Seconds(), w.jobs.Seconds())
 		}
 	}
 	m.t.Log("\n" + table)
-}
-
-const goroutines, descriptors = "goroutines", "connections and files"
-
-// levels returns sums over all nodes, while only the queues and the cache are in use.
-func (m *marathon) levels() map[string]int64 {
-	time.Sleep(10 * time.Second) // idle nodes release buffers and collect garbage
-	sums := map[string]int64{}
-	for _, n := range m.nodes {
-		files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID()))
-		if err != nil {
-			m.t.Fatal(err)
-		}
-		sums["private kB"] += n.Anonymous() >> 10
-		sums[goroutines] += n.InfoInt("memory", "mem_go_goroutines")
-		sums[descriptors] += int64(len(files))
-	}
-	m.t.Log("levels: ", sums)
-	return sums
-}
-
-// awaitLevels lets the test go on after a failure, so that a long run still checks the data.
-func (m *marathon) awaitLevels(before map[string]int64) {
-	var raised map[string]int64
-	for began := time.Now(); time.Since(began) < 2*patience; {
-		raised = m.levels()
-		maps.DeleteFunc(raised, func(name string, now int64) bool { return now <= before[name]*11/10 })
-		if len(raised) == 0 {
-			return
-		}
-	}
-	m.t.Errorf("the levels %v have not returned to %v", raised, before)
 }
