@@ -240,7 +240,8 @@ func (c *Client) single(b engine.Batch, i int) {
 			b.Flush()
 		}
 		for b.Show(i); c.pausedHere(r) && !b.Stopped(); {
-			if b.Flush(); !c.sitOutPause() {
+			b.Flush()
+			if c.BeforeWait(); !c.sitOutPause() {
 				c.CloseAfterReply()
 			}
 		}

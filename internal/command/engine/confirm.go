@@ -86,6 +86,7 @@ func (s *Session) awaitConfirmed(wrote bool) bool {
 		return false
 	}
 	if s.touched&(command.Global|command.Write) == command.Global|command.Write {
+		s.BeforeWait()
 		<-s.e.Confirmed() // a flush posts its invalidations without a session
 	} else if posting != nil && posting.last != nil {
 		s.BeforeWait()

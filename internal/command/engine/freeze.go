@@ -49,6 +49,7 @@ func (s *Session) Detach(fn func()) (primary bool) {
 	f.mu.Unlock()
 	s.held.unlock(e.Store)
 
+	s.BeforeWait()
 	fn()
 
 	s.held.lock(e.Store)

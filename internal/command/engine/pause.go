@@ -176,6 +176,7 @@ type hangupConn interface {
 // dropped: that client has given up on it, and may well send it again.
 func (s *Session) sitOutPause() bool {
 	return s.pauseBatch(func() {
+		s.BeforeWait()
 		conn, ok := s.conn.(hangupConn)
 		if !ok || !s.e.Gate(pauseGates) || s.special&specialPrimary != 0 {
 			s.e.waitPause(s, nil)

@@ -17,7 +17,7 @@ import (
 // half of that has passed.
 const (
 	shortest = 2 * time.Millisecond
-	longest  = 16 * time.Millisecond
+	longest  = 12 * time.Millisecond
 )
 
 // Slow is how long work has run, at the least, when the alarm rings for it.
@@ -103,6 +103,7 @@ func (a *Alarm) renew(now time.Duration) {
 	a.single.Store(after > longest)
 	if after > longest {
 		after = shortest
+		a.renewAt.Store(0)
 	} else {
 		a.renewAt.Store(int64(now + after/2))
 	}

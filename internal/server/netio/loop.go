@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // A goroutine for each connection would be put to sleep and woken for each request, and with a thousand
@@ -41,6 +42,7 @@ type loop struct {
 	called  bool       // a worker is runnable that has not looked at the lines yet
 	away    bool       // the poller's goroutine is a worker at present
 	running turnCounts
+	slowAt  time.Duration // when a turn last became slow
 	load    load
 	idle    []worker // the one that has worked last is at the end
 

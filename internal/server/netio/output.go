@@ -324,6 +324,9 @@ func (c *Conn) endOutput() {
 
 // drain sends what is queued, at the end of the connection.
 func (c *Conn) drain() {
+	if c.out.pending.Load() > 0 {
+		c.BeforeWait()
+	}
 	c.lockWriter()
 	defer c.out.wr.Unlock()
 	c.sendQueue()

@@ -19,9 +19,14 @@ type turnCounts struct {
 // now reads the clock by which loops measure their work.
 func (s *Server) now() time.Duration { return time.Since(s.born) }
 
-// eager reports whether each turn gets cover in advance: when all processors are needed, and while a turn is
-// slow, since whatever holds it up may hold up the next one too. The caller holds mu.
-func (l *loop) eager() bool { return l.running.slow > 0 || l.s.alarm == nil || l.s.spread.full() }
+// waryFor is how long a loop expects that whatever holds up a slow turn will hold up the next ones too.
+const waryFor = 20 * time.Millisecond
+
+// eager reports whether each turn gets cover in advance: when all processors are needed, and while the loop is
+// wary. Turns then overlap, and lose their order. The caller holds mu.
+func (l *loop) eager() bool {
+	return l.s.alarm == nil || l.s.spread.full() || l.running.slow > 0 && l.s.now()-l.slowAt < waryFor
+}
 
 // cover makes sure that the loop goes on without the present worker. The caller holds mu.
 func (l *loop) cover() {
@@ -107,6 +112,7 @@ func (s *Server) inspect(now time.Duration) (running bool) {
 		if r := &l.running; l.quickSince.CompareAndSwap(since, 0) {
 			l.load.addWorkers(-r.quick, now)
 			r.quick, r.slow, r.epoch = 0, r.slow+r.quick, r.epoch+1
+			l.slowAt = now
 			l.cover()
 		} else {
 			running = true

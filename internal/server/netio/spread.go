@@ -12,7 +12,7 @@ import (
 const (
 	loadWindow = 4 * time.Millisecond   // over which a loop measures its load
 	saturated  = 0.95                   // share of that time at work
-	minClients = 4                      // changes of connection in a window; more loops do not help a single one
+	minClients = 4                      // changes of connection meanwhile; more loops do not help a single one
 	calmWindow = 100 * time.Millisecond // over which the server finds that fewer loops will do
 	calm       = 0.8                    // share of the time that those would be at work, at most
 )
@@ -25,7 +25,7 @@ type load struct {
 	// Of the present window.
 	began, busy time.Duration
 	last        uint32 // the connection that had the last turn
-	clients     int
+	clients     int    // changes of it, also in the saturated windows before
 }
 
 func (m *load) addWorkers(n int, now time.Duration) {
@@ -46,11 +46,14 @@ func (m *load) turn(s *spread, conn uint32, now time.Duration) {
 		return
 	}
 	m.addWorkers(0, now)
-	if m.clients >= minClients && float64(m.busy) >= saturated*float64(now-m.began) {
+	if float64(m.busy) < saturated*float64(now-m.began) {
+		m.clients = 0
+	} else if m.clients >= minClients {
+		m.clients = 0
 		s.widen(m.began, now)
 	}
 	s.narrow(m.busy, now)
-	m.began, m.busy, m.clients = now, 0, 0
+	m.began, m.busy = now, 0
 }
 
 // spread decides how many loops are in use. Its lock is a leaf.

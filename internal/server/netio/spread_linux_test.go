@@ -18,10 +18,22 @@ func light(t *testing.T) *world {
 	return w
 }
 
-// On a busy machine, a turn may count as slow because its thread was held up.
+// On a busy machine, a turn may count as slow because its thread was held up. One that has been slow
+// for long does not end the order.
 func TestOrderOfArrival(t *testing.T) {
 	w := light(t)
 	clients := []*client{w.dial(), w.dial(), w.dial()}
+	defer close(w.stall)
+	w.dial().send("STALL")
+	poll(t, "the turn is slow", func() bool {
+		turns, _ := w.s.loops[0].counts()
+		return turns.slow > 0 && turns.quick == 0
+	})
+	poll(t, "the loop is no longer wary", func() bool {
+		l := clients[0].h.c.sock.lockLoop()
+		defer l.mu.Unlock()
+		return !l.eager()
+	})
 	const rounds = 200
 	mixed := map[int]bool{}
 	for round := range rounds {
@@ -76,10 +88,14 @@ func TestOneLoopOutlastsWaitingHandlers(t *testing.T) {
 }
 
 func TestLoopsFollowTheLoad(t *testing.T) {
+	testLoopsFollow(t, 100*time.Microsecond)
+	testLoopsFollow(t, 1800*time.Microsecond) // few of these fit into a window, and they are not slow
+}
+
+func testLoopsFollow(t *testing.T, turn time.Duration) {
 	s, now := &spread{most: 12}, time.Duration(0)
 	s.used.Store(1)
 	var loops [12]load
-	const turn = 100 * time.Microsecond
 	for _, step := range []struct {
 		cores   float64 // of work that is offered
 		clients uint32
@@ -88,9 +104,9 @@ func TestLoopsFollowTheLoad(t *testing.T) {
 	}{
 		{0.8, 50, time.Second, 1},
 		{1, 1, time.Second, 1},
-		{3, 50, 20 * time.Millisecond, 4},
+		{3, 50, 35 * time.Millisecond, 4},
 		{3, 50, time.Second, 4},
-		{20, 50, 20 * time.Millisecond, 12},
+		{20, 50, 35 * time.Millisecond, 12},
 		{1.2, 50, 300 * time.Millisecond, 2},
 		{0.1, 50, 300 * time.Millisecond, 1},
 	} {
@@ -103,7 +119,7 @@ func TestLoopsFollowTheLoad(t *testing.T) {
 			}
 		}
 		if got := s.used.Load(); got != step.want {
-			t.Errorf("%+v: %d loops", step, got)
+			t.Errorf("turns of %v, %+v: %d loops", turn, step, got)
 		}
 	}
 }
