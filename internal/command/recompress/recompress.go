@@ -55,18 +55,21 @@ func (v *Converter) Tick() {
 
 // Run converts until ctx ends.
 func (v *Converter) Run(ctx context.Context) {
-	for {
+	const tidyTicks = 50 // long enough for a new dictionary to get values
+	for ticks := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-v.wake:
+			ticks++
+			v.convert(ctx, ticks%tidyTicks == 0)
 		case <-v.engine.Store.Strings.Revisits():
+			v.convert(ctx, false)
 		}
-		v.convert(ctx)
 	}
 }
 
-func (v *Converter) convert(ctx context.Context) {
+func (v *Converter) convert(ctx context.Context, tidy bool) {
 	all := v.switchedOn.Load()
 	v.walking.Store(all)
 	defer v.walking.Store(false)
@@ -77,6 +80,9 @@ func (v *Converter) convert(ctx context.Context) {
 		if db.Empty() {
 			db.Compressor().Reset() // the last key is gone, and so should be the pieces of its value
 			continue
+		}
+		if tidy {
+			db.Compressor().Tidy()
 		}
 		if all {
 			v.walk(ctx, db, compress.Client)

@@ -7,13 +7,14 @@
 //
 //	| marker + dictionary's ID, u16 big endian | length of the text, uvarint | S2 elements |
 //
-// Read compress.go, dictionary.go, learn.go and encode.go. All methods are safe for concurrent use, also under
+// Read compress.go, dictionary.go, learn.go, kinds.go and encode.go. All methods are safe for concurrent use, also under
 // slot locks. The order of locks is Compressor.learning, Compressor.mu, Set.mu, and then those of the heap.
 package compress
 
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -29,10 +30,12 @@ const (
 	// can therefore reject it without expanding it.
 	marker = 0x8000
 
-	// When this many values in a row have gained too little, the data may have changed, so more of it is sampled.
+	// When this many values of a similar length in a row have gained too little, the data may have changed, so more of it is sampled.
 	changedFailures = 256
 	// After this many, only the sampled values are tried.
 	maxFailures = 1024
+	// Lengths are similar if they have as many bits.
+	lengthClasses = 19
 )
 
 // Source says where a value comes from.
@@ -54,13 +57,15 @@ type Compressor struct {
 	set  *Set
 	keys func() int
 
-	stride   atomic.Uint32 // one in this many values is sampled; 0 counts as 1
-	failures atomic.Int32  // values in a row that gained too little
-	revisit  atomic.Bool   // see TakeRevisit
-	owned    []*dictionary // guarded by Set.mu
+	stride   atomic.Uint32               // one in this many values is sampled; 0 counts as 1
+	losses   atomic.Int32                // rounds since the last new dictionary
+	failures [lengthClasses]atomic.Int32 // values in a row that gained too little
+	revisit  atomic.Bool                 // see TakeRevisit
+	owned    []*dictionary               // guarded by Set.mu
 
-	mu      sync.RWMutex // held for reading while the index of current is in use
-	current *dictionary  // changed with both locks
+	mu      sync.RWMutex  // held for reading while an index is in use
+	current *dictionary   // changed with both locks
+	extra   []*dictionary // likewise; see kinds.go
 
 	learning sync.Mutex
 	round    round
@@ -77,14 +82,15 @@ func (c *Compressor) Compress(text []byte, from Source) *Buffer {
 	if !Eligible(text) {
 		return nil
 	}
-	sampled := c.picks(text)
-	futile := c.failures.Load() >= maxFailures
+	sampled := c.picks(text) || from == Transfer && c.losses.Load() < hurriedRounds
+	failures := &c.failures[bits.Len(uint(len(text)))]
+	futile := failures.Load() >= maxFailures
 	if futile && !sampled && from != Leftover {
 		return nil
 	}
 	b := NewBuffer()
 	if sampled && from != Leftover {
-		c.learn(text, b)
+		c.learn(text, from, b)
 	}
 	e := quick
 	if from == Transfer {
@@ -92,20 +98,20 @@ func (c *Compressor) Compress(text []byte, from Source) *Buffer {
 	}
 
 	c.mu.RLock()
-	d := c.current
-	gains := d.encode(b, text, e) < len(text)
+	d, size := c.encode(b, text, e)
+	gains := size < len(text)
 	if gains {
 		d.retain(b.Bytes)
 	}
 	c.mu.RUnlock()
 
 	if gains {
-		if c.failures.Load() != 0 {
-			c.failures.Store(0)
+		if failures.Load() != 0 {
+			failures.Store(0)
 		}
 		return b
 	}
-	if !futile && from != Leftover && c.failures.Add(1) == changedFailures {
+	if !futile && from != Leftover && failures.Add(1) == changedFailures {
 		c.pace(min(c.stride.Load(), firstStride))
 	}
 	b.Release()
@@ -157,36 +163,42 @@ func (c *Compressor) askRevisit() {
 	}
 }
 
-// Outdated reports whether the current dictionary may suit a compressed value much better than its own. With must,
+// Outdated reports whether another dictionary may suit a compressed value much better than its own. With must,
 // its dictionary takes more memory than it saves or is of another database, so the value should leave it even if it grows.
 func (c *Compressor) Outdated(value []byte) (outdated, must bool) {
 	d := c.set.of(value)
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if d == c.current {
-		return false, false
+		return len(c.extra) > 0 && 5*len(value) > Len(value), false
 	}
 	must = d.wasteful() || d.owner != nil && d.owner != c
 	return must || d == &c.set.empty || 3*len(value) > Len(value), must
 }
 
-// Reset forgets the samples, and retires the current dictionary, which then goes with its last value.
+// Reset forgets the samples, and retires the dictionaries, which then go with their last values.
 func (c *Compressor) Reset() {
 	c.learning.Lock()
 	defer c.learning.Unlock()
 	c.endRound()
 	c.stride.Store(0)
-	c.use(&c.set.empty)
+	c.use(&c.set.empty, nil)
+	c.dropExtra(func(*dictionary) bool { return true })
 }
 
-// use makes d the current dictionary. The caller holds c.learning.
-func (c *Compressor) use(d *dictionary) {
+// use sets the current dictionary, and adds an extra one unless that is nil. The caller holds c.learning.
+func (c *Compressor) use(current, extra *dictionary) {
 	c.mu.Lock()
 	old := c.current
-	c.current = d
+	if c.current = current; extra != nil {
+		c.extra = append(c.extra, extra)
+	}
 	c.mu.Unlock()
-	c.failures.Store(0)
-	if old != &c.set.empty {
+	c.losses.Store(0)
+	for i := range c.failures {
+		c.failures[i].Store(0)
+	}
+	if old != &c.set.empty && old != current && old != extra {
 		c.set.retire(old)
 	}
 }

@@ -45,12 +45,13 @@ func newDatabase(t *testing.T, keys int) *database {
 	return db
 }
 
-// write adds n values of 500 bytes, and returns the share of their size that they take.
+// write adds n values, usually of 500 bytes, and returns the share of their size that they take.
 func (db *database) write(kind testvalues.Kind, n int, from Source) float64 {
-	stored := 0
+	stored, plain := 0, 0
 	for range n {
 		db.next++
 		text := kind(db.next, 500)
+		plain += len(text)
 		b := db.Compress(text, from)
 		if b == nil {
 			stored += len(text)
@@ -60,7 +61,7 @@ func (db *database) write(kind testvalues.Kind, n int, from Source) float64 {
 		db.values, db.texts = append(db.values, bytes.Clone(b.Bytes)), append(db.texts, text)
 		b.Release()
 	}
-	return float64(stored) / float64(500*n)
+	return float64(stored) / float64(plain)
 }
 
 // free checks the oldest n values, and frees them.
@@ -95,6 +96,8 @@ func TestDictionaryFollowsTheData(t *testing.T) {
 		t.Errorf("the last kind takes %.2f of its size, or its first values are not revisited", got)
 	}
 	db.free(len(db.values) - 1)
+	db.Tidy()
+	db.Tidy()
 	if got := db.set.Stats().Dictionaries; got > 2 { // the last value may have just missed a new one
 		t.Errorf("%d dictionaries are left for one value", got)
 	}
@@ -161,6 +164,32 @@ func TestRandomDataStaysOutOfDictionaries(t *testing.T) {
 		if got := db.write(testvalues.Form(i), 1, Client); got > 0.3 {
 			t.Errorf("kind %d takes %.2f of its size", i, got)
 		}
+	}
+}
+
+// More kinds than fit into one dictionary are written one after another, and loaded in a mixed order.
+func TestMixedKindsTakeNoMoreThanSortedOnes(t *testing.T) {
+	const kinds, size = 8, 15_000
+	var templates [kinds][]byte
+	for i := range templates {
+		templates[i] = testvalues.Random(1e6+i, size)
+	}
+	page := func(i, _ int) []byte { return slices.Concat(templates[i%kinds], testvalues.Random(i, size/10)) }
+	db := newDatabase(t, 1e6)
+	db.write(page, 2000, Transfer)
+	if got := db.write(page, 10*kinds, Transfer); got > 0.15 {
+		t.Errorf("they take %.2f of their size, and 0.10 with a dictionary each", got)
+	}
+}
+
+func TestShortRandomValuesDoNotHideLongOnes(t *testing.T) {
+	db := newDatabase(t, 1e6)
+	for range 20 {
+		db.write(func(i, _ int) []byte { return testvalues.Random(i, MinLen) }, 2*maxFailures, Client)
+		db.write(func(int, int) []byte { return make([]byte, 10_000) }, 1, Client)
+	}
+	if len(db.values) != 20 {
+		t.Errorf("%d of 20 values are compressed", len(db.values))
 	}
 }
 

@@ -32,12 +32,14 @@ type Set struct {
 	ids int // one more than the highest ID so far
 }
 
-// dictionary is a candidate first, then the current one of its database, and then retired. A retired one has
+// dictionary is a candidate first, then the current or an extra one of its database, and then retired. A retired one has
 // only its text, and is freed with its last value.
 type dictionary struct {
 	index
 	decoder                    *s2.Dict
 	textRef, headRef, chainRef mem.Ref
+	anchors                    *anchorSet // in the memory of headRef
+	unused                     bool       // at the last Tidy
 	id                         uint16
 	owner                      *Compressor // nil for a candidate and for Set.empty
 
@@ -53,6 +55,7 @@ func NewSet(heap *mem.Heap) *Set {
 	s := &Set{heap: heap, ids: 1, revisits: make(chan struct{}, 1)}
 	s.empty.index = index{text: make([]byte, s2.MinDictSize), head: new([1 << headBits]uint16)}
 	s.empty.decoder = s2.MakeDict(s.empty.text, nil)
+	s.empty.anchors = new(anchorSet)
 	s.empty.refs.Store(1)
 	s.byID[0] = &s.empty
 	return s
@@ -122,13 +125,14 @@ func (s *Set) newCandidate(size int) *dictionary {
 	d := new(dictionary)
 	d.refs.Store(1)
 	d.text = s.alloc(&d.textRef, size)[:0]
-	head := words(s.alloc(&d.headRef, 2<<headBits))
+	head := s.alloc(&d.headRef, 2<<headBits+anchorSetBytes)
 	if d.textRef == 0 || d.headRef == 0 {
 		s.retire(d)
 		return nil
 	}
 	clear(head)
-	d.head = (*[1 << headBits]uint16)(head)
+	d.head = (*[1 << headBits]uint16)(words(head))
+	d.anchors = (*anchorSet)(head[2<<headBits:])
 	return d
 }
 
@@ -136,6 +140,12 @@ func (s *Set) newCandidate(size int) *dictionary {
 func (d *dictionary) room() int {
 	const padding = 16 // without which the library copies the text to Go's heap
 	return cap(d.text) - len(d.text) - padding
+}
+
+// extend adds to a candidate's text.
+func (d *dictionary) extend(text []byte) {
+	d.text = append(d.text, text...)
+	d.anchors.add(text)
 }
 
 // register completes a candidate and gives it an ID. It returns false if there is no room for it.
@@ -166,7 +176,7 @@ func (s *Set) register(d *dictionary, owner *Compressor) bool {
 func (s *Set) retire(d *dictionary) {
 	s.free(d.headRef)
 	s.free(d.chainRef)
-	d.head, d.chain = nil, nil
+	d.head, d.chain, d.anchors = nil, nil, nil
 	s.release(d, 1)
 }
 

@@ -10,6 +10,8 @@ type round struct {
 	phase         phase
 	values, bytes int  // sampled in this phase
 	waited        bool // the database was too small at the last look
+	extra         bool // the candidate is to be an extra dictionary
+	halved        bool // and has halved a large value of the trial
 	candidate     *dictionary
 	old, new      int // the sizes of the trial's values with each dictionary
 }
@@ -30,6 +32,8 @@ const (
 	pieceBytes = 4 << 10 // the most that one value adds to a dictionary
 
 	firstStride, maxStride = 4, 32
+	// Until so many rounds in a row have changed nothing, all transferred values are sampled.
+	hurriedRounds = 6
 
 	// The lengths of the phases.
 	sizingBytes             = 8 << 10
@@ -38,7 +42,7 @@ const (
 )
 
 // learn uses a sampled value for the present round. b is scratch memory.
-func (c *Compressor) learn(text []byte, b *Buffer) {
+func (c *Compressor) learn(text []byte, from Source, b *Buffer) {
 	// A writer that went on without the lock could store megabytes plain while its holder has no processor.
 	c.learning.Lock()
 	defer c.learning.Unlock()
@@ -52,8 +56,15 @@ func (c *Compressor) learn(text []byte, b *Buffer) {
 		r.bytes += len(text)
 		if r.bytes >= sizingBytes {
 			c.beginRound(c.keys() * (r.bytes / r.values))
+			r.extra = from == Transfer && c.losses.Load()%2 == 0 && cap(c.current.text) == largeDictionary
 		}
 	case collecting:
+		if r.extra {
+			if c.collectKind(text) {
+				c.beginTrial()
+			}
+			return
+		}
 		piece := pieceOf(text)
 		r.bytes += len(piece)
 		r.candidate.collect(piece)
@@ -62,12 +73,28 @@ func (c *Compressor) learn(text []byte, b *Buffer) {
 		}
 	case comparing:
 		r.bytes += len(text)
-		r.old += c.current.encode(b, text, quick)
-		r.new += r.candidate.encode(b, text, quick)
-		if r.bytes >= trialBytes && r.values >= trialValues {
+		d, old := c.encode(b, text, quick)
+		size := r.candidate.encode(b, text, quick)
+		if r.extra || d != c.current { // that dictionary would stay
+			size = min(size, old)
+		}
+		r.halved = r.halved || r.extra && 2*size < old && old-size >= pieceBytes
+		r.old, r.new = r.old+old, r.new+size
+		if r.bytes >= trialBytes && r.values >= c.trialLength() {
 			c.judge()
 		}
 	}
+}
+
+// trialLength returns how many values the present trial needs.
+func (c *Compressor) trialLength() int {
+	switch {
+	case c.current == &c.set.empty: // a load of a few large values must not end without a dictionary
+		return trialValues / 4
+	case c.round.extra: // its kinds may be rare
+		return 2 * trialValues
+	}
+	return trialValues
 }
 
 // beginRound makes a candidate that suits a database with about so many bytes.
@@ -98,49 +125,65 @@ func pieceOf(text []byte) []byte {
 	return text[rand.IntN(pieces)*size:][:size]
 }
 
-// collect adds a piece to a candidate if enough of it has occurred before. That keeps random data out. Until the
-// trial, head holds fingerprints of a sixteenth of all words, which are chosen by their content.
+// collect adds a piece to a candidate if enough of it has occurred before. That keeps random data out.
 func (d *dictionary) collect(piece []byte) {
-	chosen, known := 0, 0
+	if known, all := d.recurring(piece, nil); 8*known >= all {
+		d.extend(piece[:min(len(piece), d.room())])
+	}
+}
+
+// recurring returns how many anchors of a piece a candidate has seen before, and the number of all. Until the
+// trial, head holds their fingerprints. except may be nil.
+func (d *dictionary) recurring(piece []byte, except *anchorSet) (known, all int) {
 	for i := 0; i+8 <= len(piece); i++ {
-		h := load(piece, i) * multiplier
-		if h>>60 != 0 {
+		h, is := anchor(piece, i)
+		if !is {
 			continue
 		}
 		place, fingerprint := &d.head[h>>(60-headBits)], uint16(h>>(60-headBits-16))
-		chosen++
-		if *place == fingerprint {
+		all++
+		if *place == fingerprint && (except == nil || except.count(anchorBit(h)) == 0) {
 			known++
 		}
 		*place = fingerprint
 	}
-	if 8*known >= chosen {
-		d.text = append(d.text, piece[:min(len(piece), d.room())]...)
-	}
+	return known, all
 }
 
 func (c *Compressor) beginTrial() {
 	d := c.round.candidate
+	c.losses.Add(1) // unless it wins
 	if len(d.text) < MinLen {
+		if !c.round.extra {
+			c.pace(maxStride)
+		}
 		c.endRound()
-		c.pace(maxStride)
 		return
 	}
 	d.fill()
-	c.round = round{phase: comparing, candidate: d}
+	c.round = round{phase: comparing, candidate: d, extra: c.round.extra}
 }
 
 // judge ends a trial. The candidate must save 5 %, since each retired dictionary takes memory too. If it is
-// larger than the current one, any gain will do.
+// larger than the current one, any gain will do. An extra one also wins with a single large value, of a kind that is one among many.
 func (c *Compressor) judge() {
 	r, stride := &c.round, 2*c.stride.Load()+1
 	first := c.current == &c.set.empty
 	outgrown := !first && cap(r.candidate.text) > cap(c.current.text)
 	better := 20*r.new <= 19*r.old || outgrown && r.new < r.old
+	better = better || r.halved
 	if better && c.set.register(r.candidate, c) {
-		c.use(r.candidate)
+		changed := 5*r.new <= 4*r.old
+		switch {
+		case r.extra:
+			c.use(c.current, r.candidate)
+		case changed && cap(c.current.text) == largeDictionary: // the earlier kind may come again
+			c.use(r.candidate, c.current)
+		default:
+			c.use(r.candidate, nil)
+		}
 		r.candidate, stride = nil, firstStride
-		if first || 5*r.new <= 4*r.old {
+		if first || changed || r.extra {
 			c.askRevisit()
 		}
 	}
@@ -158,10 +201,5 @@ func (c *Compressor) endRound() {
 	c.round = round{}
 }
 
-// pace sets the share of values that are sampled next. It falls with each round that changes nothing. It also
-// falls with each dictionary, so that kinds of values which take turns come to share one.
-func (c *Compressor) pace(stride uint32) {
-	c.set.mu.Lock()
-	defer c.set.mu.Unlock()
-	c.stride.Store(max(min(stride, maxStride), 2*uint32(len(c.owned))))
-}
+// pace sets the share of values that are sampled next. It falls with each round that changes nothing.
+func (c *Compressor) pace(stride uint32) { c.stride.Store(min(stride, maxStride)) }

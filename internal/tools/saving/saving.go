@@ -121,8 +121,9 @@ func (s *Sample) share(from compress.Source) (float64, error) {
 	c := set.NewCompressor(func() int { return int(s.count) })
 
 	training, measured := s.keys[:len(s.keys)/2], s.keys[len(s.keys)/2:]
-	const passes = 8 // a small sample is not enough for a round of learning
-	for i := 0; i < passes*len(training) && set.Stats().Dictionaries == 0; i++ {
+	const passes = 8     // a small sample is not enough for a round of learning
+	const forKinds = 500 // values that it takes to find several kinds among large ones
+	for i := 0; i < passes*len(training) && (i < forKinds || set.Stats().Dictionaries == 0); i++ {
 		c.Compress(training[i%len(training)].value, from).Release()
 	}
 	set.SetEnabled(false) // which ends the learning
