@@ -176,7 +176,8 @@ func TestLibrariesDoNotImportCobra(t *testing.T) {
 		t.Fatal(err)
 	}
 	for pkg := range strings.FieldsSeq(string(out)) {
-		serverNeeds := pkg == "github.com/zeebo/xxh3" || strings.HasPrefix(pkg, "github.com/blevesearch/snowballstem")
+		serverNeeds := pkg == "github.com/zeebo/xxh3" || strings.HasPrefix(pkg, "github.com/blevesearch/snowballstem") ||
+			pkg == "github.com/klauspost/compress/s2" || strings.HasPrefix(pkg, "github.com/klauspost/compress/internal/")
 		if strings.HasPrefix(pkg, "github.com/") && !strings.HasPrefix(pkg, "github.com/skeindb/") && !serverNeeds {
 			t.Errorf("package skein or skeintest imports %s", pkg)
 		}
