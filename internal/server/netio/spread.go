@@ -10,11 +10,11 @@ import (
 // which also serves them in the order in which their requests came. Whenever a loop is saturated, the number of
 // loops in use doubles. A connection moves to its new loop at the end of its next turn.
 const (
-	loadWindow = 4 * time.Millisecond   // over which a loop measures its load
-	saturated  = 0.95                   // share of that time at work
-	minClients = 4                      // changes of connection meanwhile; more loops do not help a single one
-	calmWindow = 100 * time.Millisecond // over which the server finds that fewer loops will do
-	calm       = 0.8                    // share of the time that those would be at work, at most
+	loadWindow   = 4 * time.Millisecond   // over which a loop measures its load
+	saturated    = 0.95                   // share of that time at work
+	minClients   = 4                      // changes of connection meanwhile; more loops do not help a single one
+	narrowWindow = 100 * time.Millisecond // over which the server finds that fewer loops will do
+	narrowLoad   = 0.8                    // share of the time that those would be at work, at most
 )
 
 // load measures for how long the workers of a loop are at work. The loop's lock guards it.
@@ -84,11 +84,11 @@ func (s *spread) widen(since, now time.Duration) {
 func (s *spread) narrow(busy, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy += busy; now-s.began < calmWindow || s.fixed {
+	if s.busy += busy; now-s.began < narrowWindow || s.fixed {
 		return
 	}
 	need := uint32(1)
-	for float64(s.busy) > calm*float64(need)*float64(now-s.began) {
+	for float64(s.busy) > narrowLoad*float64(need)*float64(now-s.began) {
 		need *= 2
 	}
 	s.used.Store(min(need, s.used.Load()))
