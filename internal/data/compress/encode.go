@@ -119,10 +119,10 @@ func common(a, b []byte) (n int) {
 
 // The low two bits of an element's first byte, as the S2 format defines them.
 const (
-	tagLiteral = iota
-	tagCopy1
-	tagCopy2
-	tagCopy4
+	tagLiteral = 0b00
+	tagCopy1   = 0b01
+	tagCopy2   = 0b10
+	tagCopy4   = 0b11
 )
 
 func appendLiteral(dst, text []byte) []byte {
