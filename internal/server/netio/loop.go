@@ -64,7 +64,6 @@ func newLoop(s *Server) (*loop, error) {
 	if runtime.GOMAXPROCS(0) > 1 {
 		l.deputy = newDeputy(l)
 	}
-	l.watcher.Go(func() { p.watch(l.woken) })
 	return l, nil
 }
 

@@ -232,6 +232,9 @@ func New(o Options) *Server {
 	if o.Ring {
 		s.openRings()
 	}
+	for _, l := range s.loops {
+		l.watcher.Go(func() { l.poller.watch(l.woken) })
+	}
 	context.AfterFunc(s.ctx, o.Clock.OnMove(s.clockMoved))
 	if !o.manualSweep {
 		s.wg.Go(s.sweepLoop)
