@@ -3,6 +3,7 @@ package skeintest
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -10,6 +11,9 @@ import (
 )
 
 // Database reads one database of a node or of a whole cluster, past its users and injected faults.
+//
+// Reading ends the test if the node is paused. Value also does if the node refuses to serve a key that it has,
+// as it does while the cluster is down, or as a replica with safe writes.
 type Database struct {
 	w      *group
 	node   *Node // nil: the whole cluster
@@ -88,7 +92,14 @@ func (d Database) Value(key string) any {
 		d.w.t.Helper()
 		return n.mustIn(d.number, append([]string{command, key}, args...)...)
 	}
-	switch kind := read("TYPE").Text(); kind {
+	reply, err := n.doIn(d.number, "TYPE", key)
+	if err != nil {
+		if d.node != nil && strings.HasPrefix(err.Error(), "MOVED ") && !slices.Contains(d.Keys(), key) {
+			return nil
+		}
+		d.w.t.Fatalf("skeintest: Value(%q): %v does not serve the key: %v", key, n, err)
+	}
+	switch kind := reply.Text(); kind {
 	case "none":
 		return nil
 	case "string":

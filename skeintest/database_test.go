@@ -68,3 +68,19 @@ func TestInspectEveryTypeAndDatabase(t *testing.T) {
 		}
 	}
 }
+
+func TestInspectNodeThatDoesNotServe(t *testing.T) {
+	t.Parallel()
+	c := Cluster(t, 3, 0)
+	owner := c.Owner("key")
+	owner.must("SET", "key", "v")
+	for _, n := range c.Nodes() {
+		if v := n.Value("key"); (v != nil) != (n == owner) {
+			t.Errorf("%v has the value %v, and the owner is %v", n, v, owner)
+		}
+	}
+	owner.Pause()
+	if _, err := owner.do("KEYS", "*"); err == nil || !strings.Contains(err.Error(), "is paused") {
+		t.Errorf("reading a paused node: %v", err)
+	}
+}

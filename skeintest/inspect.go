@@ -19,6 +19,9 @@ func (n *Node) doIn(db int, args ...string) (resp.Reply, error) {
 	if s == nil {
 		return resp.Reply{}, fmt.Errorf("%v is down", n)
 	}
+	if n.paused() {
+		return resp.Reply{}, fmt.Errorf("%v is paused: call Resume first", n)
+	}
 	conn, err := s.DialUnrestricted()
 	if err != nil {
 		return resp.Reply{}, err
