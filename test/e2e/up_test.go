@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -236,4 +237,37 @@ func TestUpFreshKnowsAllNodeFiles(t *testing.T) {
 	if out := run(""); !strings.Contains(out, "data or logs: notes.txt\n") {
 		t.Errorf("want only notes.txt to be kept:\n%s", out)
 	}
+}
+
+// After the dashboard has disconnected a node and connected it again, all nodes hear each other.
+// The outage is short, so that no link is closed for its silence.
+func TestUpReconnectsNode(t *testing.T) {
+	port := testport.FreeRange(t, 3)
+	u := startUp(t, "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--replicas", "0", "--", "--cluster-node-timeout", "600000", "--cluster-ping-interval", "100")
+	u.waitLine(t, `cluster is ready after`)
+	page := u.waitLine(t, `(http://[0-9.:]+)/#token=(\w+)`)
+	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + strconv.Itoa(port)})
+	defer c.Close()
+	press := func(action string, waiting int) {
+		t.Helper()
+		request, err := http.NewRequest("POST", page[1]+"/do", strings.NewReader(fmt.Sprintf(`{"action":%q,"node":%q}`, action, c.Options().Addr)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Header.Set("X-Skein-Token", page[2])
+		response, err := http.DefaultClient.Do(request)
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatal(response, err)
+		}
+		response.Body.Close()
+		answered := regexp.MustCompile(`master - 0 `)
+		proc.Wait(t, proc.Patience, fmt.Sprint(waiting, " unanswered pings"), func() string {
+			if nodes := c.ClusterNodes(t.Context()); len(answered.FindAllString(nodes.Val(), -1)) != 3-waiting {
+				return nodes.String()
+			}
+			return ""
+		})
+	}
+	press("cut", 2)
+	press("join", 0)
 }

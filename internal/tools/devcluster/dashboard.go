@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -65,7 +66,7 @@ func (c *Cluster) serveDashboard(ctx context.Context, l net.Listener) string {
 	p := dashboard.New(dashboard.Options{Watcher: b.look, Token: token, Data: &dashboard.Data{Dial: client.Dial, Proxy: b.dialProxy}, Private: func() bool { return c.auth != "" }, Actions: map[string]dashboard.Action{
 		"kill": b.signal(syscall.SIGKILL, "was killed and will be restarted"), "pause": b.signal(syscall.SIGSTOP, "is paused"),
 		"resume": b.signal(syscall.SIGCONT, "is running again"), "restart": b.signal(syscall.SIGTERM, "is restarting"),
-		"cut": b.cut(-2, "drops all cluster bus messages from other nodes"), "join": b.cut(-1, "accepts cluster bus messages again"),
+		"cut": b.cut, "join": b.join,
 		"failover": b.failover, "move": b.move, "load": b.startLoad, "quiet": b.stopLoad,
 	}})
 	srv := &http.Server{Handler: p, ReadHeaderTimeout: 10 * time.Second}
@@ -151,17 +152,37 @@ func (b *bench) ask(n *node, args ...string) (string, error) {
 	return conn.do(args...)
 }
 
-func (b *bench) cut(filter int, what string) dashboard.Action {
-	return func(args map[string]string) (string, error) {
-		n, err := b.node(args)
-		if err != nil {
-			return "", err
-		}
-		if _, err := b.ask(n, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", strconv.Itoa(filter)); err != nil {
-			return "", err
-		}
-		return fmt.Sprintf("Node %d %s.", n.port, what), nil
+func (b *bench) cut(args map[string]string) (string, error) {
+	n, err := b.node(args)
+	if err != nil {
+		return "", err
 	}
+	if _, err := b.ask(n, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-2"); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("Node %d drops all cluster bus messages from other nodes.", n.port), nil
+}
+
+// join undoes cut. It also closes the node's links, because a lost ping is repeated only on a new link.
+func (b *bench) join(args map[string]string) (string, error) {
+	n, err := b.node(args)
+	if err != nil {
+		return "", err
+	}
+	if _, err := b.ask(n, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-1"); err != nil {
+		return "", err
+	}
+	nodes, err := b.ask(n, "CLUSTER", "NODES")
+	if err != nil {
+		return "", err
+	}
+	for line := range strings.Lines(nodes) {
+		id, _, _ := strings.Cut(line, " ")
+		if _, err := b.ask(n, "DEBUG", "CLUSTERLINK", "KILL", "ALL", id); err != nil {
+			return "", err
+		}
+	}
+	return fmt.Sprintf("Node %d accepts cluster bus messages again.", n.port), nil
 }
 
 func (b *bench) failover(args map[string]string) (string, error) {
