@@ -136,7 +136,9 @@ func (c *call) refusal() (code, rest string) {
 // why says what has kept a call from running.
 func (c *call) why() string {
 	switch code, rest := c.refusal(); {
-	case code == "MOVED" || code == "ASK" || code == "TRYAGAIN" || code == "READONLY":
+	case code == "MOVED" || code == "READONLY":
+		return "the node that was asked no longer serves it"
+	case code == "ASK" || code == "TRYAGAIN":
 		return "the slot is moving to another node"
 	case code != "":
 		return rest

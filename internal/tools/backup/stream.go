@@ -89,7 +89,7 @@ func (r *recorder) startStream(ctx context.Context, s *stream) *stream {
 		for failures := 1; ctx.Err() == nil; failures++ {
 			began := time.Now()
 			err := r.receive(ctx, s)
-			if time.Since(began) > 2*askTime {
+			if time.Since(began) > 2*askTime || errors.Is(err, context.Canceled) { // the stream has gone to another node
 				failures = 1
 			}
 			r.retry(ctx, err, failures)
