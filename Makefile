@@ -101,7 +101,7 @@ tools: # redis-server, redis-cli and redis-benchmark, which the tests drive and 
 
 .PHONY: test-bin race-bin
 test-bin:
-	@test -e $(BIN)/test/skein || echo "Compiling Skein. With an empty build cache, this takes a minute or more on two cores."
+	@test -e $(BIN)/test/skein || echo "Compiling Skein. With an empty build cache, this takes two minutes or more on two cores."
 	$(COMPILE) build -o $(BIN)/test/skein ./cmd/skein
 	@ln -sf skein $(BIN)/test/skein-server
 race-bin:
