@@ -134,8 +134,10 @@ func (v *Converter) walk(ctx context.Context, db *store.DB, from compress.Source
 	}
 }
 
-// urgent reports whether the memory that a walk frees is needed now, or will be when the data is loaded.
-func (v *Converter) urgent() bool { return v.engine.Gate(engine.GateLoading | engine.GateOOM) }
+// urgent reports whether the memory that a walk frees is needed now, or will be when the data has arrived.
+func (v *Converter) urgent() bool {
+	return v.engine.Gate(engine.GateLoading|engine.GateOOM) || v.engine.Store.SlotsMoving()
+}
 
 // Collect implements stats.Source.
 func (v *Converter) Collect(s *stats.Set) {

@@ -69,6 +69,7 @@ type Compressor struct {
 
 	learning sync.Mutex
 	round    round
+	lengths  lengths
 }
 
 // NewCompressor returns a Compressor for a database. keys returns the number of its keys.
@@ -118,7 +119,7 @@ func (c *Compressor) Compress(text []byte, from Source) *Buffer {
 	return nil
 }
 
-// picks decides whether to sample a value. It goes by chance, so that it follows no pattern of the writers.
+// picks decides whether to sample a value. It picks at random, so that it follows no pattern of the writers.
 func (c *Compressor) picks(text []byte) bool {
 	stride := c.stride.Load()
 	if len(text) > pieceBytes { // only a piece is used, so a round would take too many bytes

@@ -182,10 +182,29 @@ func TestMixedKindsTakeNoMoreThanSortedOnes(t *testing.T) {
 	}
 }
 
+// The pages are few among the values, but most of the bytes.
+func TestRareLargeKindsGetDictionaries(t *testing.T) {
+	const kinds, size = 4, 36_000
+	next := 0
+	page := func(i, _ int) []byte {
+		next++
+		return slices.Concat(testvalues.Random(1e6+next%kinds, size), testvalues.Random(i, size/10))
+	}
+	db := newDatabase(t, 1e6)
+	for range 200 {
+		db.write(testvalues.Form(1), 100, Transfer)
+		db.write(page, 1, Transfer)
+	}
+	if got := db.write(page, kinds, Transfer); got > 0.2 {
+		t.Errorf("they take %.2f of their size, and 0.10 with a dictionary each", got)
+	}
+}
+
 func TestShortRandomValuesDoNotHideLongOnes(t *testing.T) {
 	db := newDatabase(t, 1e6)
 	for range 20 {
 		db.write(func(i, _ int) []byte { return testvalues.Random(i, MinLen) }, 2*maxFailures, Client)
+		db.stride.Store(maxStride)
 		db.write(func(int, int) []byte { return make([]byte, 10_000) }, 1, Client)
 	}
 	if len(db.values) != 20 {

@@ -95,27 +95,48 @@ func (c *Compressor) encode(b *Buffer, text []byte, e effort) (*dictionary, int)
 	return c.current, size
 }
 
+// lengths describes the recent samples. A kind can be rare among the values, and still take most of the memory.
+type lengths struct{ sum, squares int }
+
+func (l *lengths) add(n int) {
+	const recentBytes = 8 << 20
+	if l.sum > recentBytes {
+		l.sum, l.squares = l.sum/2, l.squares/2
+	}
+	l.sum, l.squares = l.sum+n, l.squares+n*n
+}
+
+// typical returns the mean length, weighted by length.
+func (l *lengths) typical() int { return l.squares / l.sum }
+
+// survey returns how many bytes of samples are likely to show each kind that matters.
+func (l *lengths) survey() int { return max(64*l.typical(), 128<<10) }
+
 // collectKind adds a whole value to the candidate if a tenth of it has occurred before, but is not in its closest dictionary.
 // It reports whether the candidate is complete. The caller holds c.learning.
 func (c *Compressor) collectKind(text []byte) (complete bool) {
-	const enoughValues, enoughBytes = 64, 128 << 10 // without a new kind
 	r, d := &c.round, c.round.candidate
-	text = text[:min(len(text), len(d.text)+d.room())]
 	r.bytes += len(text)
+	text = text[:min(len(text), len(d.text)+d.room())]
 	var k sketch
 	k.take(text)
 	best, covered := c.closest(&k)
 	if k.in(d) > covered {
 		best = d
 	}
-	if missed, all := d.recurring(text, best.anchors); 10*missed <= all {
-		return r.values >= enoughValues && r.bytes >= enoughBytes
-	}
-	if len(text) > d.room() {
+	missed, all := d.recurring(text, best.anchors)
+	wanted, fits := 10*missed > all, len(text) <= d.room()
+	switch {
+	case wanted && fits:
+	case wanted && missed > 2*r.missed: // it is worth much more than all that has been collected
+		d.text, *d.anchors, r.missed = d.text[:0], anchorSet{}, 0
+	case wanted && 4*len(text) >= c.lengths.typical():
 		return true
+	default:
+		return r.bytes >= c.lengths.survey()
 	}
 	d.extend(text)
-	r.values, r.bytes = 0, 0
+	r.bytes, r.missed = 0, r.missed+missed
 	return false
 }
 

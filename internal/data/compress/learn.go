@@ -12,6 +12,7 @@ type round struct {
 	waited        bool // the database was too small at the last look
 	extra         bool // the candidate is to be an extra dictionary
 	halved        bool // and has halved a large value of the trial
+	missed        int  // recurring anchors that only an extra candidate has
 	candidate     *dictionary
 	old, new      int // the sizes of the trial's values with each dictionary
 }
@@ -29,7 +30,8 @@ const (
 	smallDatabase, smallDictionary = 256 << 10, 12 << 10
 	largeDatabase, largeDictionary = 2 << 20, 48 << 10
 
-	pieceBytes = 4 << 10 // the most that one value adds to a dictionary
+	extraBytes = 3*largeDictionary + 2<<headBits + anchorSetBytes // an extra dictionary with its index
+	pieceBytes = 4 << 10                                          // the most that one value adds to a dictionary
 
 	firstStride, maxStride = 4, 32
 	// Until so many rounds in a row have changed nothing, all transferred values are sampled.
@@ -51,6 +53,7 @@ func (c *Compressor) learn(text []byte, from Source, b *Buffer) {
 	}
 	r := &c.round
 	r.values++
+	c.lengths.add(len(text))
 	switch r.phase {
 	case sizing:
 		r.bytes += len(text)
@@ -78,23 +81,23 @@ func (c *Compressor) learn(text []byte, from Source, b *Buffer) {
 		if r.extra || d != c.current { // that dictionary would stay
 			size = min(size, old)
 		}
-		r.halved = r.halved || r.extra && 2*size < old && old-size >= pieceBytes
+		r.halved = r.extra && 2*size < old && old-size >= pieceBytes
 		r.old, r.new = r.old+old, r.new+size
-		if r.bytes >= trialBytes && r.values >= c.trialLength() {
+		if c.trialIsOver() {
 			c.judge()
 		}
 	}
 }
 
-// trialLength returns how many values the present trial needs.
-func (c *Compressor) trialLength() int {
+func (c *Compressor) trialIsOver() bool {
+	r := &c.round
 	switch {
+	case r.extra:
+		return r.halved || r.bytes >= c.lengths.survey()
 	case c.current == &c.set.empty: // a load of a few large values must not end without a dictionary
-		return trialValues / 4
-	case c.round.extra: // its kinds may be rare
-		return 2 * trialValues
+		return r.bytes >= trialBytes && r.values >= trialValues/4
 	}
-	return trialValues
+	return r.bytes >= trialBytes && r.values >= trialValues
 }
 
 // beginRound makes a candidate that suits a database with about so many bytes.
@@ -165,13 +168,16 @@ func (c *Compressor) beginTrial() {
 }
 
 // judge ends a trial. The candidate must save 5 %, since each retired dictionary takes memory too. If it is
-// larger than the current one, any gain will do. An extra one also wins with a single large value, of a kind that is one among many.
+// larger than the current one, any gain will do. An extra one must also save twice its own memory in the
+// whole database, unless it wins with a single large value, of a kind that is one among many.
 func (c *Compressor) judge() {
 	r, stride := &c.round, 2*c.stride.Load()+1
 	first := c.current == &c.set.empty
 	outgrown := !first && cap(r.candidate.text) > cap(c.current.text)
 	better := 20*r.new <= 19*r.old || outgrown && r.new < r.old
-	better = better || r.halved
+	if r.extra {
+		better = r.halved || better && (r.old-r.new)*c.keys()/r.values >= 2*extraBytes
+	}
 	if better && c.set.register(r.candidate, c) {
 		changed := 5*r.new <= 4*r.old
 		switch {

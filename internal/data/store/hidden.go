@@ -61,6 +61,9 @@ func (st *Store) setHidden(slot uint16, hide bool) {
 	}
 }
 
+// SlotsMoving reports whether any slot is arriving or detached.
+func (st *Store) SlotsMoving() bool { return st.hidden.n.Load() != 0 }
+
 // SlotHidden reports whether a slot is hidden. Without the slot's lock the
 // answer may be a moment old.
 func (st *Store) SlotHidden(slot uint16) bool {
