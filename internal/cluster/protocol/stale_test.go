@@ -287,3 +287,25 @@ func TestUnprovenPrimariesDoNotWaitForEachOther(t *testing.T) {
 		t.Errorf("%d voters, unproven: %v", l.m.slots.Table.Size(), l.m.quorum.Majority.Unproven())
 	}
 }
+
+// A restarted primary must hear of its successor, even if its first slots belong to another shard.
+func TestUnprovenHearsOfItsSuccessor(t *testing.T) {
+	l := newLab(t, []labNode{
+		{name: "a", flags: model.FlagPrimary, epoch: 1, slots: third(2)},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(0)},
+		{name: "r", flags: model.FlagPrimary, epoch: 4, slots: third(1), shard: "5c"},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, shard: "5c"},
+	})
+	l.clear()
+	m := l.msg("c", model.TypePing)
+	m.ConfigEpoch, m.Slots = 0, third(0)
+	m.Slots.AddAll(third(1))
+	l.recv("c", m)
+	var named []model.NodeID
+	for _, sent := range l.sentOf(model.TypeUpdate) {
+		named = append(named, sent.Msg.Update.Node)
+	}
+	if want := []model.NodeID{nid("b"), nid("r")}; !slices.Equal(named, want) {
+		t.Errorf("the updates name %v, want %v", named, want)
+	}
+}

@@ -219,10 +219,19 @@ func (cl *Claims) successor(old *node) *node {
 }
 
 // correctStale sends UPDATE to a sender whose header claims a slot that another node owns
-// with a greater epoch.
+// with a greater epoch. An unproven sender also hears of its successor: it may ignore the first
+// UPDATE, since its real epoch is higher, and would then never get another.
 func (cl *Claims) correctStale(sender *node, msg *model.Message) {
-	if owner := cl.staleSlot(sender, msg); owner != nil {
-		cl.SendUpdate(sender.Out, owner)
+	owner := cl.staleSlot(sender, msg)
+	if owner == nil {
+		return
+	}
+	cl.SendUpdate(sender.Out, owner)
+	if msg.ConfigEpoch != 0 || owner.SharesShard(sender) {
+		return
+	}
+	if next := cl.nodes.SuccessorOf(sender); next != nil && next.Slots.Overlaps(msg.Slots) {
+		cl.SendUpdate(sender.Out, next)
 	}
 }
 
