@@ -126,6 +126,14 @@ func (s *Session) admit(spec *command.Spec, queue bool) (ok bool) {
 			return false
 		}
 		if v.Safe && s.special&specialPrimary == 0 {
+			if s.terms.leaseOver && s.awaitsSuccessor(spec, queue) {
+				l.unlock(e.Store)
+				if s.declinePaused() || !s.sitOutPause() {
+					return false
+				}
+				evicted = false
+				continue
+			}
 			s.noteEra()
 			if len(c.Keys) == 0 && !queue {
 				if text := s.refuseKeyless(spec); text != "" {

@@ -42,6 +42,13 @@ func dataFlags(spec *command.Spec, replica bool) command.Flags {
 	return spec.Flags & (command.ReadOnly | command.Write)
 }
 
+// awaitsSuccessor reports whether a pause holds a command back at a primary without a lease. In a planned
+// failover the lease ends before the successor is known, and clients must get a redirection and not an error.
+func (s *Session) awaitsSuccessor(spec *command.Spec, queue bool) bool {
+	_, wait := s.gate(spec, queue)
+	return wait && s.terms.gates&GatePauseAll != 0
+}
+
 // refuseKeyless returns the error for a command without keys that would use data which this
 // node cannot vouch for, or "". Commands with keys are refused by route.
 func (s *Session) refuseKeyless(spec *command.Spec) string {

@@ -127,6 +127,23 @@ func TestPlainMessageDoesNotWait(t *testing.T) {
 	listener.want("*3 $7 message $4 news $5 hello")
 }
 
+// A primary that hands over gives up its lease while its clients are paused.
+func TestPausedCommandsWaitWithoutALease(t *testing.T) {
+	for command, want := range map[string]string{"get k": "$-1", "dbsize": ":0"} {
+		l, _ := safeLab(t)
+		c, v := l.dial(), ownAll()
+		v.Safe = true
+		l.SetView(v)
+		l.BeginPause("failover", l.Now()+600_000, true)
+		l.Lease.Drop()
+		c.send(command)
+		l.awaitCall("(*Engine).waitPause")
+		l.Lease.Renew(l.Lease.In(600_000))
+		l.Unpause("failover")
+		c.want(want)
+	}
+}
+
 func TestKeylessCommandsNeedALeader(t *testing.T) {
 	l, _ := safeLab(t)
 	c := l.dial()
