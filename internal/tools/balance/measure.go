@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -107,6 +108,8 @@ type probe struct {
 	usage   map[int]*usage // for Memory, by database
 	slots   []int
 	weights []float64 // in the order of slots
+
+	readOnly bool // READONLY has been sent
 }
 
 func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error) {
@@ -261,6 +264,12 @@ var ErrRefused = errors.New("was refused")
 // ask runs commands, and fails if one is refused. A key that has just moved away or changed its type counts as missing.
 func (p *probe) ask(commands [][]string) ([]resp.Reply, error) {
 	replies, err := p.conn.Pipeline(replyTime, commands)
+	if !p.readOnly && slices.ContainsFunc(replies, func(v resp.Reply) bool { return client.HasCode(v.Err(), "MOVED") }) {
+		p.readOnly = true // after a failover, the node still has the keys as a replica
+		if _, err := p.conn.Ask(replyTime, "READONLY"); err == nil {
+			return p.ask(commands)
+		}
+	}
 	for i, v := range replies {
 		if err := v.Err(); err != nil && !client.HasCode(err, "MOVED", "ASK", "WRONGTYPE") { // the whole error may quote a key
 			return nil, fmt.Errorf("%s %w with %s", strings.Join(commands[i][:min(2, len(commands[i])-1)], " "), ErrRefused, client.Code(err))
