@@ -100,7 +100,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	sink.SetRole(logfmt.Primary)
 	node, err := New(cfg, log)
 	if err == nil {
-		node.memory.UseCgroupLimit()
+		node.memory.UseCgroupLimit(process.FileLimit())
 		node.Listening = func() {
 			pid.Write()
 			showLogo(cfg, log, stdout)

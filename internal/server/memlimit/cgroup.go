@@ -3,7 +3,6 @@ package memlimit
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -11,7 +10,7 @@ import (
 
 // cgroup reads the memory limit of this process's control groups, of version 1 or 2.
 type cgroup struct {
-	root   string   // "/", except in tests
+	kernel kernelFiles
 	member string   // the text of /proc/self/cgroup for which files was made
 	files  []string // those that may hold a limit
 }
@@ -29,6 +28,7 @@ func (g *cgroup) limit() (least int64, err error) {
 			return 0, err
 		}
 		g.member, g.files = member, limitFiles(member, mounts)
+		g.kernel.close()
 	}
 	for _, file := range g.files {
 		text, err := g.read(file)
@@ -53,11 +53,11 @@ func (g *cgroup) limit() (least int64, err error) {
 const absent = "-"
 
 func (g *cgroup) read(path string) (string, error) {
-	text, err := os.ReadFile(filepath.Join(g.root, path))
+	text, err := g.kernel.read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return absent, nil
 	}
-	return strings.TrimSpace(string(text)), err
+	return text, err
 }
 
 // limitFiles returns the files that may hold a limit, given /proc/self/cgroup and /proc/self/mountinfo.

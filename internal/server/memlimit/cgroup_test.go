@@ -48,7 +48,9 @@ func TestGroupLimit(t *testing.T) {
 			for path, text := range tt.files {
 				put("sys/fs/cgroup/"+path, text)
 			}
-			if got, err := (&cgroup{root: root}).limit(); (err != nil) != (tt.want < 0) || err == nil && got != tt.want {
+			g := cgroup{kernel: kernelFiles{root: root}}
+			defer g.kernel.close()
+			if got, err := g.limit(); (err != nil) != (tt.want < 0) || err == nil && got != tt.want {
 				t.Errorf("limit %d, %v; want %d", got, err, tt.want)
 			}
 		})

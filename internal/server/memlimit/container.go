@@ -62,10 +62,11 @@ func (l *Limiter) Cgroup() (limit, room int64) {
 
 // UseCgroupLimit looks for a limit, unless memory-reserve says how much data there may be.
 // It also limits Go's heap, so a node that is embedded in another program must not call it.
-func (l *Limiter) UseCgroupLimit() {
+// fileLimit is the process's limit on open files.
+func (l *Limiter) UseCgroupLimit(fileLimit int) {
 	if l.cfg.MemoryReserve.Get() == 0 {
 		c := &l.container
-		c.group = &cgroup{root: "/"}
+		c.group = &cgroup{kernel: kernelFiles{root: "/", keep: filesToKeep(fileLimit)}}
 		_, c.fixed = os.LookupEnv("GOMEMLIMIT")
 		l.readLimit()
 	}
@@ -75,9 +76,13 @@ func (l *Limiter) UseCgroupLimit() {
 // cron, which does not run while data is loaded.
 func (l *Limiter) WatchContainer(ctx context.Context) {
 	c := &l.container
+	if c.group == nil {
+		return
+	}
+	defer c.group.kernel.close()
 	tick := l.clock.Unmoved().NewAlignedTicker(readEvery)
 	defer tick.Stop()
-	for waited := time.Duration(0); c.group != nil; {
+	for waited := time.Duration(0); ; {
 		pause := readEvery
 		if c.limit.Load() > 0 {
 			pause = lookEvery
@@ -135,12 +140,12 @@ func (l *Limiter) look() {
 	if limit == 0 {
 		return
 	}
-	room, hard, resident := roomOf(limit), hardOf(limit), anonymousBytes()
+	room, hard, resident := roomOf(limit), hardOf(limit), anonymousBytes(&c.group.kernel)
 	if now := l.clock.Now(); resident > hard && now.Sub(c.freed) > time.Second {
 		c.freed = now
 		l.heap.Trim()
 		debug.FreeOSMemory()
-		resident = anonymousBytes()
+		resident = anonymousBytes(&c.group.kernel)
 	}
 	counted := l.footprint() + l.forReplicas.Load()
 	if resident > 0 {
@@ -162,9 +167,9 @@ func (l *Limiter) look() {
 
 // anonymousBytes returns the resident memory of this process that the system cannot take
 // back, 0 if that is unknown.
-func anonymousBytes() int64 {
-	text, _ := os.ReadFile("/proc/self/statm")
-	f := strings.Fields(string(text))
+func anonymousBytes(kernel *kernelFiles) int64 {
+	text, _ := kernel.read("proc/self/statm")
+	f := strings.Fields(text)
 	if len(f) < 3 {
 		return 0
 	}
