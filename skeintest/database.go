@@ -3,7 +3,6 @@ package skeintest
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -12,8 +11,8 @@ import (
 
 // Database reads one database of a node or of a whole cluster, past its users and injected faults.
 //
-// Reading ends the test if the node is paused. Value also does if the node refuses to serve a key that it has,
-// as it does while the cluster is down, or as a replica with safe writes.
+// Reading a paused node waits for Resume, and ends the test after a minute. Value also ends it if the node refuses
+// to serve a key that it has, as it does while the cluster is down, or as a replica with safe writes.
 type Database struct {
 	w      *group
 	node   *Node // nil: the whole cluster
@@ -94,7 +93,7 @@ func (d Database) Value(key string) any {
 	}
 	reply, err := n.doIn(d.number, "TYPE", key)
 	if err != nil {
-		if d.node != nil && strings.HasPrefix(err.Error(), "MOVED ") && !slices.Contains(d.Keys(), key) {
+		if d.node != nil && client.HasCode(err, "MOVED") && !slices.Contains(d.Keys(), key) {
 			return nil
 		}
 		d.w.t.Fatalf("skeintest: Value(%q): %v does not serve the key: %v", key, n, err)

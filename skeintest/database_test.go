@@ -80,7 +80,8 @@ func TestInspectNodeThatDoesNotServe(t *testing.T) {
 		}
 	}
 	owner.Pause()
-	if _, err := owner.do("KEYS", "*"); err == nil || !strings.Contains(err.Error(), "is paused") {
-		t.Errorf("reading a paused node: %v", err)
+	time.AfterFunc(50*time.Millisecond, func() { owner.resume() })
+	if v := owner.Value("key"); v != "v" {
+		t.Errorf("a read that waited for the end of a pause returned %v", v)
 	}
 }

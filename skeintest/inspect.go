@@ -20,7 +20,7 @@ func (n *Node) doIn(db int, args ...string) (resp.Reply, error) {
 		return resp.Reply{}, fmt.Errorf("%v is down", n)
 	}
 	if n.paused() {
-		return resp.Reply{}, fmt.Errorf("%v is paused: call Resume first", n)
+		n.w.t.Logf("skeintest: %v is paused, so %s waits for Resume, for up to a minute", n, args[0])
 	}
 	conn, err := s.DialUnrestricted()
 	if err != nil {
