@@ -264,10 +264,19 @@ var ErrRefused = errors.New("was refused")
 // ask runs commands, and fails if one is refused. A key that has just moved away or changed its type counts as missing.
 func (p *probe) ask(commands [][]string) ([]resp.Reply, error) {
 	replies, err := p.conn.Pipeline(replyTime, commands)
-	if !p.readOnly && slices.ContainsFunc(replies, func(v resp.Reply) bool { return client.HasCode(v.Err(), "MOVED") }) {
+	moved := slices.ContainsFunc(replies, func(v resp.Reply) bool { return client.HasCode(v.Err(), "MOVED") })
+	if moved && !p.readOnly {
 		p.readOnly = true // after a failover, the node still has the keys as a replica
 		if _, err := p.conn.Ask(replyTime, "READONLY"); err == nil {
 			return p.ask(commands)
+		}
+	}
+	if moved { // with safe writes, a replica does not serve them
+		info, err := p.conn.Ask(replyTime, "INFO", "replication")
+		if err != nil {
+			return nil, err
+		} else if client.Fields(info.Text())["role"] == "slave" {
+			return nil, fmt.Errorf("reading its keys %w, because it has just become a replica", ErrRefused)
 		}
 	}
 	for i, v := range replies {
