@@ -18,7 +18,7 @@ const maxRest = 25 * time.Millisecond
 
 // The beginnings of errors that clients may get.
 var (
-	routineErrors  = []string{"MOVED", "NOSCRIPT"}
+	routineErrors  = []string{"NOSCRIPT"}
 	demotionErrors = []string{"READONLY", "UNBLOCKED", "LOADING", disconnected}
 	outageErrors   = append([]string{"CLUSTERDOWN"}, demotionErrors...)
 	moveErrors     = []string{"ASK", "TRYAGAIN"}
@@ -114,7 +114,7 @@ func (tr *traffic) countError(node, text string) (expected bool) {
 	in := func(list []string) bool {
 		return slices.ContainsFunc(list, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 	}
-	return in(routineErrors) || in(tr.expected)
+	return in(routineErrors) || in(tr.expected) || code == "MOVED" && !tr.balanced // a proxy port never redirects
 }
 
 func (tr *traffic) noteWait(wait time.Duration) {
