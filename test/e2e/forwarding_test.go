@@ -3,6 +3,8 @@ package e2e
 import (
 	"io"
 	"net"
+	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -122,6 +124,51 @@ func TestForwardingAfterALongStall(t *testing.T) {
 	}
 	primary.Kill()
 	awaitSkein(t, 1, "the proxy port cannot serve", "ping", "--ready", "--proxy-port", port, replica.Addr())
+}
+
+// waitForDeadShard kills the owner of key "a". It returns another node, and clients there whose commands wait for the dead one.
+func waitForDeadShard(t *testing.T, replicas []int, commands ...string) (*proc.Node, map[string]proxyClient) {
+	nodes := proc.FormShards(t, replicas, "--proxy-port", proc.OwnProxyPort, "--proxy-timeout", "600000", "--cluster-replica-no-failover", "yes").Nodes
+	owner, entry := nodes[0], nodes[1]
+	if len(replicas) > 1 {
+		owner, entry = entry, owner
+	}
+	owner.Kill()
+	clients := map[string]proxyClient{}
+	for _, command := range commands {
+		clients[command] = dialProxyPort(t, entry)
+		clients[command].send(command)
+	}
+	time.Sleep(time.Second) // a command that has not begun by then is dropped without a reply
+	return entry, clients
+}
+
+// These commands have not timed out, and an error would keep their clients from trying another node.
+func TestWaitingCommandsGetNoErrorAfterALongStall(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range [][]int{{1}, {0, 0}} {
+		entry, clients := waitForDeadShard(t, replicas, "GET a", "SET a 1", "MGET a b", "BRPOP a 0", "DBSIZE", "SCAN 0", "FLUSHALL", "WATCH a")
+		entry.Freeze()
+		time.Sleep(max(proc.NodeTimeout, 2*time.Second) + time.Second)
+		entry.Signal(syscall.SIGCONT)
+		for command, client := range clients {
+			client.SetReadDeadline(time.Now().Add(proc.Patience))
+			if got, err := io.ReadAll(client); len(got) > 0 || os.IsTimeout(err) {
+				t.Errorf("%d shards: %s got %q, %v", len(replicas), command, got, err)
+			}
+		}
+	}
+}
+
+func TestShutdownIsNotReportedAsProxyTimeout(t *testing.T) {
+	t.Parallel()
+	entry, clients := waitForDeadShard(t, []int{0, 0}, "GET a", "DBSIZE")
+	entry.Signal(syscall.SIGTERM)
+	for command, client := range clients {
+		if got := client.next(proc.Patience); got != "none" && !strings.Contains(got, "before this node had to close the connection") {
+			t.Errorf("%s got %q", command, got)
+		}
+	}
 }
 
 // The publisher waits only for a while, so a slow machine may need several attempts.

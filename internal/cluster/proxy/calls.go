@@ -70,6 +70,13 @@ func (c *call) settled() bool { return c.state >= answered }
 
 func (c *call) fail(text string) { c.state, c.reply = failed, errorReply(text) }
 
+// abandon settles a call with a reply from Client.giveUp.
+func (c *call) abandon(r reply) {
+	if c.state, c.reply = failed, r; r.missing() {
+		c.state = unknown // which closes the client
+	}
+}
+
 // result returns the reply of a settled call. That is an error unless the call was answered, and never nil.
 func (c *call) result() reply {
 	if !c.settled() {
@@ -169,7 +176,7 @@ func (c *Client) settle(calls []*call) {
 			return
 		case code == engine.CodePaused:
 			if !c.sitOutPause() {
-				head.fail("CLUSTERDOWN The command was not run, because its shard is paused")
+				head.abandon(c.giveUp("The command was not run, because its shard is paused"))
 				return
 			}
 		case code == "NOSCRIPT" && len(head.before) > 0:
@@ -192,7 +199,7 @@ func (c *Client) settle(calls []*call) {
 				if head.spec.Search != nil { // its own slot only says where it is sent
 					missing = "a slot"
 				}
-				head.fail(fmt.Sprintf("CLUSTERDOWN The command was not run, because %s was not served within proxy-timeout: %s", missing, head.why()))
+				head.abandon(c.giveUp("The command was not run, because %s was not served %s: %s", missing, c.inTime(), head.why()))
 				return
 			}
 			v = c.p.o.View()
@@ -361,6 +368,23 @@ func (c *Client) pause() bool {
 		return false
 	}
 	return true
+}
+
+// giveUp returns the reply of a command for which pause has allowed no other attempt. If this node has stalled, the
+// cluster may well be up, so the client is only disconnected and can try another node.
+func (c *Client) giveUp(format string, args ...any) reply {
+	if c.outdated() {
+		return noReply()
+	}
+	return errorReply("CLUSTERDOWN " + fmt.Sprintf(format, args...))
+}
+
+// inTime names the limit that has ended such a wait.
+func (c *Client) inTime() string {
+	if c.leaving() && !c.outOfPatience() {
+		return "before this node had to close the connection"
+	}
+	return "within proxy-timeout"
 }
 
 // outOfPatience reports whether a command that arrived with the present one has just waited in vain.

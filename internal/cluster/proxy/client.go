@@ -213,7 +213,7 @@ func (c *Client) single(b engine.Batch, i int) {
 		c.noteLocalWrites(b)
 		if b.Flush(); !b.Stopped() && !c.startRelay() && !b.Stopped() {
 			c.tx.spoiled = c.tx.open
-			c.answer(spec, errorReply("CLUSTERDOWN The command was not run, because the primary could not be reached within proxy-timeout"))
+			c.answer(spec, c.giveUp("The command was not run, because the primary could not be reached %s", c.inTime()))
 		}
 	case p.refuse != "":
 		c.tx.spoiled = c.tx.open

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"strconv"
 
@@ -74,8 +73,8 @@ func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) []*sh
 
 func hasSlots(n *model.NodeView) bool { return !n.Slots.Empty() }
 
-func notServed(slot int) reply {
-	return errorReply(fmt.Sprintf("CLUSTERDOWN The command needs all shards, but slot %d was not served within proxy-timeout", slot))
+func (c *Client) notServed(slot int) reply {
+	return c.giveUp("The command needs all shards, but slot %d was not served %s", slot, c.inTime())
 }
 
 func allSlots() *model.SlotSet {
@@ -106,7 +105,7 @@ func (c *Client) readAll(r request) (shares []*share, moving bool, failure reply
 			return shares, moving, nil
 		}
 		if !c.pause() {
-			return nil, false, notServed(max(left.Next(0), 0) % model.SlotCount)
+			return nil, false, c.notServed(max(left.Next(0), 0) % model.SlotCount)
 		}
 	}
 }
@@ -128,7 +127,7 @@ func (c *Client) writeAll(r request) (replies []reply, failure reply) {
 			return replies, nil
 		}
 		if !c.pause() {
-			return nil, errorReply(fmt.Sprintf("CLUSTERDOWN The command may have run on some shards only, because slot %d was not served within proxy-timeout", left.Next(0)))
+			return nil, c.giveUp("The command may have run on some shards only, because slot %d was not served %s", left.Next(0), c.inTime())
 		}
 	}
 }
@@ -242,7 +241,7 @@ func (c *Client) scan(r request) reply {
 			keys, cursor = cutScan(s.reply, slot, end)
 		}
 		if !ok && !c.pause() {
-			return notServed(slot)
+			return c.notServed(slot)
 		}
 		if ok && (len(keys) > 0 || cursor != uint64(end)) {
 			return arrayReply(resp.AppendBulkInt(nil, int64(cursor)), arrayReply(keys...))
