@@ -168,8 +168,8 @@ func (m *Machine) whyElected() string {
 	why := fmt.Sprintf("%d of %d votes", m.votes, m.quorum.Voters.Count())
 	if m.mfEnd != 0 {
 		why = "on request, " + why
-	} else if p.PongRecv != 0 {
-		why = fmt.Sprintf("the primary was silent for %.1f s, ", float64(m.env.Since(p.PongRecv))/1000) + why
+	} else if heard := max(p.PongRecv, p.DataRecv); heard != 0 {
+		why = fmt.Sprintf("the primary was silent for %.1f s, ", float64(m.env.Since(heard))/1000) + why
 	}
 	behind := uint64(0)
 	for _, r := range p.Replicas {

@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -31,6 +32,16 @@ func TestAutomaticElectionForcesNoVote(t *testing.T) {
 		if e.Msg.MFlags&model.MFlagForceAck != 0 {
 			t.Fatalf("the request of epoch %d has FORCEACK", e.Msg.CurrentEpoch)
 		}
+	}
+}
+
+func TestSilenceIsCountedFromTheLastMessage(t *testing.T) {
+	l := earlyCandidate(t)
+	l.run(testTimeout)
+	primary := l.m.self.Primary
+	primary.PongRecv, primary.DataRecv = l.now-900, l.now-300
+	if got := l.m.whyElected(); !strings.Contains(got, "silent for 0.3 s") {
+		t.Errorf("the log says %q", got)
 	}
 }
 
