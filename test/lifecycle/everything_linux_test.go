@@ -153,36 +153,47 @@ const pagePrefix, profilePrefix = "page:", "profile:"
 // profiles is the number of different strings in the cache.
 const profiles = 50_000
 
-// profile returns the JSON text that belongs to a number. Like the values of a real cache, these texts resemble each other.
-func profile(id int) string {
+const profileStart = `{"version":%d,`
+
+// profile returns the JSON text of one version of a string. Like the values of a real cache, these texts resemble each other.
+func profile(id, version int) string {
 	r := rand.New(rand.NewPCG(uint64(id), 0))
 	orders := make([]string, 2+r.IntN(20))
 	for i := range orders {
 		orders[i] = fmt.Sprintf(`{"order":%d,"status":%q,"currency":"EUR","total_in_cents":%d,"shipping":{"carrier":"postal service","insured":false}}`,
 			r.IntN(1e6), []string{"pending", "paid", "delivered"}[r.IntN(3)], r.IntN(1e4))
 	}
-	return fmt.Sprintf(`{"id":%d,"email":"user%x@example.com","orders":[%s]}`, id, r.Uint32(), strings.Join(orders, ","))
+	return fmt.Sprintf(profileStart+`"id":%d,"email":"user%x@example.com","orders":[%s]}`, version, id, r.Uint32(), strings.Join(orders, ","))
 }
 
 // keepCacheFull writes indexed hashes and compressible strings with a TTL, and returns when every shard evicts.
-// It checks the strings that it replaces. The workloads check for errors.
+// Each string that it replaces must be intact, and no older than the last acknowledged one. The workloads check for errors.
 func (m *marathon) keepCacheFull(addr string) (stop func()) {
 	c := redis.NewClient(&redis.Options{Addr: addr, Username: "app", Password: "secret", ReadTimeout: patience})
 	ctx, cancel := context.WithCancel(m.t.Context())
+	version, acknowledged := 0, make([]int, profiles)
 	write := func(pages int) error {
+		version++
 		pipe := c.Pipeline()
 		replaced := map[int]*redis.StatusCmd{}
 		for range pages {
 			id := rand.IntN(profiles)
-			replaced[id] = pipe.SetArgs(ctx, fmt.Sprint(profilePrefix, id), profile(id), redis.SetArgs{TTL: time.Hour, Get: true})
+			replaced[id] = pipe.SetArgs(ctx, fmt.Sprint(profilePrefix, id), profile(id, version), redis.SetArgs{TTL: time.Hour, Get: true})
 			size := rand.IntN(8000)
 			pipe.Eval(ctx, "redis.call('HSET', KEYS[1], unpack(ARGV)) return redis.call('EXPIRE', KEYS[1], 3600)",
 				[]string{fmt.Sprint(pagePrefix, rand.IntN(1e6))}, "kind", size%10, "size", size, "body", strings.Repeat("x", size))
 		}
 		cmds, _ := pipe.Exec(ctx)
 		for id, old := range replaced {
-			if old.Val() != "" && old.Val() != profile(id) {
-				m.t.Errorf("%s%d was %q, want %q", profilePrefix, id, old.Val(), profile(id))
+			if old.Val() != "" {
+				var found int
+				fmt.Sscanf(old.Val(), profileStart, &found)
+				if want := profile(id, max(found, acknowledged[id])); old.Val() != want {
+					m.t.Errorf("%s%d was %q, want %q", profilePrefix, id, old.Val(), want)
+				}
+			}
+			if old.Val() != "" || old.Err() == redis.Nil {
+				acknowledged[id] = version
 			}
 		}
 		for _, cmd := range cmds {
