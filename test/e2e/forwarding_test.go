@@ -147,7 +147,7 @@ func waitForDeadShard(t *testing.T, replicas []int, commands ...string) (*proc.N
 func TestWaitingCommandsGetNoErrorAfterALongStall(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range [][]int{{1}, {0, 0}} {
-		entry, clients := waitForDeadShard(t, replicas, "GET a", "SET a 1", "MGET a b", "BRPOP a 0", "DBSIZE", "SCAN 0", "FLUSHALL", "WATCH a")
+		entry, clients := waitForDeadShard(t, replicas, "GET a", "SET a 1", "MGET a b", "BRPOP a 0", "DBSIZE", "SCAN 0", "FLUSHALL", "WATCH a", "GET a\r\nGET b\r\nPING")
 		entry.Freeze()
 		time.Sleep(max(proc.NodeTimeout, 2*time.Second) + time.Second)
 		entry.Signal(syscall.SIGCONT)
@@ -158,6 +158,33 @@ func TestWaitingCommandsGetNoErrorAfterALongStall(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The other node answers in time, but the deadline passes while the node that has asked is frozen.
+func TestStalledNodeDoesNotBlameAnother(t *testing.T) {
+	t.Parallel()
+	nodes := proc.FormShards(t, []int{0, 0}, "--proxy-port", proc.OwnProxyPort).Nodes
+	entry, other := nodes[0], nodes[1]
+	proc.Wait(t, proc.Patience, "a stall that begins before INFO gives up on the other node", func() string {
+		other.WaitSet("a", "1")
+		client := dialProxyPort(t, entry)
+		client.do("GET a")
+		other.Freeze()
+		client.send("INFO keyspace")
+		time.Sleep(50 * time.Millisecond)
+		entry.Freeze()
+		other.Signal(syscall.SIGCONT)
+		early := client.next(max(proc.NodeTimeout, 2*time.Second) + time.Second)
+		entry.Signal(syscall.SIGCONT)
+		if early != "none" {
+			return "INFO has replied"
+		}
+		client.SetReadDeadline(time.Now().Add(proc.Patience))
+		if got, _ := io.ReadAll(client); len(got) > 0 {
+			t.Errorf("INFO got %q", got)
+		}
+		return ""
+	})
 }
 
 func TestShutdownIsNotReportedAsProxyTimeout(t *testing.T) {

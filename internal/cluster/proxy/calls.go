@@ -70,13 +70,6 @@ func (c *call) settled() bool { return c.state >= answered }
 
 func (c *call) fail(text string) { c.state, c.reply = failed, errorReply(text) }
 
-// abandon settles a call with a reply from Client.giveUp.
-func (c *call) abandon(r reply) {
-	if c.state, c.reply = failed, r; r.missing() {
-		c.state = unknown // which closes the client
-	}
-}
-
 // result returns the reply of a settled call. That is an error unless the call was answered, and never nil.
 func (c *call) result() reply {
 	if !c.settled() {
@@ -176,7 +169,7 @@ func (c *Client) settle(calls []*call) {
 			return
 		case code == engine.CodePaused:
 			if !c.sitOutPause() {
-				head.abandon(c.giveUp("The command was not run, because its shard is paused"))
+				head.fail("CLUSTERDOWN The command was not run, because its shard is paused")
 				return
 			}
 		case code == "NOSCRIPT" && len(head.before) > 0:
@@ -199,7 +192,7 @@ func (c *Client) settle(calls []*call) {
 				if head.spec.Search != nil { // its own slot only says where it is sent
 					missing = "a slot"
 				}
-				head.abandon(c.giveUp("The command was not run, because %s was not served %s: %s", missing, c.inTime(), head.why()))
+				head.fail(fmt.Sprintf("CLUSTERDOWN The command was not run, because %s was not served %s: %s", missing, c.inTime(), head.why()))
 				return
 			}
 			v = c.p.o.View()
@@ -370,16 +363,7 @@ func (c *Client) pause() bool {
 	return true
 }
 
-// giveUp returns the reply of a command for which pause has allowed no other attempt. If this node has stalled, the
-// cluster may well be up, so the client is only disconnected and can try another node.
-func (c *Client) giveUp(format string, args ...any) reply {
-	if c.outdated() {
-		return noReply()
-	}
-	return errorReply("CLUSTERDOWN " + fmt.Sprintf(format, args...))
-}
-
-// inTime names the limit that has ended such a wait.
+// inTime names the limit that has made pause return false, for an error's text.
 func (c *Client) inTime() string {
 	if c.leaving() && !c.outOfPatience() {
 		return "before this node had to close the connection"

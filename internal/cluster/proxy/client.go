@@ -213,7 +213,7 @@ func (c *Client) single(b engine.Batch, i int) {
 		c.noteLocalWrites(b)
 		if b.Flush(); !b.Stopped() && !c.startRelay() && !b.Stopped() {
 			c.tx.spoiled = c.tx.open
-			c.answer(spec, c.giveUp("The command was not run, because the primary could not be reached %s", c.inTime()))
+			c.answer(spec, errorReply("CLUSTERDOWN The command was not run, because the primary could not be reached "+c.inTime()))
 		}
 	case p.refuse != "":
 		c.tx.spoiled = c.tx.open
@@ -252,7 +252,11 @@ func (c *Client) single(b engine.Batch, i int) {
 			c.block(b, i)
 		} else {
 			c.BeforeWait()
-			c.answer(spec, c.execute(r))
+			got := c.execute(r)
+			if c.outdated() {
+				got = noReply() // it may lack the nodes whose time ran out during this node's stall
+			}
+			c.answer(spec, got)
 		}
 	}
 }
@@ -297,8 +301,9 @@ func (c *Client) home() int {
 func (c *Client) atHome(r request) reply { return c.do(newCall(r, c.home())) }
 
 // answer gives the client a reply. If that is missing, it closes the connection after the earlier ones.
+// So it does for an error after a stall of this node: the stall may be the cause, and another node may serve the client.
 func (c *Client) answer(spec *command.Spec, r reply) {
-	if r.missing() {
+	if r.missing() || r.failed() && c.outdated() {
 		c.CloseAfterReply()
 	} else {
 		c.Answer(spec, r)

@@ -37,7 +37,7 @@ func (c *Client) changeFunctions(r request) reply {
 	if !toAll {
 		for c.shardIsPaused() { // it would put the change off
 			if !c.sitOutPause() {
-				return c.giveUp("The command was not run, because a shard is paused")
+				return errorReply("CLUSTERDOWN The command was not run, because a shard is paused")
 			}
 		}
 		if home := c.atHomeAlone(r); !home.failed() || !client.Is(resp.ReplyError(home.text()), client.NoSuchLibrary) { // another shard may have it
