@@ -276,7 +276,7 @@ func (p *probe) ask(commands [][]string) ([]resp.Reply, error) {
 		if err != nil {
 			return nil, err
 		} else if client.Fields(info.Text())["role"] == "slave" {
-			return nil, fmt.Errorf("reading its keys %w, because it has just become a replica", ErrRefused)
+			return nil, fmt.Errorf("reading its keys %w, because it has just become a replica; run the command again", ErrRefused)
 		}
 	}
 	for i, v := range replies {

@@ -38,5 +38,5 @@ func measureRestart(b bench) {
 	}
 	load, answer := rig.Median(loaded), rig.Median(answered)
 	rig.Caption("After a restart with %v images in an HNSW index, Skein serves its keys after %.2f seconds, and finds the ten true neighbours after %.2f seconds. "+
-		"That is %.1f times the load time; the target is at most 3.", b.vectors, load, answer, answer/load)
+		"That is %.1f times the load time.", b.vectors, load, answer, answer/load)
 }
