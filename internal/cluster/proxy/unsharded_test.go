@@ -143,7 +143,7 @@ func TestRuleChangesOnlyWhileEmpty(t *testing.T) {
 
 func TestToolsKnowUnshardedDatabases(t *testing.T) {
 	t.Parallel()
-	origin, cluster, restored, dir := skeintest.Server(t), skeintest.Cluster(t, 3, 0), skeintest.Cluster(t, 2, 0).Nodes()[1], t.TempDir()
+	origin, cluster, restored, dir := skeintest.Server(t), skeintest.Cluster(t, 3, 0), skeintest.Cluster(t, 2, 0).Nodes()[0], t.TempDir()
 	seed := cluster.Nodes()[0]
 	cluster.Unshard(2)
 	cluster.Unshard(1)
@@ -151,8 +151,9 @@ func TestToolsKnowUnshardedDatabases(t *testing.T) {
 	must(t, importer.Command(), "--now", "--hold", "1s", "--stopped", "redis://"+origin.Addr()+"/0", "redis://"+seed.Addr()+"/1")
 	inDB1(t, seed).want(sum+"; INFO cluster", "100; ...db1=5461,db2=0...")
 	must(t, backup.Command(nil), seed.Addr(), dir)
+	dial(t, restored.Addr()).want("CONFIG SET maxmemory 1gb", "OK") // so the other shard has more room, whatever their buffers hold
 	must(t, restorer.Command(nil), "--yes", dir, restored.Addr())
-	inDB1(t, restored).want(sum+"; INFO cluster", "100; ...db1=0,db2=8192...")
+	inDB1(t, restored).want(sum+"; INFO cluster", "100; ...db1=8192,db2=8193...")
 }
 
 // whileChanging repeats commands until change returns.
