@@ -136,6 +136,7 @@ type Engine struct {
 	expireAt     expirePlace  // where the next cycle of active expiry continues
 	outbox       outbox       // messages that wait until safe writes are confirmed
 	uncrowd      atomic.Int64 // time in nanos before which clientLimit is not checked again
+	uncrowding   sync.Mutex   // held while clients are evicted, so that each is logged and counted once
 
 	clients   clients        // all sessions
 	lastID    atomic.Int64   // the newest client ID

@@ -55,52 +55,60 @@ func (e *Engine) FixedMemory() int64 {
 func (e *Engine) HeldBySessions() int64 { return e.held.Load() + e.Tracking.MemUsed() }
 
 // LimitClients sets how many bytes all clients together may take (0: no limit), and closes
-// some if they take more now. From then on that is checked after every batch. The caller
-// holds no locks.
+// some if they take more now. From then on that is checked before and after every batch. The
+// caller holds no locks.
 func (e *Engine) LimitClients(limit int64) {
 	e.clientLimit.Store(limit)
 	if limit > 0 {
-		e.EvictClients(limit)
+		e.evictLargest(limit, clientSize, nil)
 	}
 }
 
+// restPerClient is how long crowded rests, for each client, after it has looked at them all in vain. That is
+// about a hundred times what the look takes.
+const restPerClient = 10 * time.Microsecond
+
 // crowded closes clients if together they exceed maxmemory-clients. The totals that it checks are
-// cheap to read, but include replicas, which are never closed. So if it finds no client to close, it
-// skips the check for a moment.
-func (e *Engine) crowded() {
+// cheap to read, but include replicas and clients that are already closing. So if it finds no client to
+// close, it skips the check for a moment.
+//
+// A session passes itself as spared before a batch, so that it runs nothing beside a client that another
+// thread has yet to close. It is not closed itself until after the batch, which may be an operator's remedy.
+func (e *Engine) crowded(spared *Session) {
 	limit := e.clientLimit.Load()
 	if limit == 0 || e.held.Load()+e.Node.ConnectionBytes() <= limit || e.nanos() < e.uncrowd.Load() {
 		return
 	}
-	if e.EvictClients(limit) == 0 {
-		e.uncrowd.Store(e.nanos() + int64(100*time.Millisecond))
+	if e.evictLargest(limit, clientSize, spared) == 0 && spared == nil {
+		e.uncrowd.Store(e.nanos() + int64(e.ClientCount())*int64(restPerClient))
 	}
 }
 
-// EvictClients closes client connections, the largest first, until all together take no
-// more than limit bytes. It ignores replicas and the link from the primary; clients under
-// CLIENT NO-EVICT count but are never closed. It returns the number closed. The caller
-// holds no locks; O(connections).
-func (e *Engine) EvictClients(limit int64) int {
-	return e.evictLargest(limit, func(s *Session) int64 {
-		if s.isLink() {
-			return 0 // its clients count on their own nodes
-		}
-		return s.MemUsed()
-	})
+// clientSize returns the bytes of a session that count towards maxmemory-clients.
+func clientSize(s *Session) int64 {
+	if s.isLink() {
+		return 0 // its clients count on their own nodes
+	}
+	return s.MemUsed()
 }
 
-// EvictSlowReaders is like EvictClients, but counts only the output that clients have not read yet.
+// EvictSlowReaders closes the clients with the most unread output, until at most limit bytes of it are left.
+// It returns the number closed. The caller holds no locks.
 func (e *Engine) EvictSlowReaders(limit int64) int {
 	return e.evictLargest(limit, func(s *Session) int64 {
 		if s.shown.state.Load()&FlagNoEvict != 0 {
 			return 0 // otherwise all other clients would be closed to make up for this one
 		}
 		return int64(s.conn.OutputPending())
-	})
+	}, nil)
 }
 
-func (e *Engine) evictLargest(limit int64, size func(*Session) int64) int {
+// evictLargest closes client connections, the largest first, until all together take no more than limit
+// bytes, or spared would be next. It ignores replicas and the link from the primary; clients under
+// CLIENT NO-EVICT count but are never closed. It returns the number closed. O(connections).
+func (e *Engine) evictLargest(limit int64, size func(*Session) int64, spared *Session) int {
+	e.uncrowding.Lock()
+	defer e.uncrowding.Unlock()
 	type client struct {
 		s    *Session
 		size int64
@@ -125,7 +133,7 @@ func (e *Engine) evictLargest(limit int64, size func(*Session) int64) int {
 	slices.SortFunc(all, func(a, b client) int { return int(b.size - a.size) })
 	n := 0
 	for _, c := range all {
-		if sum <= limit {
+		if sum <= limit || c.s == spared {
 			break
 		}
 		e.Log.Info("Evicting client", "client", c.s.conn.RemoteAddr(), "name", c.s.Name(), "bytes", c.size)

@@ -262,7 +262,7 @@ func (s *Session) Feed(in []byte) (used int) {
 	}
 	s.givePlans()
 	if s.showHeader(); len(in)-used >= bigArgument && s.e.clientLimit.Load() != 0 {
-		s.e.crowded()
+		s.e.crowded(nil)
 	}
 	return used
 }
@@ -289,6 +289,9 @@ func (s *Session) feed(in []byte) (used int) {
 		}
 		used += n
 		if cmds > 0 {
+			if s.e.clientLimit.Load() != 0 {
+				s.e.crowded(s)
+			}
 			s.input = int64(n)
 			if s.debugger != nil {
 				s.divert(cmds)
@@ -522,7 +525,7 @@ func (s *Session) endBatch() {
 	s.countHeld()
 	s.releasePushes()
 	if s.e.clientLimit.Load() != 0 {
-		s.e.crowded()
+		s.e.crowded(nil)
 	}
 	if s.e.Env.ContainerRoom.Load() != 0 {
 		s.e.LimitOutput()
