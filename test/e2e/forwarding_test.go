@@ -160,8 +160,9 @@ func TestWaitingCommandsGetNoErrorAfterALongStall(t *testing.T) {
 	}
 }
 
-// The other node answers in time, but the deadline passes while the node that has asked is frozen.
-func TestStalledNodeDoesNotBlameAnother(t *testing.T) {
+// The other node answers in time, but the deadline passes while the node that has asked is frozen. Whether that
+// node notices the answer or the deadline first is chance, so it must disconnect its client in either case.
+func TestStalledNodeDropsAGatheredReply(t *testing.T) {
 	t.Parallel()
 	nodes := proc.FormShards(t, []int{0, 0}, "--proxy-port", proc.OwnProxyPort).Nodes
 	entry, other := nodes[0], nodes[1]
@@ -180,8 +181,8 @@ func TestStalledNodeDoesNotBlameAnother(t *testing.T) {
 			return "INFO has replied"
 		}
 		client.SetReadDeadline(time.Now().Add(proc.Patience))
-		if got, _ := io.ReadAll(client); len(got) > 0 {
-			t.Errorf("INFO got %q", got)
+		if got, err := io.ReadAll(client); len(got) > 0 || os.IsTimeout(err) {
+			t.Errorf("INFO got %q, %v", got, err)
 		}
 		return ""
 	})
@@ -189,13 +190,18 @@ func TestStalledNodeDoesNotBlameAnother(t *testing.T) {
 
 func TestShutdownIsNotReportedAsProxyTimeout(t *testing.T) {
 	t.Parallel()
-	entry, clients := waitForDeadShard(t, []int{0, 0}, "GET a", "DBSIZE")
-	entry.Signal(syscall.SIGTERM)
-	for command, client := range clients {
-		if got := client.next(proc.Patience); got != "none" && !strings.Contains(got, "before this node had to close the connection") {
-			t.Errorf("%s got %q", command, got)
+	proc.Wait(t, proc.Patience, "replies to commands that began before the shutdown", func() (missing string) {
+		entry, clients := waitForDeadShard(t, []int{0, 0}, "GET a", "DBSIZE")
+		entry.Signal(syscall.SIGTERM)
+		for command, client := range clients {
+			if got := client.next(proc.Patience); got == "none" {
+				missing = command + " got no reply"
+			} else if !strings.Contains(got, "before this node had to close the connection") {
+				t.Errorf("%s got %q", command, got)
+			}
 		}
-	}
+		return missing
+	})
 }
 
 // The publisher waits only for a while, so a slow machine may need several attempts.
