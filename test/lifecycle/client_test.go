@@ -37,8 +37,8 @@ type result struct {
 	sent, answered time.Time
 }
 
-// A client follows redirects. Unlike a client library it repeats no other request, so that it knows
-// the outcome of each one.
+// A client follows redirects, except at proxy ports. Unlike a client library it repeats no other request,
+// so that it knows the outcome of each one.
 type client struct {
 	app     *app
 	index   int // among the clients of app
@@ -65,7 +65,7 @@ func (c *client) do(key string, commands ...command) result {
 		c.waiting = time.Now()
 	}
 	r := c.exchange(c.owners[slot], commands)
-	for range 3 {
+	for hops := 0; hops < 3 && !c.traffic.balanced; hops++ {
 		if f := strings.Fields(r.failure); len(f) == 3 && f[0] == "MOVED" {
 			c.owners[slot] = f[2]
 			r = c.exchange(f[2], commands)

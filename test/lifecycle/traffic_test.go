@@ -114,7 +114,10 @@ func (tr *traffic) countError(node, text string) (expected bool) {
 	in := func(list []string) bool {
 		return slices.ContainsFunc(list, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 	}
-	return in(routineErrors) || in(tr.expected) || code == "MOVED" && !tr.balanced // a proxy port never redirects
+	if tr.balanced && (code == "MOVED" || in(moveErrors)) {
+		return false // a proxy port hides where slots are
+	}
+	return in(routineErrors) || in(tr.expected) || code == "MOVED"
 }
 
 func (tr *traffic) noteWait(wait time.Duration) {
