@@ -54,6 +54,10 @@ func (e *Engine) FixedMemory() int64 {
 // buffers, and with the table of the keys that they cache. O(1).
 func (e *Engine) HeldBySessions() int64 { return e.held.Load() + e.Tracking.MemUsed() }
 
+// LeastClientLimit is the memory that clients may always take, so that an operator can connect and raise
+// a limit that is too low, or close a client that CLIENT NO-EVICT protects.
+const LeastClientLimit = 128 << 10
+
 // LimitClients sets how many bytes all clients together may take (0: no limit), and closes
 // some if they take more now. From then on that is checked before and after every batch. The
 // caller holds no locks.
@@ -73,7 +77,7 @@ const restPerClient = 10 * time.Microsecond
 // close, it skips the check for a moment.
 //
 // A session passes itself as spared before a batch, so that it runs nothing beside a client that another
-// thread has yet to close. It is not closed itself until after the batch, which may be an operator's remedy.
+// thread has yet to close. It closes itself only after the batch, when it has sent the replies.
 func (e *Engine) crowded(spared *Session) {
 	limit := e.clientLimit.Load()
 	if limit == 0 || e.held.Load()+e.Node.ConnectionBytes() <= limit || e.nanos() < e.uncrowd.Load() {
@@ -105,7 +109,8 @@ func (e *Engine) EvictSlowReaders(limit int64) int {
 
 // evictLargest closes client connections, the largest first, until all together take no more than limit
 // bytes, or spared would be next. It ignores replicas and the link from the primary; clients under
-// CLIENT NO-EVICT count but are never closed. It returns the number closed. O(connections).
+// CLIENT NO-EVICT count, but are never closed and leave LeastClientLimit to the others.
+// It returns the number closed. O(connections).
 func (e *Engine) evictLargest(limit int64, size func(*Session) int64, spared *Session) int {
 	e.uncrowding.Lock()
 	defer e.uncrowding.Unlock()
@@ -113,20 +118,22 @@ func (e *Engine) evictLargest(limit int64, size func(*Session) int64, spared *Se
 		s    *Session
 		size int64
 	}
-	var sum int64
+	var sum, protected int64
 	var all []client
 	e.clients.mu.Lock()
 	for _, s := range e.clients.byID {
 		if s.kill.Load() || s.IsReplica() || s.IsPrimary() || s.isExport() {
 			continue
 		}
-		n := size(s)
-		sum += n
-		if n > 0 && s.shown.state.Load()&FlagNoEvict == 0 {
+		if n := size(s); s.shown.state.Load()&FlagNoEvict != 0 {
+			protected += n
+		} else if n > 0 {
+			sum += n
 			all = append(all, client{s, n})
 		}
 	}
 	e.clients.mu.Unlock()
+	limit = max(limit-protected, min(limit, LeastClientLimit))
 	if sum <= limit {
 		return 0
 	}

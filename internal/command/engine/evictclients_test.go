@@ -66,6 +66,16 @@ func TestClientLimitHoldsSoonAfterAnEviction(t *testing.T) {
 	}
 }
 
+func TestProtectedClientLeavesRoomForAnOperator(t *testing.T) {
+	l, r := labWithSlowReader(t)
+	operator := l.dial()
+	r.session.Feed([]byte("CLIENT NO-EVICT on\r\n"))
+	l.LimitClients(clientLimit)
+	if r.session.Killed() || operator.s.Killed() {
+		t.Errorf("closed: the protected client %v, the operator %v", r.session.Killed(), operator.s.Killed())
+	}
+}
+
 // slowLog gives other goroutines time to choose the same client.
 type slowLog struct{}
 
