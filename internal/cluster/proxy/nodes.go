@@ -49,14 +49,12 @@ func (c *Client) askNode(node model.NodeID, r request, limit time.Duration) repl
 			c.p.release(l)
 		}
 	})
-	select {
-	case <-done:
+	if awaitAwake(done, limit) {
 		if one.state == answered {
 			return one.reply
 		} else if code, _ := one.refusal(); code == codeNoAuth && r.spec.Flags&command.Peers != 0 {
 			return errorReply(errNoAuth)
 		}
-	case <-time.After(limit):
 	}
 	return nil
 }

@@ -17,6 +17,19 @@ const (
 // now reads this node's clock for leases. A test that moves Options.Clock does not move it.
 func (p *Proxy) now() lease.Reading { return time.Since(p.born) }
 
+// awaitAwake reports whether done is closed within limit. It waits in steps, so that a stall of this node uses up only one.
+func awaitAwake(done <-chan struct{}, limit time.Duration) bool {
+	const step = 100 * time.Millisecond
+	for ; limit > 0; limit -= step {
+		select {
+		case <-done:
+			return true
+		case <-time.After(min(step, limit)):
+		}
+	}
+	return false
+}
+
 func (p *Proxy) watchStalls() {
 	tick := p.o.Clock.NewAlignedTicker(lease.TickEvery)
 	defer tick.Stop()
