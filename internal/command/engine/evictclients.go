@@ -54,10 +54,6 @@ func (e *Engine) FixedMemory() int64 {
 // buffers, and with the table of the keys that they cache. O(1).
 func (e *Engine) HeldBySessions() int64 { return e.held.Load() + e.Tracking.MemUsed() }
 
-// LeastClientLimit is the memory that clients may always take, so that an operator can connect and raise
-// a limit that is too low, or close a client that CLIENT NO-EVICT protects.
-const LeastClientLimit = 128 << 10
-
 // LimitClients sets how many bytes all clients together may take (0: no limit), and closes
 // some if they take more now. From then on that is checked before and after every batch. The
 // caller holds no locks.
@@ -109,8 +105,8 @@ func (e *Engine) EvictSlowReaders(limit int64) int {
 
 // evictLargest closes client connections, the largest first, until all together take no more than limit
 // bytes, or spared would be next. It ignores replicas and the link from the primary; clients under
-// CLIENT NO-EVICT count, but are never closed and leave LeastClientLimit to the others.
-// It returns the number closed. O(connections).
+// CLIENT NO-EVICT are never closed. They count for at most half of limit, or one of them could keep
+// all other clients out, the operator too. It returns the number closed. O(connections).
 func (e *Engine) evictLargest(limit int64, size func(*Session) int64, spared *Session) int {
 	e.uncrowding.Lock()
 	defer e.uncrowding.Unlock()
@@ -133,7 +129,7 @@ func (e *Engine) evictLargest(limit int64, size func(*Session) int64, spared *Se
 		}
 	}
 	e.clients.mu.Unlock()
-	limit = max(limit-protected, min(limit, LeastClientLimit))
+	sum += min(protected, limit/2)
 	if sum <= limit {
 		return 0
 	}

@@ -243,6 +243,10 @@ func accessKind(p config.EvictionPolicy) store.AccessKind {
 	return store.AccessClock
 }
 
+// leastClientLimit is the lowest effective value of maxmemory-clients: with less, no client
+// could connect to correct the setting.
+const leastClientLimit = 128 << 10
+
 // LimitClients applies maxmemory-clients: client connections are closed while they together
 // take more.
 func (l *Limiter) LimitClients() {
@@ -252,7 +256,7 @@ func (l *Limiter) LimitClients() {
 		limit = int64(float64(limits.max) / 100 * float64(-limit))
 	}
 	if limit > 0 {
-		limit = max(limit, engine.LeastClientLimit)
+		limit = max(limit, leastClientLimit)
 	}
 	l.engine.LimitClients(lowerLimit(limit, l.clientMemoryLimit()))
 }
