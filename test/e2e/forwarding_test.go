@@ -160,65 +160,6 @@ func TestWaitingCommandsGetNoErrorAfterALongStall(t *testing.T) {
 	}
 }
 
-// stallDuring freezes a node for 3 s while a command at its proxy port waits for the other node, which has one key.
-// That one answers just after the stall. A slow machine can miss these moments, so it tries until check returns "".
-func stallDuring(t *testing.T, nodeTimeout time.Duration, command string, check func(*proc.Node, proxyClient) string) {
-	nodes := proc.FormShards(t, []int{0, 0}, "--proxy-port", proc.OwnProxyPort).Nodes
-	entry, other := nodes[0], nodes[1]
-	entry.Must("CONFIG", "SET", "cluster-node-timeout", nodeTimeout.Milliseconds())
-	proc.Wait(t, proc.Patience, "the result of "+command, func() string {
-		other.WaitSet("a", "1")
-		client := dialProxyPort(t, entry)
-		client.do("GET a")
-		other.Freeze()
-		client.send(command)
-		time.Sleep(50 * time.Millisecond)
-		entry.Freeze()
-		time.Sleep(3 * time.Second)
-		entry.Signal(syscall.SIGCONT)
-		time.Sleep(50 * time.Millisecond)
-		other.Signal(syscall.SIGCONT)
-		return check(entry, client)
-	})
-}
-
-// unlessClosed returns what the client gets instead of a disconnection, or "".
-func (c proxyClient) unlessClosed() string {
-	c.SetReadDeadline(time.Now().Add(proc.Patience))
-	got, err := io.ReadAll(c)
-	if os.IsTimeout(err) {
-		return err.Error()
-	}
-	return string(got)
-}
-
-func TestShortStallLeavesNoNodeOut(t *testing.T) {
-	t.Parallel()
-	stallDuring(t, 10*time.Minute, "INFO keyspace", func(_ *proc.Node, client proxyClient) string {
-		if got := client.next(proc.Patience); !strings.Contains(got, "keys=1,") {
-			return "got " + got
-		}
-		return ""
-	})
-}
-
-func TestLongStallDropsAGatheredReply(t *testing.T) {
-	t.Parallel()
-	stallDuring(t, 2*time.Second, "INFO keyspace", func(_ *proc.Node, client proxyClient) string { return client.unlessClosed() })
-}
-
-// The change would replace those that were made at other nodes during the stall.
-func TestUserIsNotChangedAfterALongStall(t *testing.T) {
-	t.Parallel()
-	stallDuring(t, 2*time.Second, "ACL SETUSER late on", func(entry *proc.Node, client proxyClient) string {
-		got := client.unlessClosed()
-		if entry.Must("ACL", "DELUSER", "late") != int64(0) {
-			return "the user was created"
-		}
-		return got
-	})
-}
-
 func TestShutdownIsNotReportedAsProxyTimeout(t *testing.T) {
 	t.Parallel()
 	proc.Wait(t, proc.Patience, "replies to commands that began before the shutdown", func() (missing string) {

@@ -198,10 +198,6 @@ func (c *Client) single(b engine.Batch, i int) {
 			c.answer(spec, failure)
 			return
 		}
-		if c.outdated() { // during that wait
-			c.CloseAfterReply()
-			return
-		}
 	}
 	r, p := request{spec, argv}, &c.p.policies[spec.ID]
 	c.marked = c.Cache().Marked()

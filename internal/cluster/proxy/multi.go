@@ -124,7 +124,7 @@ func (c *Client) watch(r request) reply {
 func (c *Client) onWatcher(one *call) (sent bool) {
 	l := c.tx.watcher
 	owner := c.p.o.View().Owner(one.slot)
-	if c.tx.changed || owner == nil || l.key != (linkKey{owner.ID, c.identity, privateLane}) {
+	if c.tx.changed || owner == nil || l.key != (linkKey{owner.ID, c.identity, privateLane}) || c.outdated() {
 		return false
 	}
 	one.treatment |= fenced | patient

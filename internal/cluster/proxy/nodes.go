@@ -23,6 +23,9 @@ func (c *Client) askNodes(r request) []reply {
 
 // askSome returns the replies of the nodes that which selects, and that answer within limit.
 func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeView) bool) []reply {
+	if c.outdated() {
+		return nil
+	}
 	r.argv = cloneArgs(r.argv) // a call may outlast the command
 	c.signed()                 // now, because several goroutines sign the calls
 	nodes := slices.DeleteFunc(slices.Clone(c.p.o.View().Nodes), func(n *model.NodeView) bool { return !peers.Reachable(n) || !which(n) })
@@ -62,7 +65,10 @@ func (c *Client) askNode(node model.NodeID, r request, limit time.Duration) repl
 // refusedElsewhere returns the error reply if a primary would not let the client run a command that affects all nodes, or
 // nil. A primary that does not answer soon has no say, or it could prevent its own repair.
 func (c *Client) refusedElsewhere(r request) reply {
-	if got := pick(c.askSome(c.p.trial(r), patience, hasSlots), true, okReply()); got.failed() {
+	switch got := pick(c.askSome(c.p.trial(r), patience, hasSlots), true, okReply()); {
+	case c.outdated():
+		return noReply()
+	case got.failed():
 		return got
 	}
 	return nil

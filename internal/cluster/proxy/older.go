@@ -71,6 +71,9 @@ func (c *Client) publish(r request) reply {
 	for _, n := range c.askSome(c.p.request("cluster", "forward", "listeners", string(r.argv[1])), patience, func(n *model.NodeView) bool { return n.ID != me }) {
 		others += n.int()
 	}
+	if c.outdated() {
+		return noReply()
+	}
 	one := newCall(r, noSlot)
 	switch c.sharedLink(me).do("", one); {
 	case !one.settled():

@@ -63,6 +63,9 @@ func (c *Client) failure(s *call) (r reply, ends bool) {
 
 // askPrimaries runs a command on the reachable primaries that which selects, at the same time.
 func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) []*share {
+	if c.outdated() {
+		return nil
+	}
 	var nodes []model.NodeID
 	for _, n := range c.p.o.View().Nodes {
 		if n.Flags.Has(model.FlagPrimary) && !n.Witness && c.reaches(n) && which(n) {

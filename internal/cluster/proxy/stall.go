@@ -7,7 +7,8 @@ import (
 )
 
 // A client that gets no reply from a stalled node repeats its write elsewhere, and goes on. When the node wakes up, the
-// first attempt is still in its socket, and must not overwrite what came later.
+// first attempt is still in its socket, and must not overwrite what came later. The stall may also fall between two
+// steps of a command, so whatever sends a client's command asks Client.outdated first.
 
 const (
 	wakeTime   = 50 * time.Millisecond  // that a node may take to notice the end of a stall
