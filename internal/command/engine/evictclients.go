@@ -64,8 +64,8 @@ func (e *Engine) LimitClients(limit int64) {
 	}
 }
 
-// restPerClient is how long crowded rests, for each client, after it has looked at them all in vain. That is
-// about a hundred times what the look takes.
+// restPerClient is how long crowded rests, for each client, after it has looked at them all in vain. So the
+// share of time that those looks take does not grow with the number of clients.
 const restPerClient = 10 * time.Microsecond
 
 // crowded closes clients if together they exceed maxmemory-clients. The totals that it checks are
