@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/progress"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -32,10 +33,33 @@ type Conn struct {
 	// server does not know is sent again under that name. Such names are often secret, so set it only
 	// for members of the caller's own cluster.
 	Renamed func(command string) (name string, ok bool)
+
+	watched *progress.Conn // wraps Conn; all transfers go through it
 }
 
 // New returns a Conn that uses conn. It sends nothing.
-func New(conn net.Conn) *Conn { return &Conn{Conn: conn, Reader: resp.NewReader(conn)} }
+func New(conn net.Conn) *Conn {
+	watched := progress.New(conn, 0)
+	return &Conn{Conn: conn, Reader: resp.NewReader(watched), watched: watched}
+}
+
+// SetLimit makes reads and writes fail when no byte has moved in either direction for the given time. It replaces the
+// deadlines, and lasts until one is set. 0 means no limit.
+func (c *Conn) SetLimit(limit time.Duration) error { return c.watched.SetLimit(limit) }
+
+// SetDeadline replaces the limit with a deadline.
+func (c *Conn) SetDeadline(t time.Time) error { return c.watched.SetDeadline(t) }
+
+// SetReadDeadline replaces the limit with a deadline for reads.
+func (c *Conn) SetReadDeadline(t time.Time) error { return c.watched.SetReadDeadline(t) }
+
+// SetWriteDeadline replaces the limit with a deadline for writes.
+func (c *Conn) SetWriteDeadline(t time.Time) error { return c.watched.SetWriteDeadline(t) }
+
+// NetConn returns the underlying connection, to which the limit does not apply.
+func (c *Conn) NetConn() net.Conn { return c.Conn }
+
+func (c *Conn) Write(b []byte) (int, error) { return c.watched.Write(b) }
 
 // Read reads through the Reader, which has read ahead.
 func (c *Conn) Read(b []byte) (int, error) { return c.Reader.Read(b) }
@@ -53,15 +77,15 @@ func On(conn net.Conn, user, password string, limit time.Duration) (*Conn, error
 	return c, nil
 }
 
-// Ask is Call with a time limit.
+// Ask is Call after SetLimit: a large request or reply may take longer than the limit, as long as it moves.
 func (c *Conn) Ask(limit time.Duration, args ...string) (resp.Reply, error) {
-	if err := c.SetDeadline(time.Now().Add(limit)); err != nil {
+	if err := c.SetLimit(limit); err != nil {
 		return resp.Reply{}, err
 	}
 	return c.Call(args...)
 }
 
-// Call sends a command and returns its reply, under the deadline that the connection has. An error
+// Call sends a command and returns its reply, under the limit or deadline that the connection has. An error
 // reply is also returned as an error (see Refused). After any other error, close the connection.
 func (c *Conn) Call(args ...string) (resp.Reply, error) {
 	v, err := c.Send(args...)
@@ -73,10 +97,10 @@ func (c *Conn) Call(args ...string) (resp.Reply, error) {
 
 // Send is like Call, but returns an error only if the connection fails.
 func (c *Conn) Send(args ...string) (resp.Reply, error) {
-	v, err := c.Do(c.Conn, args...)
+	v, err := c.Do(c.watched, args...)
 	if err == nil && c.Renamed != nil && Is(v.Err(), UnknownCommand) {
 		if name, ok := c.Renamed(args[0]); ok && !strings.EqualFold(name, args[0]) {
-			return c.Do(c.Conn, append([]string{name}, args[1:]...)...)
+			return c.Do(c.watched, append([]string{name}, args[1:]...)...)
 		}
 	}
 	return v, err

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// ReplyTime is how long a tool that works on a whole data set waits for one reply.
+// ReplyTime is how long a tool that works on a whole data set waits for a silent server.
 const ReplyTime = time.Minute
 
 // Login says how to connect to any node of a cluster.
@@ -77,6 +77,9 @@ type boundConn struct {
 	unbind func() bool
 	heard  bool // the server has sent something
 }
+
+// NetConn returns the underlying connection.
+func (c *boundConn) NetConn() net.Conn { return c.Conn }
 
 func (c *boundConn) secure() bool {
 	_, ok := c.Conn.(*tls.Conn)

@@ -85,6 +85,9 @@ func (d *Conn) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
+// NetConn returns the underlying connection.
+func (d *Conn) NetConn() net.Conn { return d.Conn }
+
 // CloseWrite closes the sending side.
 func (d *Conn) CloseWrite() error {
 	if half, ok := d.Conn.(interface{ CloseWrite() error }); ok {
