@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/store"
@@ -32,7 +33,8 @@ type Primary struct {
 // Shards runs searches in a cluster; package fanout implements it.
 type Shards interface {
 	// Search runs the search of c's command, with these arguments, for every slot. It returns each key once, or an error.
-	Search(c *Ctx, argv [][]byte) (found []Found, errText string)
+	// workTime is how long the client allows a shard to compute, or 0 if it has named no limit.
+	Search(c *Ctx, argv [][]byte, workTime time.Duration) (found []Found, errText string)
 	// Primaries returns the other primaries that have slots, or may get some.
 	Primaries() []Primary
 	// Unverified reports whether a replica may have newer data than this primary. Nothing may then be written to it, because
@@ -184,7 +186,7 @@ func (c *Ctx) SearchError(text string) {
 func (c *Ctx) SearchAll() (found []Found, ok bool) {
 	var errText string
 	if c.Env.Shards != nil {
-		found, errText = c.Env.Shards.Search(c, c.Argv)
+		found, errText = c.Env.Shards.Search(c, c.Argv, 0)
 	} else {
 		db := 0
 		if c.Client != nil {

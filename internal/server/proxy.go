@@ -18,8 +18,8 @@ func (s *Server) newCourier() {
 	s.courier = courier.New(courier.Options{Broker: &s.engine.PubSub, Log: s.Log, View: s.newestView, NodeTimeout: s.Config.NodeTimeout,
 		Clock:      s.env.Clock,
 		BusRunning: s.bus.Running,
-		Ask: func(ctx context.Context, to model.NodeID, args ...string) (resp.Reply, error) {
-			return s.peers.Ask(ctx, to, peers.Internal, args...)
+		Ask: func(ctx context.Context, to model.NodeID, r peers.Request, args ...string) (resp.Reply, error) {
+			return s.peers.Do(ctx, to, r, args...)
 		}})
 	if s.engine.PubSub.Cluster = s.courier; s.hasProxyPort() {
 		s.courier.Start()

@@ -56,6 +56,9 @@ func (c *Conn) SetReadDeadline(t time.Time) error { return c.watched.SetReadDead
 // SetWriteDeadline replaces the limit with a deadline for writes.
 func (c *Conn) SetWriteDeadline(t time.Time) error { return c.watched.SetWriteDeadline(t) }
 
+// Mark returns a value that changes when bytes move. Any goroutine may call it.
+func (c *Conn) Mark() progress.Mark { return c.watched.Mark() }
+
 // NetConn returns the underlying connection, to which the limit does not apply.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 

@@ -2,12 +2,13 @@
 // value or a full link exceeds it although nothing is broken. A Conn fails only when no byte has moved in
 // either direction for its limit.
 //
-// Read progress.go (Conn) and queue.go (bytes that wait in the kernel).
+// Read progress.go (Conn), queue.go (bytes that wait in the kernel) and mark.go (for code that polls).
 package progress
 
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -30,6 +31,7 @@ const (
 // A Conn works above or below TLS. One goroutine may read while another writes.
 type Conn struct {
 	net.Conn
+	transfers atomic.Int64
 
 	mu      sync.Mutex
 	limit   time.Duration
@@ -123,6 +125,7 @@ func (c *Conn) begin(d *direction) {
 }
 
 func (c *Conn) end(d *direction) {
+	c.transfers.Add(1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	d.waiting, c.moved = false, true

@@ -6,8 +6,9 @@
 // it sends all. Replies at the proxy port wait until the queues are acknowledged (Await). So every node knows of a
 // subscription when SUBSCRIBE returns, and a message has arrived when PUBLISH returns.
 //
-// A node that does not acknowledge within patience is left behind, and nobody waits for it until it answers again. It
-// disconnects its subscribers when it learns that a message was dropped, or when it cannot find out (watch.go).
+// A slow link or a busy node only slows the publishers. A node that gives no sign of life within patience is left
+// behind, and nobody waits for it until it answers again. It disconnects its subscribers when it learns
+// that a message was dropped, or when it cannot find out (watch.go).
 //
 // Read courier.go, send.go, receive.go, watch.go, wire.go. The locks are peer.receiving, those of the broker, and Courier.mu, in that order.
 package courier
@@ -17,6 +18,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +27,7 @@ import (
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command/pubsub"
 )
 
@@ -36,7 +39,7 @@ type Options struct {
 	View        func() *model.View
 	BusRunning  func() bool // false while the node loads its data, when the view cannot tell which nodes have a Courier
 	NodeTimeout func() time.Duration
-	Ask         func(ctx context.Context, to model.NodeID, args ...string) (resp.Reply, error)
+	Ask         func(ctx context.Context, to model.NodeID, r peers.Request, args ...string) (resp.Reply, error)
 }
 
 // Courier implements pubsub.Cluster. It is safe for concurrent use.
@@ -278,7 +281,7 @@ func (c *Courier) Wants(m pubsub.Message) (wanted bool) {
 // Send implements pubsub.Cluster.
 func (c *Courier) Send(m pubsub.Message) {
 	c.route(&m, func(p *peer) {
-		p.queue.messages = appendMessage(p.queue.messages, &m)
+		p.add(&m)
 		c.queued(p)
 	})
 }
@@ -366,6 +369,16 @@ func (c *Courier) Carries(from [model.IDLen]byte) bool {
 	return p != nil && p.presence != lost
 }
 
+// Congested implements pubsub.Cluster.
+func (c *Courier) Congested() bool {
+	if !c.active.Load() {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.peers, func(p *peer) bool { return p.bytes > congestedAt })
+}
+
 // Await implements pubsub.Cluster.
 func (c *Courier) Await(briefly bool) {
 	if !c.active.Load() {
@@ -373,11 +386,11 @@ func (c *Courier) Await(briefly bool) {
 	}
 	c.lock()
 	defer c.mu.Unlock()
-	targets, peers, began := make([]uint64, 0, 32), c.peers, time.Now()
-	for _, p := range peers {
+	targets, all, began := make([]uint64, 0, 32), c.peers, time.Now()
+	for _, p := range all {
 		targets = append(targets, p.added)
 	}
-	for i, p := range peers {
+	for i, p := range all {
 		for p.done < targets[i] && c.ctx.Err() == nil && !(briefly && time.Since(began) > patience/5) {
 			c.progress.Wait()
 		}

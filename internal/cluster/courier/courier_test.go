@@ -17,6 +17,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/pubsub"
 )
@@ -25,14 +26,16 @@ const nodeTimeout = 5 * time.Second
 
 // network has three nodes in virtual time.
 type network struct {
-	mu    sync.Mutex
-	nodes [3]*Courier // nil: crashed
-	views [3]atomic.Pointer[model.View]
-	cut   [3][3]bool       // from, to
-	deaf  [3][3]bool       // requests arrive, but answers do not
-	hang  [3]time.Duration // of the sender, during its next request
-	rand  *rand.Rand
-	calls int
+	mu      sync.Mutex
+	nodes   [3]*Courier // nil: crashed
+	views   [3]atomic.Pointer[model.View]
+	cut     [3][3]bool       // from, to
+	deaf    [3][3]bool       // requests arrive, but answers do not
+	hang    [3]time.Duration // of the sender, during its next request
+	slow    [3]time.Duration // of each request from that node, while its bytes move
+	largest int              // the most arguments of a request
+	rand    *rand.Rand
+	calls   int
 }
 
 func inNetwork(t *testing.T, f func(*testing.T, *network)) {
@@ -61,7 +64,7 @@ func (n *network) start(i int) *Courier {
 	n.views[i].Store(v)
 	c := New(Options{Broker: &pubsub.Broker{Forward: func(bool, []byte, []byte) {}}, Log: slog.New(slog.DiscardHandler),
 		View: n.views[i].Load, NodeTimeout: func() time.Duration { return nodeTimeout },
-		Ask: func(_ context.Context, to model.NodeID, args ...string) (resp.Reply, error) {
+		Ask: func(_ context.Context, to model.NodeID, _ peers.Request, args ...string) (resp.Reply, error) {
 			return n.ask(i, int(to[0]-'1'), args)
 		}})
 	c.o.Broker.Cluster = c
@@ -86,6 +89,7 @@ func (n *network) ask(from, to int, args []string) (resp.Reply, error) {
 		return resp.Reply{}, context.DeadlineExceeded
 	}
 	n.do(func() { delay, n.calls = time.Duration(n.rand.Int64N(1e7)), n.calls+1 })
+	n.do(func() { delay, n.largest = delay+n.slow[from], max(n.largest, len(args)) })
 	time.Sleep(delay)
 	var c *Courier
 	var cut, deaf bool
@@ -98,7 +102,7 @@ func (n *network) ask(from, to int, args []string) (resp.Reply, error) {
 	for _, arg := range args[2:] {
 		argv = append(argv, []byte(arg))
 	}
-	answer, err := c.receive(argv)
+	answer, err := c.receive(argv, func() bool { return false })
 	if time.Sleep(delay); deaf {
 		err = errors.New("no answer")
 	}
@@ -308,6 +312,55 @@ func TestNodeThatHangsDisconnectsOnlyNewSubscribersElsewhere(t *testing.T) {
 		time.Sleep(nodeTimeout)
 		old.want(t, "[1] false")
 		recent.want(t, "[] true")
+	})
+}
+
+// burst queues messages of 1 MB each, without waiting for them.
+func (n *network) burst(i, count int) {
+	for number := range count {
+		text := fmt.Appendf(nil, "%d %s", number, strings.Repeat("x", 1<<20))
+		n.nodes[i].Send(pubsub.Message{Channel: []byte("c"), Text: text, Paced: true})
+	}
+}
+
+func TestBurstOnASlowLinkSlowsPublishersAndArrivesWhole(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		l := n.subscribe(0, "c")
+		n.nodes[1].Learn()
+		n.do(func() { n.slow[0], n.slow[1] = nodeTimeout, nodeTimeout })
+		const count = (congestedAt + 2*fullBatch) >> 20
+		n.burst(1, count)
+		if !n.nodes[1].Congested() {
+			t.Error("publishers at ordinary ports need not wait")
+		}
+
+		n.nodes[1].Await(false)
+		var want []int
+		for number := range count {
+			want = append(want, number)
+		}
+		l.want(t, fmt.Sprint(want, false))
+		congested := n.nodes[1].Congested()
+		n.do(func() {
+			if congested || n.largest > 2*fullBatch/pieceSize {
+				t.Errorf("still congested: %v; the largest batch had %d pieces", congested, n.largest)
+			}
+		})
+	})
+}
+
+func TestPrimaryThatStopsWithABacklogCountsAsCrashed(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		l := n.subscribe(0, "c")
+		n.nodes[1].Learn()
+		n.do(func() { n.slow[1] = tick })
+		n.burst(1, 5*fullBatch>>20)
+		n.nodes[1].Close()
+		n.crash(1)
+		time.Sleep(nodeTimeout)
+		if got, dead := l.state(); !dead {
+			t.Errorf("the subscriber is still connected, with the messages %v", got)
+		}
 	})
 }
 

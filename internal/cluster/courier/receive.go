@@ -56,17 +56,21 @@ func (c *Courier) acknowledged(p *peer, h header, whole bool) {
 }
 
 // receive takes a batch, and returns the answer once the subscribers have its messages.
-func (c *Courier) receive(args [][]byte) (answer header, err error) {
+// abandoned reports whether the sender has closed the connection.
+func (c *Courier) receive(args [][]byte, abandoned func() bool) (answer header, err error) {
 	from, h, b, err := decode(args)
 	if err != nil {
 		return answer, err
 	}
 	c.Start()
 	c.lock()
-	p := c.find(from)
+	p, stalled := c.find(from), time.Since(c.ticked) > patience
 	if c.mu.Unlock(); p == nil {
 		return answer, errors.New("the sender is not known")
 	}
+
+	// If the sender has stopped waiting during a stall, later messages of other nodes may have overtaken these.
+	overtaken := stalled && abandoned()
 	p.receiving.Lock()
 	defer p.receiving.Unlock()
 
@@ -75,9 +79,8 @@ func (c *Courier) receive(args [][]byte) (answer header, err error) {
 	if h.batch <= p.told.batch { // it was sent again, or has been given up
 		b = batch{}
 	}
-	// After a stall the senders have stopped waiting, so their batches may be in any order.
-	gap = gap || len(b.messages) > 0 && time.Since(c.ticked) > patience
-	if p.told.batch, answer = max(p.told.batch, h.batch), p.own; b.whole {
+	gap = gap || (overtaken && len(b.messages) > 0)
+	if p.told.batch, answer = max(p.told.batch, h.batch), p.header(); b.whole {
 		p.interest, p.known = interest{}, true
 		c.progress.Broadcast()
 	}
@@ -86,6 +89,12 @@ func (c *Courier) receive(args [][]byte) (answer header, err error) {
 		c.disconnect(everybody, false, "messages of another node were dropped, or lost in its crash")
 	}
 	return answer, errors.Join(err, eachMessage(b.messages, c.o.Broker.DeliverProxied))
+}
+
+// closedBySender reports whether the sender of a command has closed its connection, or whether that is unknown.
+func closedBySender(ctx *command.Ctx) bool {
+	conn, ok := engine.SessionOf(ctx).Conn().(interface{ Gone() bool })
+	return !ok || conn.Gone()
 }
 
 // Spec returns the subcommand of CLUSTER. c is nil in standalone mode.
@@ -99,7 +108,7 @@ func Spec(c *Courier) *command.Spec {
 				ctx.Error(command.ErrNoCluster)
 			} else if !engine.SessionOf(ctx).IsInternal() {
 				ctx.Error("ERR This command is only allowed for other nodes")
-			} else if answer, err := c.receive(ctx.Argv[2:]); err != nil {
+			} else if answer, err := c.receive(ctx.Argv[2:], func() bool { return closedBySender(ctx) }); err != nil {
 				ctx.Error("ERR " + err.Error())
 			} else {
 				ctx.BulkString(answer.String())

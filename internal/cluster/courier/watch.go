@@ -50,7 +50,8 @@ func (w *watcher) check(c *Courier, now time.Time) (why string, onlyEvents bool)
 		if (due || !p.node.Answers && !p.behind && p.known) && now.Sub(p.asked) > probeEvery {
 			c.ping(p)
 		}
-		if p.presence == present && now.Sub(p.heard) > limit {
+		// A node that is not behind is still taking a batch, however long that lasts.
+		if p.presence == present && p.behind && now.Sub(p.heard) > limit {
 			p.enter(lost)
 			if p.node.Catalog { // otherwise it has been away since this node started
 				why = "node " + p.id.String() + " does not answer"

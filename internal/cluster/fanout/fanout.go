@@ -57,8 +57,8 @@ const (
 )
 
 // Search implements command.Shards.
-func (s *Shards) Search(c *command.Ctx, argv [][]byte) ([]command.Found, string) {
-	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: argv, caller: peers.CallerOf(c)}
+func (s *Shards) Search(c *command.Ctx, argv [][]byte, workTime time.Duration) ([]command.Found, string) {
+	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: argv, request: s.request(c, workTime)}
 	left := new(model.SlotSet)
 	if pin := c.DB.Pin(); pin >= 0 {
 		left.Add(pin)
@@ -76,7 +76,9 @@ func (s *Shards) Search(c *command.Ctx, argv [][]byte) ([]command.Found, string)
 		return a.found, errText
 	}
 	var all []command.Found
+	var advanced time.Time // the end of the first round, or of the last one that has covered a slot
 	for began := time.Now(); ; time.Sleep(retryAfter) {
+		missing := left.Len()
 		found, errText := s.round(c, q, left)
 		if resp.ReplyError(errText).Code() == "NOAUTH" && time.Since(began) < peers.AccessPatience {
 			continue
@@ -84,9 +86,29 @@ func (s *Shards) Search(c *command.Ctx, argv [][]byte) ([]command.Found, string)
 		if all = append(all, found...); errText != "" || left.Empty() {
 			return all, errText
 		}
-		if time.Since(began) > settleTime || s.o.Context.Err() != nil {
+		if advanced.IsZero() || left.Len() < missing {
+			advanced = time.Now()
+		}
+		if time.Since(advanced) > settleTime || s.o.Context.Err() != nil {
 			return nil, fmt.Sprintf("CLUSTERDOWN The command needs all shards, but the owner of slot %d does not serve it", left.Next(0))
 		}
+	}
+}
+
+// request returns how the shards are asked. One that is up gets at least the time that the user has allowed.
+func (s *Shards) request(c *command.Ctx, workTime time.Duration) peers.Request {
+	session := engine.SessionOf(c)
+	proxyTimeout := time.Duration(s.o.Config.ProxyTimeout.Get()) * time.Millisecond
+	const margin = time.Second // so that a forwarding node gives up first, and does not ask again
+	return peers.Request{
+		Lane:    peers.Searches,
+		Caller:  peers.CallerOf(c),
+		BusyFor: workTime + max(s.o.Peers.BusyTime(), proxyTimeout) + margin,
+		Waiting: func(silent time.Duration) {
+			if silent <= workTime {
+				session.ReportProgress()
+			}
+		},
 	}
 }
 
@@ -176,8 +198,6 @@ func (p plan) add(n *model.NodeView, slot int) {
 // askAll asks the nodes at the same time, and returns the union of their answers. A node that was silent is asked
 // first, so that searches which are repeated during an outage cost the other shards nothing.
 func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all answer, errText string) {
-	ctx, cancel := context.WithTimeout(s.o.Context, s.o.Config.NodeTimeout())
-	defer cancel()
 	type result struct {
 		answer
 		errText string
@@ -189,7 +209,7 @@ func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all 
 	}
 	if i := slices.IndexFunc(nodes, func(n *model.NodeView) bool { return silent != nil && n.ID == *silent }); i >= 0 {
 		q.slots = p[nodes[i]]
-		if all, errText = s.ask(ctx, nodes[i], &q); errText != "" {
+		if all, errText = s.ask(nodes[i], &q); errText != "" {
 			return all, errText
 		}
 		s.silent.CompareAndSwap(silent, nil)
@@ -203,7 +223,7 @@ func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all 
 		if q.slots = p[n]; n == v.Myself() {
 			r.answer, r.errText = s.answer(c, &q)
 		} else {
-			r.answer, r.errText = s.ask(ctx, n, &q)
+			r.answer, r.errText = s.ask(n, &q)
 		}
 		return r
 	}) {
@@ -216,11 +236,11 @@ func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all 
 }
 
 // ask asks another node.
-func (s *Shards) ask(ctx context.Context, n *model.NodeView, q *question) (a answer, errText string) {
+func (s *Shards) ask(n *model.NodeView, q *question) (a answer, errText string) {
 	err := errors.New("it has failed")
 	if !n.Flags.Has(model.FlagFail) {
 		var reply resp.Reply
-		if reply, err = s.o.Peers.AskFor(ctx, n.ID, q.caller, q.args()...); err == nil {
+		if reply, err = s.o.Peers.Do(s.o.Context, n.ID, q.request, q.args()...); err == nil {
 			a, err = parseAnswer(&reply, q.slots, s.o.Engine.Store.DB(q.db).SlotOf)
 		}
 	}

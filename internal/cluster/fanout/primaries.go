@@ -1,7 +1,6 @@
 package fanout
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -11,27 +10,27 @@ import (
 	"github.com/skeindb/skein/internal/command"
 )
 
-// slotlessTimeout is how long a primary without slots may hold up a command.
+// slotlessTimeout is how long a silent primary without slots may hold up a command.
 const slotlessTimeout = time.Second
 
 // Primaries implements command.Shards.
 func (s *Shards) Primaries() (all []command.Primary) {
 	v := s.o.Bus.View()
 	for _, n := range v.Nodes {
-		serves, timeout := !n.Slots.Empty(), s.o.Config.NodeTimeout()
+		serves := !n.Slots.Empty()
 		if n == v.Myself() || !serves && (!n.Flags.Has(model.FlagPrimary) || !peers.Reachable(n) || n.Witness || !n.Skein && !n.Catalog) {
 			continue
-		} else if !serves {
-			timeout = slotlessTimeout
 		}
-		askFor := func(c *command.Ctx, args ...string) (reply resp.Reply, err error) {
-			ctx, cancel := context.WithTimeout(s.o.Context, timeout)
-			defer cancel()
+		askFor := func(c *command.Ctx, args ...string) (resp.Reply, error) {
+			var r peers.Request
 			if c != nil {
-				reply, err = s.o.Peers.AskFor(ctx, n.ID, peers.CallerOf(c), args...)
-			} else {
-				reply, err = s.o.Peers.Ask(ctx, n.ID, peers.Internal, args...)
+				r.Caller = peers.CallerOf(c)
 			}
+			if !serves {
+				r.HungAfter, r.BusyFor = slotlessTimeout, slotlessTimeout
+			}
+
+			reply, err := s.o.Peers.Do(s.o.Context, n.ID, r, args...)
 			if reply.Err() != nil {
 				err = fmt.Errorf("%s has refused it: %w", s.o.Peers.Name(n), err)
 			} else if err != nil {

@@ -27,7 +27,7 @@ type question struct {
 	readOnly bool // a replica may answer; only for the node's own clients
 	spec     *command.Spec
 	argv     [][]byte
-	caller   peers.Caller
+	request  peers.Request
 }
 
 // answer is the reply, an array of three elements:

@@ -252,6 +252,9 @@ type guarded struct {
 	checked    *model.View // the last view in which id was a member
 }
 
+// NetConn returns the underlying connection.
+func (g *guarded) NetConn() net.Conn { return g.Conn }
+
 func (g *guarded) Write(b []byte) (int, error) {
 	if !g.valid() {
 		return 0, ErrEnded

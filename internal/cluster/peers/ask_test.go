@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -23,7 +25,7 @@ var (
 )
 
 // besideOlderNode returns the Peers of a node with a password. The other member lacks the login between nodes.
-// It replies with the line that answer returns, or hangs up if that is empty.
+// It replies with the line that answer returns, or hangs up if that is empty. It pauses for a second after each ~.
 func besideOlderNode(t *testing.T, answer func(command string) string) *peers.Peers {
 	n := labtest.New(t, labtest.NewDisk(), 16<<20)
 	t.Cleanup(n.Close)
@@ -48,7 +50,12 @@ func besideOlderNode(t *testing.T, answer func(command string) string) *peers.Pe
 				if line == "" {
 					return
 				}
-				fmt.Fprint(far, line, "\r\n")
+				for part := range strings.SplitAfterSeq(line+"\r\n", "~") {
+					fmt.Fprint(far, part)
+					if strings.HasSuffix(part, "~") {
+						time.Sleep(time.Second)
+					}
+				}
 			}
 		}()
 		return near, nil
@@ -80,6 +87,51 @@ func TestErrorDoesNotShowTheInternalSecret(t *testing.T) {
 	}
 }
 
+// Each row sends more requests than a pool has connections, in virtual time.
+func TestRequestEndsOnlyOnSilence(t *testing.T) {
+	const hung, busy, never, requests = 2 * time.Second, 10 * time.Second, time.Hour, 40
+	for _, tt := range []struct {
+		name        string
+		work, other time.Duration // before the reply to the request, and to anything else
+		reply       string
+		failsAfter  time.Duration // 0: it succeeds
+	}{
+		{"a slow reply", 0, 0, "+" + strings.Repeat("~", 30), 0},
+		{"a busy node", busy - time.Second, 0, "+OK", 0},
+		{"a node that only answers pings", never, 0, "+OK", busy},
+		{"a node that hangs", never, never, "+OK", hung},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := besideOlderNode(t, func(command string) string {
+					delay, reply := tt.other, "+OK"
+					if strings.Contains(command, "work") {
+						delay, reply = tt.work, tt.reply
+					}
+					select {
+					case <-time.After(delay):
+					case <-t.Context().Done():
+					}
+					return reply
+				})
+
+				began := time.Now()
+				peers.Each(make([]int, requests), func(int) error {
+					_, err := p.Do(t.Context(), other, peers.Request{Lane: peers.Searches, HungAfter: hung, BusyFor: busy}, "work")
+					var failedAfter time.Duration
+					if err != nil {
+						failedAfter = time.Since(began).Round(time.Second)
+					}
+					if failedAfter != tt.failsAfter || (err != nil && !errors.As(err, new(peers.SilenceError))) {
+						t.Errorf("got %v after %v", err, time.Since(began))
+					}
+					return err
+				})
+			})
+		})
+	}
+}
+
 func TestEachRequestGetsItsOwnReply(t *testing.T) {
 	impatient, giveUp := context.WithCancel(t.Context())
 	defer giveUp()
@@ -105,7 +157,7 @@ func TestEachRequestGetsItsOwnReply(t *testing.T) {
 		t.Errorf("a request that was given up: %v", err)
 	}
 	works("first")
-	if reply, err := p.AskFor(t.Context(), other, peers.Caller{"refused"}, "PING"); err == nil {
+	if reply, err := p.Do(t.Context(), other, peers.Request{Caller: peers.Caller{"refused"}}, "PING"); err == nil {
 		t.Errorf("a client that the node has refused gets %v", reply)
 	}
 	works("second")

@@ -1,13 +1,11 @@
 package peers
 
 import (
-	"context"
 	"strconv"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -40,18 +38,20 @@ func CallerOf(c *command.Ctx) Caller {
 	return who
 }
 
-// AskFor is Ask with the rights Internal, for a command whose handler uses Session.AsCaller.
-func (p *Peers) AskFor(ctx context.Context, id model.NodeID, who Caller, args ...string) (resp.Reply, error) {
-	return p.exchange(ctx, id, Internal, func(c *client.Conn) (resp.Reply, error) {
-		reply, err := c.SendEncoded(resp.AppendCommandStrings(resp.AppendCommandStrings(nil, who...), args...))
-		if err == nil && !client.Is(reply.Err(), client.UnknownSubcommand, client.UnknownCommand) {
-			err = reply.Err()
-		}
-		if err != nil {
-			return reply, err
-		}
-		return c.Next()
-	})
+// send sends a command for this client, or for none if who is nil.
+func (who Caller) send(c *client.Conn, args []string) (resp.Reply, error) {
+	if who == nil {
+		return c.Send(args...)
+	}
+
+	reply, err := c.SendEncoded(resp.AppendCommandStrings(resp.AppendCommandStrings(nil, who...), args...))
+	if err == nil && !client.Is(reply.Err(), client.UnknownSubcommand, client.UnknownCommand) {
+		err = reply.Err()
+	}
+	if err != nil {
+		return reply, err
+	}
+	return c.Next()
 }
 
 // Spec returns CLUSTER CALLER.

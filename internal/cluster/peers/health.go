@@ -31,6 +31,7 @@ func (p *Peers) Run() {
 		case <-time.After(checkEvery):
 		}
 		p.closeIdle(keepIdle)
+		p.forgetLives()
 		p.Renew()
 		p.recheck()
 	}

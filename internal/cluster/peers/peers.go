@@ -2,7 +2,7 @@
 // in (package nodelogin has the exchange), and keeps connections for reuse.
 //
 // Read peers.go (connecting), ask.go (the pool, and asking many nodes), caller.go (the client of a request),
-// health.go (renewed and refused logins). Any goroutine may call Peers.
+// wait.go (when a request is given up), health.go (renewed and refused logins). Any goroutine may call Peers.
 package peers
 
 import (
@@ -39,6 +39,7 @@ type Peers struct {
 	ctx context.Context
 
 	refused sync.Map // login → whether it was refused a second time
+	lives   sync.Map // model.NodeID → *life
 
 	mu    sync.Mutex // a leaf
 	pools map[poolKey]*pool
@@ -118,7 +119,7 @@ func (p *Peers) Open(ctx context.Context, id model.NodeID, rights Rights) (*clie
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	c := client.New(raw)
+	c := client.New(heardConn{raw, p.life(id)})
 	c.Renamed = p.o.Engine.Table.NameFor // the nodes of a cluster usually have the same rename-command lines
 	if err := p.logIn(ctx, c, id, rights); err != nil {
 		raw.Close()

@@ -17,7 +17,6 @@ const keepBuffer = 64 << 10
 type requests struct {
 	buf  []byte
 	long []longArgument
-	size int // of all arguments
 }
 
 type longArgument struct {
@@ -28,7 +27,6 @@ type longArgument struct {
 func (q *requests) add(argv [][]byte) {
 	q.buf = resp.AppendHeader(q.buf, resp.Array, int64(len(argv)))
 	for _, arg := range argv {
-		q.size += len(arg)
 		if len(arg) <= keepBuffer {
 			q.buf = resp.AppendBulk(q.buf, arg)
 			continue
@@ -37,6 +35,15 @@ func (q *requests) add(argv [][]byte) {
 		q.long = append(q.long, longArgument{len(q.buf), arg})
 		q.buf = append(q.buf, "\r\n"...)
 	}
+}
+
+// size returns the length of the encoded commands.
+func (q *requests) size() int {
+	n := len(q.buf)
+	for _, arg := range q.long {
+		n += len(arg.data)
+	}
+	return n
 }
 
 // flush writes head and the requests, and empties q.

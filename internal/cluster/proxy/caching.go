@@ -129,7 +129,8 @@ func (k *caching) update(newOptions, cacheEmpty bool) (confirmations []chan stru
 			mode = "noloop"
 		}
 		g, done := r.link.start("", k.trackCall(mode, prefixes...)), make(chan struct{})
-		if k.at[n.ID] = r; !r.link.stalled.Load() {
+		k.at[n.ID] = r
+		if r.link.stalledFor() < patience {
 			confirmations = append(confirmations, done)
 		}
 		p.spawn(func() {

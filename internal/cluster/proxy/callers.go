@@ -29,9 +29,11 @@ const (
 	tracked                            // the client has a stand-in (caching.go)
 	remembered                         // and may cache the reply
 	needsScripts                       // a transaction is declined if the owner lacks one of its scripts
-	fenced                             // it is declined after a time limit (fence.go)
-	patient                            // that limit is proxy-timeout
+	brief                              // it is declined after a time limit (fence.go); only 0.6.0 sends this without fullLimit
+	fullLimit                          // that limit is the one in CALLERS
 	withdrawable                       // it blocks to take something, and is declined if the lease lapses
+
+	fenced = brief | fullLimit
 )
 
 // signature names a client. It is immutable.
@@ -93,14 +95,14 @@ func (l *link) appendHead(dst []byte) []byte {
 	if far.clock == nil {
 		return resp.AppendBulk(append(dst, "*4\r\n"+name...), l.callers)
 	}
-	oldest, timeout := l.unsent[0].since, l.p.timeout()
+	oldest, limit := l.unsent[0].since, l.writeLimit()
 	for _, g := range l.unsent {
 		oldest = min(oldest, g.since)
-		g.timeout = timeout
+		g.limit = limit
 	}
 	dst = resp.AppendBulk(append(dst, "*6\r\n"+name...), l.callers)
 	dst = resp.AppendBulkInt(dst, int64(far.clock.At(l.p.born.Add(oldest))))
-	return resp.AppendBulkInt(dst, int64(timeout))
+	return resp.AppendBulkInt(dst, int64(limit))
 }
 
 // callers is the owner's place in that list.
@@ -110,7 +112,7 @@ type callers struct {
 	treatment    treatment
 	from         signature
 	sent         lease.Reading
-	timeout      time.Duration // proxy-timeout of the sender
+	limit        time.Duration
 }
 
 // takeCallers reports whether a command is CLUSTER FORWARD CALLERS, and runs it.
@@ -122,8 +124,8 @@ func (o *owner) takeCallers(spec *command.Spec, argv [][]byte) bool {
 	o.callers = callers{list: list, unread: list}
 	if len(argv) >= 6 && o.fence != nil {
 		sent, _ := command.ParseInt(argv[4])
-		timeout, _ := command.ParseInt(argv[5])
-		o.sent, o.timeout = lease.Reading(sent), time.Duration(timeout)
+		limit, _ := command.ParseInt(argv[5])
+		o.sent, o.limit = lease.Reading(sent), time.Duration(limit)
 		if o.fence.lease != nil {
 			o.fence.lease.Heard(o.sent)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -38,6 +39,7 @@ type call struct {
 	queued reply // likewise: the replies to before
 	err    error // when unsent or unknown
 	link   *link // the last that it was given to
+	sentAt lease.Reading
 }
 
 type state uint8
@@ -116,8 +118,6 @@ func (c *call) read(l *link, r *bufio.Reader) (err error) {
 	c.state = declined
 	if code, _ := c.refusal(); code == engine.CodeTooLong {
 		c.state = unknown // which closes the client
-	} else if code == engine.CodeLate {
-		c.treatment |= patient
 	} else if code == codeEnded {
 		l.retired.Store(true)
 		l.p.cachesDue.Store(true)
@@ -164,6 +164,11 @@ func (c *Client) settle(calls []*call) {
 		case head.state == fresh || code == codeSkipped:
 		case c.lockedOut(head):
 			return
+		case c.timedOut(head):
+			c.noteSilence(head)
+			c.gaveUp = time.Now()
+			head.fail("CLUSTERDOWN The command has had no effect, and got no reply within proxy-timeout: " + head.why())
+			return
 		case code == "CROSSSLOT":
 			head.fail(errCrossSlot)
 			return
@@ -207,6 +212,12 @@ func (c *Client) settle(calls []*call) {
 	if head.state == answered && !head.repeatable && head.spec.Flags&command.ReadOnly == 0 {
 		c.wrote(head.link.key.node, head.link.peer.Load().runID)
 	}
+}
+
+// timedOut reports whether a call has waited for all of proxy-timeout at a node that is up. That node may still be
+// working on it, so another attempt would only add load.
+func (c *Client) timedOut(one *call) bool {
+	return one.state == unsent && one.err == errBusy && c.p.now()-one.sentAt >= c.p.timeout()
 }
 
 // do settles one call, and returns its result.
@@ -291,7 +302,7 @@ func (c *Client) sendAll(v *model.View, calls []*call) {
 
 func (c *Client) prepare(one *call) {
 	c.sign(one, c.marked)
-	one.state = underWay
+	one.state, one.sentAt = underWay, c.checked
 	one.treatment |= retried | fenced
 }
 

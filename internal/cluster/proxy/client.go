@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/progress"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/proxy/lease"
 	"github.com/skeindb/skein/internal/command"
@@ -23,6 +24,8 @@ type Conn interface {
 	Gone() bool
 	// Resumed says that the replies of a link have arrived, probably for other clients too. It is called during Feed.
 	Resumed()
+	// OutputMark returns a value that changes while the client takes its replies, and whether it still can.
+	OutputMark() (mark progress.Mark, open bool)
 	// Exempt takes a link out of the count for maxclients.
 	Exempt()
 	// Connected returns when the client connected or, unless exact is set, when it was accepted.
@@ -308,33 +311,6 @@ func (c *Client) answer(spec *command.Spec, r reply) {
 	} else {
 		c.Answer(spec, r)
 		c.awaitReader()
-	}
-}
-
-// maxUnread is how many bytes of replies may wait for a client before its commands do.
-const maxUnread = 32 << 20
-
-// awaitReader waits while the client is far behind with reading, and closes it if it has stopped.
-// Gone also reads ahead, for a client that sends its whole pipeline before it reads.
-func (c *Client) awaitReader() {
-	if c.conn.OutputPending() > maxUnread {
-		c.awaitOutput(c.conn.Gone)
-	}
-}
-
-func (c *Client) awaitOutput(hasLeft func() bool) {
-	for last, since := 0, (time.Time{}); ; time.Sleep(5 * time.Millisecond) {
-		unread := c.conn.OutputPending()
-		if unread <= maxUnread {
-			return
-		}
-		if unread != last {
-			last, since = unread, time.Now()
-		}
-		if gone := hasLeft(); c.p.ctx.Err() != nil || time.Since(since) > c.p.timeout() || gone && time.Since(since) > time.Second {
-			c.Kill()
-			return
-		}
 	}
 }
 

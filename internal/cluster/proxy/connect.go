@@ -21,11 +21,13 @@ type peer struct {
 	session string // its client ID
 	runID   string
 	current bool         // it is newer than release 0.4.0
+	version int64        // of its protocol, if it has a clock
 	clock   *lease.Clock // nil unless it is newer than 0.5.0
 	raw     net.Conn     // without the login's protection of messages
 
-	leased  bool        // see contact.hold
-	revoked atomic.Bool // it has confirmed that the connection is closed
+	leased      bool                      // see contact.hold
+	lastRenewal atomic.Pointer[time.Time] // once it is closed: see sinceRenewal
+	revoked     atomic.Bool               // it has confirmed that the connection is closed
 }
 
 // maxLogins is how many private links connect to a node at a time. Thousands of workers that start together
@@ -38,18 +40,34 @@ func (p *Proxy) connectTime() time.Duration { return min(p.timeout(), p.o.Config
 func (p *Proxy) connect(ctx context.Context, key linkKey, name string, from signature) (net.Conn, *peer, error) {
 	k := p.contact(key.node)
 	if key.lane == privateLane {
-		select {
-		case k.logins <- struct{}{}:
-			defer func() { <-k.logins }()
-		case <-time.After(p.connectTime()): // those hang, or the way is long
-		}
+		release := k.awaitTurn()
+		defer release()
 	}
 	conn, far, err := p.greet(ctx, key, name, from)
 	k.note(err)
+	if err == nil {
+		k.greeted.Add(1)
+	}
 	if err == nil && far.clock != nil && key.lane != feedLane && key.node != p.o.View().Myself().ID {
 		k.hold(ctx, far)
 	}
 	return conn, far, err
+}
+
+// awaitTurn waits until fewer than maxLogins are under way. It stops waiting if the node does not answer them, so
+// that the waiting links fail together and not in turns.
+func (k *contact) awaitTurn() (release func()) {
+	for {
+		greeted := k.greeted.Load()
+		select {
+		case k.logins <- struct{}{}:
+			return func() { <-k.logins }
+		case <-time.After(k.p.connectTime()):
+		}
+		if k.greeted.Load() == greeted {
+			return func() {}
+		}
+	}
 }
 
 // greet connects, logs in and sends HELLO.
@@ -97,6 +115,7 @@ func (p *Proxy) greet(ctx context.Context, key linkKey, name string, from signat
 	}
 	far := &peer{identity: key.identity, session: reply.Elems[0].Text(), runID: reply.Elems[1].Text(), current: len(reply.Elems) > 2, raw: raw}
 	if len(reply.Elems) > 3 {
+		far.version = reply.Elems[2].Int
 		far.clock = p.contact(key.node).observe(far.runID, lease.Reading(reply.Elems[3].Int), asked)
 	}
 	return conn, far, nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
@@ -18,12 +19,13 @@ const leaseName = "skein-lease"
 
 // contact is what this node knows of another that it forwards to. It renews the lease there while it has links.
 type contact struct {
-	p      *Proxy
-	node   model.NodeID
-	wake   chan struct{} // asks for a renewal now
-	logins chan struct{} // see maxLogins
+	p       *Proxy
+	node    model.NodeID
+	wake    chan struct{} // asks for a renewal now
+	logins  chan struct{} // see maxLogins
+	greeted atomic.Int64  // counts the logins that have succeeded
 
-	mu        sync.Mutex // a leaf
+	mu        sync.Mutex // before the lock of a lease.Clock
 	runID     string
 	clock     *lease.Clock // of that process
 	open      map[*peer]struct{}
@@ -70,6 +72,8 @@ func (k *contact) hold(ctx context.Context, far *peer) {
 		defer k.mu.Unlock()
 		delete(k.open, far)
 		k.givenUp = append(k.givenUp, far)
+		_, heard := far.clock.Last()
+		far.lastRenewal.Store(&heard)
 	})
 }
 
@@ -118,12 +122,12 @@ func (k *contact) renewAs(id identity) error {
 	for in := resp.NewReader(conn); ; {
 		k.mu.Lock()
 		needed, givenUp := k.needing() != nil, slices.Clone(k.givenUp)
+		last, heard := far.clock.Last() // under mu, for sinceRenewal
 		k.mu.Unlock()
 		if !needed {
 			return nil
 		}
-		_, heard := far.clock.Last()
-		if err := k.renew(conn, in, far, givenUp); err != nil {
+		if err := k.renew(conn, in, far, last, givenUp); err != nil {
 			return err
 		}
 		if time.Since(heard) > 2*lease.RenewEvery { // the returned reading was old
@@ -139,8 +143,7 @@ func (k *contact) renewAs(id identity) error {
 }
 
 // renew sends one renewal. givenUp is the beginning of k.givenUp.
-func (k *contact) renew(conn net.Conn, in *resp.Reader, far *peer, givenUp []*peer) error {
-	last, _ := far.clock.Last()
+func (k *contact) renew(conn net.Conn, in *resp.Reader, far *peer, last lease.Reading, givenUp []*peer) error {
 	args := []string{"CLUSTER", "FORWARD", "RENEW", strconv.FormatInt(int64(last), 10), strconv.FormatInt(int64(k.p.leaseTerm()), 10)}
 	for _, old := range givenUp {
 		if old.runID == far.runID {
@@ -176,6 +179,15 @@ func (far *peer) silence() time.Duration {
 	}
 	_, heard := far.clock.Last()
 	return time.Since(heard)
+}
+
+// sinceRenewal returns the age of the newest reading that can extend the lease of a closed connection. A renewal with
+// a later one also names the connection. It is 0 until hold has noticed the closing.
+func (far *peer) sinceRenewal() time.Duration {
+	if heard := far.lastRenewal.Load(); heard != nil {
+		return time.Since(*heard)
+	}
+	return 0
 }
 
 // outlast waits until the writes on a closed connection can no longer begin: the owner has confirmed that it is closed,

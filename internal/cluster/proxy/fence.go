@@ -9,36 +9,66 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// An owner begins a write only within a time limit from when the other node sent it, and otherwise declines it. That
-// node sends it again if its client still waits. And it gives a write up only once the write can no longer begin (contact.go).
+// An owner declines a write that the other node may have given up. That node sends it again if its client still waits.
+// And it gives a write up only once the write can no longer begin (contact.go).
+//
+// So each write has a time limit. On a shared link, every renewal of the lease starts that limit again, and a backlog of
+// any length is sent only once. The other node ends the wait by closing the link, and naming it in a renewal. On other
+// links, and between nodes of which one runs 0.6.0, the limit counts from when the write was sent.
 
-const (
-	firstLimit  = 2 * time.Second
-	longRequest = 256 << 10 // bytes that may take that long to arrive
-)
+// briefLimit is the time after which a node of 0.6.0 gives up a call that has only the treatment brief.
+const briefLimit = 2 * time.Second
 
-// limit returns the time limit of a call, given the sender's proxy-timeout.
-func (t treatment) limit(timeout time.Duration) time.Duration {
-	if t&patient != 0 {
-		return timeout
+// renewable reports whether renewals extend the time limits of a connected link's writes.
+func (l *link) renewable() bool {
+	far := l.peer.Load()
+	return l.key.lane >= 0 && far.leased && far.version >= renewingVersion
+}
+
+// writeLimit returns the time limit for a connected link's writes.
+func (l *link) writeLimit() time.Duration {
+	if l.renewable() {
+		return min(l.p.timeout(), l.p.leaseTerm())
 	}
-	return min(firstLimit, timeout)
+	return l.p.timeout()
+}
+
+// expired reports whether the writes of a group that was sent can no longer begin.
+func (g *group) expired() bool {
+	l := g.link
+	return l.p.now()-g.since > g.limit && (!l.renewable() || l.peer.Load().sinceRenewal() > g.limit)
 }
 
 // fence implements engine.Fence and lease.Session for the owner's end of a link or a relay.
 type fence struct {
 	*engine.Session
-	p       *Proxy
-	lease   *lease.Link // nil if the link comes from this node
-	callers *callers    // nil for a relay, whose commands have no time limits
-	takes   atomic.Bool // the present call has the treatment withdrawable
+	p         *Proxy
+	lease     *lease.Link // nil if the link comes from this node
+	callers   *callers    // nil for a relay, whose commands have no time limits
+	renewable bool        // see flagRenewable
+	takes     atomic.Bool // the present call has the treatment withdrawable
 }
 
 func (f *fence) Late() bool {
-	if c := f.callers; c != nil {
-		return c.treatment&fenced != 0 && f.p.now()-c.sent > c.treatment.limit(c.timeout)
+	c := f.callers
+	switch {
+	case c == nil:
+		return f.lease != nil && f.lease.Ended(f.p.now())
+	case c.treatment&fenced == 0:
+		return false
+	case c.treatment&fenced == brief:
+		return f.p.now()-c.sent > min(briefLimit, c.limit)
+	case f.renewable:
+		return f.lease.Silence(f.p.now()) > c.limit
 	}
-	return f.lease != nil && f.lease.Ended(f.p.now())
+	return f.p.now()-c.sent > c.limit
+}
+
+// ReportProgress pushes a receipt that covers nothing. A relay would pass that on to its client, and needs none.
+func (f *fence) ReportProgress() {
+	if f.callers != nil {
+		f.Conn().Push(appendReceipt(nil, pushDelivered, 0))
+	}
 }
 
 func (f *fence) Absent() bool { return f.lease != nil && f.lease.Lapsed(f.p.now()) }

@@ -64,6 +64,12 @@ type link struct {
 	flushing sync.Mutex // held while requests are taken and written; before mu
 	taken    requests
 	head     []byte
+	flushed  int64 // bytes that were taken so far
+
+	// Places in the stream of requests, for requestMoved.
+	written atomic.Int64
+	awaited atomic.Int64 // the end of the groups that the reader has taken, or 0
+	arrived int64        // at the other machine
 
 	conn       net.Conn    // once it is connected
 	socket     *rawio.Conn // under conn; may be nil
@@ -73,7 +79,7 @@ type link struct {
 
 	waiting atomic.Int32 // groups without their replies
 	moved   atomic.Bool  // bytes have arrived, or a wait has begun, since the last check
-	stalled atomic.Bool  // a group has waited for longer than patience
+	stalled atomic.Int64 // silent, while a group waits; otherwise 0
 	limited atomic.Bool  // it is private, but proxy-timeout applies to its present call
 	silent  time.Duration
 }
@@ -107,8 +113,9 @@ type group struct {
 	done  *sync.WaitGroup
 	then  func() // runs on a new goroutine after done; usually nil
 
-	since   lease.Reading // of this node, from which the time limits of its calls count
-	timeout time.Duration // proxy-timeout when it was written
+	since lease.Reading // of this node, from which the time limits of its calls count
+	limit time.Duration // see link.writeLimit
+	end   int64         // link.flushed after the write that had it
 }
 
 // finish returns the group to its client.
@@ -123,6 +130,7 @@ func (g *group) finish() {
 var (
 	errFailed = errors.New("it has failed")
 	errSilent = errors.New("it has not answered within proxy-timeout")
+	errBusy   = errors.New("it is up, but has not answered within proxy-timeout")
 
 	errNothingWritten = errors.New("it can no longer confirm what it has read")
 )
@@ -223,6 +231,10 @@ func (l *link) stop(unanswered []*group, cause error) {
 	l.mu.Unlock()
 	l.writer.Wait()
 	l.publishers.release(math.MaxInt64)
+	if why := context.Cause(l.ctx); len(unanswered) > 0 && l.key.lane >= 0 && l.p.ctx.Err() == nil {
+		l.p.o.Engine.Log.Warn("A connection for forwarded commands has ended. Clients whose writes may have run are disconnected",
+			"node", l.key.node, "waiting", len(unanswered), "err", why)
+	}
 	for _, g := range queued {
 		l.abandon(g, unsent)
 	}
@@ -254,7 +266,7 @@ func (l *link) giveUp(g *group) {
 		all |= c.treatment
 	}
 	if far := l.peer.Load(); far.clock != nil && all&fenced != 0 {
-		l.p.contact(l.key.node).outlast(far, func() bool { return l.p.now()-g.since > all.limit(g.timeout) })
+		l.p.contact(l.key.node).outlast(far, g.expired)
 	}
 	l.abandon(g, unknown)
 }
@@ -294,6 +306,7 @@ func (l *link) readReplies(r *bufio.Reader) (unanswered []*group, err error) {
 		if len(groups) == 0 {
 			return nil, errMalformed
 		}
+		l.awaited.Store(groups[len(groups)-1].end)
 		for i, g := range groups {
 			for _, c := range g.calls {
 				if err := c.read(l, r); err != nil {
@@ -304,6 +317,7 @@ func (l *link) readReplies(r *bufio.Reader) (unanswered []*group, err error) {
 			l.waiting.Add(-1)
 			l.publishers.finish(g)
 		}
+		l.awaited.Store(0)
 		if l.key.lane < 0 && r.Buffered() == 0 {
 			return nil, nil
 		}
@@ -333,19 +347,41 @@ func (l *link) readPushes(r *bufio.Reader) error {
 	}
 }
 
+// stalledFor returns how long the link has waited for a reply without any progress.
+func (l *link) stalledFor() time.Duration { return time.Duration(l.stalled.Load()) }
+
+// whySilent tells a node that is busy from one that may be about to be replaced.
+func (l *link) whySilent(n *model.NodeView) error {
+	far := l.peer.Load()
+	if far != nil && far.clock != nil && peers.Reachable(n) && far.silence() < lease.Lapse {
+		return errBusy
+	}
+	return errSilent
+}
+
 // check closes the link if its replies cannot be expected, or if it is shared and unused. Only Proxy.supervise calls it.
 func (l *link) check(v *model.View) {
 	waits := l.waiting.Load() > 0
-	if l.silent += checkEvery; l.moved.Swap(false) {
+	moved := l.moved.Swap(false)
+	if waits {
+		moved = l.requestMoved() || moved
+	}
+	l.silent += checkEvery
+	if moved {
 		l.silent = 0
 	}
-	l.stalled.Store(waits && l.silent >= patience)
+	if waits {
+		l.stalled.Store(int64(l.silent))
+	} else {
+		l.stalled.Store(0)
+	}
+
 	unheard := min(l.silent, l.peer.Load().silence())
 	switch n := v.Node(l.key.node); {
 	case n == nil || n.Flags.Has(model.FlagFail):
 		l.close(errFailed)
 	case waits && l.silent > l.p.timeout() && (l.key.lane >= 0 || l.limited.Load() || !peers.Reachable(n)):
-		l.close(errSilent)
+		l.close(l.whySilent(n))
 	case unheard > l.p.leaseTerm() && (!waits || unheard > l.p.timeout()):
 		l.close(errSilent) // the owner closes it too, but that may never be heard here
 	case !waits && l.key.lane >= 0 && l.silent > keepIdle:

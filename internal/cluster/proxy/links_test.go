@@ -77,23 +77,6 @@ func TestOwnRequestsMayFail(t *testing.T) {
 	}
 }
 
-func TestLateWriteRunsOnlyIfItsClientStillWaits(t *testing.T) {
-	t.Parallel()
-	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"cluster-node-timeout": "600000"})
-	entry, owner := cluster.Owner("b"), cluster.Owner("a")
-	waits, leaves := dial(t, entry.ProxyAddr()), dial(t, entry.ProxyAddr())
-	leaves.want("HELLO 3", "...") // for a link of its own
-	owner.Delay("incrby", 3*time.Second, 2)
-	waits.send("MULTI; INCRBY a 1; EXEC; INCR a")
-	leaves.send("INCRBY a 100")
-	awaitCalls(t, owner, "incrby", 2)
-	leaves.Conn.(interface{ CloseWrite() error }).CloseWrite()
-	leaves.hears("CLUSTERDOWN The command was not run...")
-	for _, want := range []string{"OK", "QUEUED", "[1]", "2"} {
-		waits.hears(want)
-	}
-}
-
 func TestProxyPortNamesNoClusterNodes(t *testing.T) {
 	t.Parallel()
 	for _, n := range skeintest.Cluster(t, 1, 1).Nodes() {

@@ -3,6 +3,8 @@ package proxy
 import (
 	"io"
 	"runtime"
+
+	"github.com/skeindb/skein/internal/base/progress"
 )
 
 // write sends what is queued. It runs during the phase writing.
@@ -25,7 +27,7 @@ func (l *link) write() {
 			l.flushing.Unlock()
 			return
 		}
-		l.flush(l.conn)
+		l.flush((*inParts)(l))
 	}
 }
 
@@ -35,6 +37,10 @@ func (l *link) flush(to io.Writer) {
 	l.taken, l.out = l.out, l.taken
 	l.head = l.appendHead(l.head[:0])
 	l.callers = l.callers[:0]
+	l.flushed += int64(len(l.head) + l.taken.size())
+	for _, g := range l.unsent {
+		g.end = l.flushed
+	}
 	l.sent = append(l.sent, l.unsent...)
 	clear(l.unsent)
 	l.unsent = l.unsent[:0]
@@ -64,4 +70,39 @@ func (l *link) mayWriteAtOnce() bool {
 // atOnce is a link as a writer that does not wait.
 type atOnce link
 
-func (l *atOnce) Write(b []byte) (int, error) { return l.socket.TryWrite(l.conn, b) }
+func (l *atOnce) Write(b []byte) (int, error) {
+	n, err := l.socket.TryWrite(l.conn, b)
+	l.written.Add(int64(n))
+	return n, err
+}
+
+// inParts is a link as a writer that waits, and shows its progress meanwhile.
+type inParts link
+
+func (l *inParts) Write(b []byte) (total int, err error) {
+	for total < len(b) && err == nil {
+		var n int
+		n, err = l.conn.Write(b[total:min(total+progress.Part, len(b))])
+		l.written.Add(int64(n))
+		total += n
+	}
+	return total, err
+}
+
+// requestMoved reports whether more of the oldest unanswered request has reached the other machine since the last call.
+// Later requests do not count, because the kernel of a node that does no work accepts them too. Only check calls it.
+func (l *link) requestMoved() bool {
+	l.mu.Lock()
+	end := l.awaited.Load()
+	if end == 0 && len(l.sent) > 0 {
+		end = l.sent[0].end
+	}
+	l.mu.Unlock()
+	if l.arrived >= end {
+		return false
+	}
+
+	before := l.arrived
+	l.arrived = max(before, l.written.Load()-int64(progress.Queued(l.peer.Load().raw)))
+	return l.arrived > before
+}

@@ -127,7 +127,7 @@ func (c *Client) onWatcher(one *call) (sent bool) {
 	if c.tx.changed || owner == nil || l.key != (linkKey{owner.ID, c.identity, privateLane}) || c.outdated() {
 		return false
 	}
-	one.treatment |= fenced | patient
+	one.treatment |= fenced
 	l.do("", c.sign(one, c.marked))
 	return true
 }

@@ -16,12 +16,12 @@ import (
 // patience is how long a count waits for a node that hangs, and is not suspected yet.
 const patience = time.Second
 
-// askNodes returns the replies of the nodes that answer soon.
+// askNodes returns the replies of the nodes that do not hang.
 func (c *Client) askNodes(r request) []reply {
 	return c.askSome(r, patience, func(*model.NodeView) bool { return true })
 }
 
-// askSome returns the replies of the nodes that which selects, and that answer within limit.
+// askSome returns the replies of the nodes that which selects, except those that are silent for limit.
 func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeView) bool) []reply {
 	if c.outdated() {
 		return nil
@@ -40,7 +40,7 @@ func (c *Client) askNode(node model.NodeID, r request, limit time.Duration) repl
 		lane = privateLane // the shared link may be waiting for the script, or for the client
 	}
 	l, one, done := c.p.link(linkKey{node, c.identity, lane}), c.sign(newCall(r, noSlot), false), make(chan struct{})
-	if l.stalled.Load() && limit == patience && lane >= 0 {
+	if l.stalledFor() >= patience && limit == patience && lane >= 0 {
 		return nil
 	}
 	c.p.spawn(func() {
@@ -52,14 +52,31 @@ func (c *Client) askNode(node model.NodeID, r request, limit time.Duration) repl
 			c.p.release(l)
 		}
 	})
-	if awaitAwake(done, limit) {
-		if one.state == answered {
-			return one.reply
-		} else if code, _ := one.refusal(); code == codeNoAuth && r.spec.Flags&command.Peers != 0 {
-			return errorReply(errNoAuth)
-		}
+
+	if !l.await(done, limit) {
+		return nil
+	}
+	if one.state == answered {
+		return one.reply
+	}
+	if code, _ := one.refusal(); code == codeNoAuth && r.spec.Flags&command.Peers != 0 {
+		return errorReply(errNoAuth)
 	}
 	return nil
+}
+
+// await reports whether done is closed within limit, or later while the link works off a backlog. It waits in steps, so
+// that a stall of this node uses up only one.
+func (l *link) await(done <-chan struct{}, limit time.Duration) bool {
+	moves := func() bool { return l.open() && l.waiting.Load() > 0 && l.stalledFor()+2*checkEvery < limit }
+	for waited := time.Duration(0); waited < limit || moves(); waited += checkEvery {
+		select {
+		case <-done:
+			return true
+		case <-time.After(checkEvery):
+		}
+	}
+	return false
 }
 
 // refusedElsewhere returns the error reply if a primary would not let the client run a command that affects all nodes, or

@@ -21,7 +21,7 @@ import (
 //	                      except in release 0.4.0, a version. That release lacks the next five forms.
 //	                      After 0.5.0, the sender's run ID asks for a lease, and the reply ends with a lease.Reading.
 //	PAUSED                1 during CLIENT PAUSE, otherwise 0
-//	CALLERS list [sent timeout]
+//	CALLERS list [sent limit]
 //	                      the clients of the next commands (callers.go), and their time limits (fence.go). No reply.
 //	TRACK id <ON | NOLOOP | OFF> [prefix...]
 //	                      registers or removes a stand-in for a caching client (standins.go)
@@ -43,17 +43,20 @@ import (
 // A command that is declined gets a line that begins with
 // engine.Declined and an error code. MOVED and ASK are followed by a node ID, if one is known.
 const (
-	flagShared  = "s" // HELLO: commands do not block
-	flagFeed    = "f" // HELLO: see pubsub.Feed
-	flagRelay   = "r" // HELLO: see relay.go
-	flagRESP3   = "3" // HELLO
-	flagNoTouch = "t" // HELLO
-	flagCurrent = "c" // HELLO: the node knows codeEnded and the codes of engine/forwarded.go
-	flagAsking  = "a" // GROUP: as after ASKING
-	flagWait    = "w" // GROUP: WAIT covers all writes of the node so far
+	flagShared    = "s" // HELLO: commands do not block
+	flagFeed      = "f" // HELLO: see pubsub.Feed
+	flagRelay     = "r" // HELLO: see relay.go
+	flagRESP3     = "3" // HELLO
+	flagNoTouch   = "t" // HELLO
+	flagCurrent   = "c" // HELLO: the node knows codeEnded and the codes of engine/forwarded.go
+	flagRenewable = "l" // HELLO: renewals of the lease extend the time limits of writes
+	flagAsking    = "a" // GROUP: as after ASKING
+	flagWait      = "w" // GROUP: WAIT covers all writes of the node so far
 
 	codeSkipped = "SKIPPED" // an earlier command of the group was declined, or the replies are long
 	codeEnded   = "ENDED"   // the login of the link has ended
+
+	renewingVersion = 3 // the first version that knows flagRenewable
 
 	maxGroupReplies = 4 << 20
 	awaitMillis     = 1000
@@ -63,15 +66,15 @@ func hello(key linkKey) []string {
 	flags := string(key.standing)
 	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch, key.lane >= privateLane} {
 		if set {
-			flags += []string{flagShared, flagFeed, flagRelay, flagRESP3, flagNoTouch, flagCurrent}[i]
+			flags += []string{flagShared + flagRenewable, flagFeed, flagRelay, flagRESP3, flagNoTouch, flagCurrent}[i]
 		}
 	}
 	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags}
 }
 
-// addGroup encodes a group. If that is long, it makes its calls patient.
+// addGroup encodes a group.
 func (p *Proxy) addGroup(q *requests, g *group) {
-	n, before := 0, q.size
+	n := 0
 	for _, c := range g.calls {
 		n += len(c.before) + 1
 	}
@@ -84,11 +87,6 @@ func (p *Proxy) addGroup(q *requests, g *group) {
 			q.add(p.renamed(r.argv))
 		}
 		q.add(p.renamed(c.argv))
-	}
-	if q.size-before > longRequest {
-		for _, c := range g.calls {
-			c.treatment |= patient
-		}
 	}
 }
 
@@ -331,6 +329,7 @@ func (p *Proxy) accept(c *command.Ctx) {
 		options.Fence = o.fence
 		if !self {
 			o.fence.lease = p.grants.Add(string(c.Arg(8)), s.ID, o.fence, p.now(), p.leaseTerm())
+			o.fence.renewable = has(flagRenewable)
 		}
 		if !has(flagRelay) {
 			o.fence.callers = &o.callers
@@ -356,7 +355,7 @@ func (p *Proxy) accept(c *command.Ctx) {
 	c.Array(4)
 	c.Int(s.ID)
 	c.BulkString(p.o.RunID)
-	c.Int(2)
+	c.Int(renewingVersion)
 	c.Int(int64(p.now()))
 }
 

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"slices"
+	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
@@ -188,10 +189,14 @@ func is(b engine.Batch, i int, rule command.ProxyRule) bool {
 
 // finish answers a forwarded command. calls begins with its own, and has all later ones.
 func (c *Client) finish(b engine.Batch, f forwarded, calls []*call) {
+	waited := !calls[0].settled()
 	for n := range f.calls {
 		if c.settle(calls[n:]); calls[n].state != answered || calls[n].reply.failed() {
 			break
 		}
+	}
+	if waited && calls[f.calls-1].state == answered {
+		c.troubled = time.Time{} // the rest of the pipeline has its own proxy-timeout
 	}
 	c.conn.Resumed()
 	switch one := calls[0]; {

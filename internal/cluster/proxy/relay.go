@@ -3,13 +3,15 @@ package proxy
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
-	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/progress"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
@@ -26,7 +28,7 @@ type relay struct {
 	process
 	p       *Proxy
 	far     *peer
-	conn    net.Conn
+	conn    *progress.Conn
 	ctx     context.Context
 	cancel  context.CancelFunc
 	out     requests
@@ -76,7 +78,10 @@ func (c *Client) startRelay() bool {
 	c.relay.Store(r)
 	c.p.watchView(r)
 	c.p.spawn(func() {
-		c.passReplies(r, repeated)
+		err := c.passReplies(r, repeated)
+		if errors.Is(err, os.ErrDeadlineExceeded) { // see endRelay
+			r.cancel()
+		}
 		if r.ctx.Err() != nil && r.far.leased { // the primary has not closed it
 			c.p.contact(r.node).outlast(r.far, r.expired)
 		}
@@ -99,7 +104,7 @@ func (c *Client) connectRelay() *relay {
 		cancel()
 		return nil
 	}
-	return &relay{process: process{node: n.ID, runID: peer.runID}, p: c.p, far: peer, conn: conn, ctx: ctx, cancel: cancel}
+	return &relay{process: process{node: n.ID, runID: peer.runID}, p: c.p, far: peer, conn: progress.New(conn, 0), ctx: ctx, cancel: cancel}
 }
 
 // passCommands sends the rest of a batch to the primary. It returns the index after the last.
@@ -125,20 +130,19 @@ func (c *Client) passCommands(r *relay, b engine.Batch, i int) int {
 }
 
 // passReplies gives the client what the primary sends, except the first replies, which it already has.
-func (c *Client) passReplies(r *relay, skip int) {
+func (c *Client) passReplies(r *relay, skip int) error {
 	var one reply
 	var err error
 	for in := bufio.NewReader(r.conn); ; skip-- {
 		if _, err = in.Peek(1); err == nil && skip <= 0 && r.streams.Load() {
-			c.passStream(in)
-			return
+			return c.passStream(in)
 		}
 		if one, err = appendReply(one[:0], in); err != nil || one[0] == engine.Declined || skip > 0 && one.failed() {
-			return
+			return err
 		}
 		if skip <= 0 {
 			c.Push(one)
-			c.awaitOutput(func() bool { return false })
+			c.awaitOutput(c.farBehind)
 		}
 		if cap(one) > keepBuffer {
 			one = nil
@@ -147,13 +151,14 @@ func (c *Client) passReplies(r *relay, skip int) {
 }
 
 // passStream gives a replica the bytes of its snapshot and of the replication stream as they arrive.
-func (c *Client) passStream(in io.Reader) {
+func (c *Client) passStream(in io.Reader) error {
 	for buf := make([]byte, 64<<10); ; {
 		n, err := in.Read(buf)
-		if c.Push(buf[:n]); err != nil {
-			return
+		c.Push(buf[:n])
+		if err != nil {
+			return err
 		}
-		c.awaitOutput(func() bool { return false })
+		c.awaitOutput(c.farBehind)
 	}
 }
 
@@ -167,14 +172,17 @@ func (c *Client) KeepAlive() {
 // endRelay lets the primary run what it was sent, and the client read the replies, as a server does
 // when a client closes its sending side.
 func (c *Client) endRelay(r *relay) {
-	const limit = 5 * time.Second
 	defer r.cancel()
 	if half, ok := r.far.raw.(interface{ CloseWrite() error }); !ok || c.Closing() || half.CloseWrite() != nil {
 		return
 	}
-	for end := time.Now().Add(limit); (!r.ended.Load() || c.conn.OutputPending() > 0) && c.p.ctx.Err() == nil && time.Now().Before(end); {
+
+	// Only waiting for the primary counts against this limit. A slow client makes passReplies wait in awaitOutput.
+	r.conn.SetLimit(c.p.timeout())
+	for !r.ended.Load() && !c.Killed() && c.p.ctx.Err() == nil {
 		time.Sleep(time.Millisecond)
 	}
+	c.awaitOutput(func() bool { return c.conn.OutputPending() > 0 })
 }
 
 func (r *relay) expired() bool { return r.far.silence() > r.p.leaseTerm() }

@@ -26,7 +26,7 @@ type share struct {
 // askShard runs a command on a primary. Several may run at a time.
 func (c *Client) askShard(node model.NodeID, r request) *share {
 	s := &share{call: c.sign(newCall(r, noSlot), c.marked), node: node}
-	s.treatment |= fenced | patient
+	s.treatment |= fenced
 	slots := c.p.request("cluster", "forward", "slots")
 	before, after, l := newCall(slots, noSlot), newCall(slots, noSlot), c.sharedLink(node)
 	if l.do("", before, s.call, after); s.state == answered && after.state == declined { // after a long reply

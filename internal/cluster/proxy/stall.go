@@ -18,19 +18,6 @@ const (
 // now reads this node's clock for leases. A test that moves Options.Clock does not move it.
 func (p *Proxy) now() lease.Reading { return time.Since(p.born) }
 
-// awaitAwake reports whether done is closed within limit. It waits in steps, so that a stall of this node uses up only one.
-func awaitAwake(done <-chan struct{}, limit time.Duration) bool {
-	const step = 100 * time.Millisecond
-	for ; limit > 0; limit -= step {
-		select {
-		case <-done:
-			return true
-		case <-time.After(min(step, limit)):
-		}
-	}
-	return false
-}
-
 func (p *Proxy) watchStalls() {
 	tick := p.o.Clock.NewAlignedTicker(lease.TickEvery)
 	defer tick.Stop()
@@ -44,9 +31,10 @@ func (p *Proxy) watchStalls() {
 	}
 }
 
-// afterStall makes idle clients notice a long stall too, so that their pools need not find out with a command.
+// afterStall makes idle clients notice a stall too. After a long one, their pools need not find out with a command. After
+// a short one, they are found to be still connected, so it does not concern what they send later.
 func (p *Proxy) afterStall(kind lease.Stall) {
-	if kind != lease.LongStall || len(p.o.View().Nodes) == 1 {
+	if kind == lease.NoStall || len(p.o.View().Nodes) == 1 {
 		return
 	}
 	clients := 0
@@ -56,7 +44,7 @@ func (p *Proxy) afterStall(kind lease.Stall) {
 			clients++
 		}
 	}
-	if clients > 0 {
+	if clients > 0 && kind == lease.LongStall {
 		p.o.Engine.Log.Warn("This node has not run for a node timeout. It disconnects the clients of its proxy port, whose requests may be outdated", "clients", clients)
 	}
 }
@@ -78,6 +66,7 @@ func (p *Proxy) connectedAt(conn Conn) lease.Reading {
 // If so, it dismisses the client.
 func (c *Client) outdated() bool {
 	c.checked = c.p.now()
+	c.p.stalls.Ran(c.checked)
 	kind := c.p.stalls.Since(c.connected, c.checked, c.p.o.Config.NodeTimeout())
 	if kind == lease.NoStall || c.relayed {
 		return false
@@ -88,7 +77,10 @@ func (c *Client) outdated() bool {
 		return false
 	case b != nil && b.undoes():
 		return false
-	case kind == lease.ShortStall && (b != nil || v.SoleOwner() == v.Myself() || !c.conn.Gone()):
+	case kind == lease.ShortStall && (b != nil || v.SoleOwner() == v.Myself()):
+		return false
+	case kind == lease.ShortStall && !c.conn.Gone(): // it has waited out the stall
+		c.connected = c.checked
 		return false
 	}
 	c.dismissed.Store(true)

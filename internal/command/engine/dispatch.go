@@ -48,6 +48,7 @@ type dispatch struct {
 	marked    bool  // the batch has used Receipts.Mark
 	retried   bool  // see Batch.ActFor
 	watchedAt int64 // when the first of the present watches began
+	worked    int64 // nanoseconds of commands whose replies a link has not sent yet
 }
 
 // DispatchOptions describe a session that has a Dispatcher.

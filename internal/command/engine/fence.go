@@ -10,6 +10,8 @@ type Fence interface {
 	Late() bool
 	// Absent reports whether that node is silent, so that its blocked command must take nothing. Any goroutine may call it.
 	Absent() bool
+	// ReportProgress keeps that node from giving up the running command. Any goroutine may call it.
+	ReportProgress()
 }
 
 func (s *Session) fence() Fence {

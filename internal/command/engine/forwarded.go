@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/tracking"
@@ -18,6 +19,18 @@ const (
 // NothingWritten is the last line on a link whose replies safe writes can no longer confirm, provided that none of
 // the commands without a reply has written or published anything. The other node may then send them again.
 const NothingWritten = string(Declined) + "UNCONFIRMED\r\n"
+
+// maxLinkWork is the run time of commands after which a link sends their replies, even within a batch. The other node
+// could not tell a batch of many slow commands from one that hangs.
+const maxLinkWork = int64(100 * time.Millisecond)
+
+// ReportProgress tells the other end of a link that the running command is getting on, although it has no reply yet. It
+// does nothing for other sessions. Any goroutine may call it until the command begins its reply, and it does not block.
+func (s *Session) ReportProgress() {
+	if f := s.fence(); f != nil {
+		f.ReportProgress()
+	}
+}
 
 // ActFor says how a link treats the next commands. cache is the client's stand-in for client-side caching, or
 // nil, and remembers whether their keys are tracked. retried says that a declined command is sent again.

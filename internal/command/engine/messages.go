@@ -53,7 +53,7 @@ func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 	e, c, b := s.e, &s.ctx, &s.e.PubSub
 	e.Stats.PubSubMessages.Add(1)
 	s.touched |= command.PubSubFlag
-	m := pubsub.Message{Shard: shard, Channel: channel, Text: text, Forward: b.Forward != nil}
+	m := pubsub.Message{Shard: shard, Channel: channel, Text: text, Forward: b.Forward != nil, Paced: !s.multi.running}
 	if s.era != 0 && (s.usedData() || s.multi.running) { // the message may tell of an unconfirmed write
 		m.Channel, m.Text = slices.Clone(channel), slices.Clone(text)
 		s.sendConfirmed(m)
@@ -77,14 +77,24 @@ func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 }
 
 // awaitOtherNodes holds the replies of a batch until the other nodes have its messages and subscriptions. At an ordinary
-// port only subscriptions wait, briefly, so that the proxy ports count them.
+// port subscriptions wait briefly, so that the proxy ports count them, and messages wait only behind a long queue.
 func (s *Session) awaitOtherNodes() {
+	if await := s.e.PubSub.AwaitRoom; await != nil {
+		await(s)
+	}
+
+	c := s.e.PubSub.Cluster
+	if c == nil {
+		return
+	}
+
 	proxied, subscribed := s.Dispatcher() != nil, s.touched&command.RepliesByPush != 0
-	if c := s.e.PubSub.Cluster; c != nil && (proxied || subscribed) {
+	if proxied || subscribed || (s.special&specialPrimary == 0 && c.Congested()) {
 		s.BeforeWait()
-		if c.Await(!proxied); proxied && subscribed {
-			s.subscriber.Confirm()
-		}
+		c.Await(subscribed && !proxied)
+	}
+	if proxied && subscribed {
+		s.subscriber.Confirm()
 	}
 }
 

@@ -73,6 +73,9 @@ func (s *Session) runBatch(from, cmds int) int {
 			s.noteVolume(big, p.spec, p.argv, s.replied()-mark)
 		}
 		s.measure(p, time.Duration(end-t))
+		if d != nil && d.Link {
+			d.worked += end - t
+		}
 		t = end
 		if t > lease && s.slept(began, t, &lease, s.batch[from:i+1]) && s.wrote || s.discarded {
 			// The node was replaced, or may have been while it was paused, so the batch's writes may be lost.
@@ -95,7 +98,7 @@ func (s *Session) runBatch(from, cmds int) int {
 		if s.closing || s.kill.Load() {
 			return i + 1
 		}
-		if len(s.out.Buf) >= flushAt {
+		if len(s.out.Buf) >= flushAt || (d != nil && d.worked > maxLinkWork) {
 			s.endBatch()
 			s.holdPushes()
 			if s.closing {

@@ -481,6 +481,9 @@ func (s *Session) sendReplies() {
 func (s *Session) awaitReplies(repeats bool) {
 	s.flushDeferred()
 	d := s.dispatch.Load()
+	if d != nil {
+		d.worked = 0
+	}
 	marked := d != nil && d.marked
 	wrote, ok := s.wrote, true
 	if s.e.Ack != nil && (wrote || s.e.holdAll.Load() != 0 && s.touched&(command.ReadOnly|command.Write|command.MayReplicate) != 0) {

@@ -21,6 +21,8 @@ type Broker struct {
 	Forward func(shard bool, channel, text []byte)
 	// Cluster is set together with Forward.
 	Cluster Cluster
+	// AwaitRoom slows a publisher while the links to other nodes are full. It may be nil.
+	AwaitRoom func(w interface{ BeforeWait() })
 	// Sent, when set, is told how many bytes a message on a shard channel has taken.
 	Sent func(channel []byte, bytes int)
 	// Publishing is held while a client's message is delivered and passed to replicas and other
@@ -58,6 +60,7 @@ type Message struct {
 	Forward       bool // it goes to the other nodes too
 	Wanted        bool // it goes to their proxy ports, at least
 	Repeated      bool // it is a shard message or an event that another node has sent first
+	Paced         bool // a client has sent its text, and sends no more while Cluster.Congested
 }
 
 // Send delivers a message, forwards it if it says so, and returns how many local subscribers

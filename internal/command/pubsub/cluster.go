@@ -17,6 +17,8 @@ type Cluster interface {
 	Carries(node [40]byte) bool
 	// Await waits until the other nodes have the messages and subscriptions so far, or have been given up.
 	Await(briefly bool)
+	// Congested reports whether so much is queued for some node that all publishers should call Await.
+	Congested() bool
 
 	// Counts reports whether commands at the proxy port add the subscribers of other nodes, which the next three return.
 	Counts() bool

@@ -2,6 +2,7 @@ package ft
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -163,7 +164,7 @@ func (s *Search) ask(c *command.Ctx, t *task, q *merge.Question) merge.Answer {
 	}
 	argv := slices.Clone(c.Argv)
 	argv[1] = merge.Encode(q)
-	found, errText := c.Env.Shards.Search(c, argv)
+	found, errText := c.Env.Shards.Search(c, argv, time.Duration(min(q.TimeoutMs, math.MaxInt32))*time.Millisecond)
 	if errText != "" {
 		return merge.Answer{Error: errText}
 	}

@@ -116,12 +116,13 @@ func (t *Grants) all() (links []*Link) {
 // Heard notes when the link's present request was sent. That stands in for a renewal, on this link only.
 func (l *Link) Heard(sent Reading) { l.heard.Store(int64(sent)) }
 
-func (l *Link) silence(now Reading) time.Duration {
+// Silence returns the time since the last renewal, or since the present request was sent if that is shorter.
+func (l *Link) Silence(now Reading) time.Duration {
 	return now - Reading(max(l.heard.Load(), l.grant.renewed.Load()))
 }
 
 // Lapsed reports whether the link's blocked command must take nothing.
-func (l *Link) Lapsed(now Reading) bool { return l.silence(now) > Lapse }
+func (l *Link) Lapsed(now Reading) bool { return l.Silence(now) > Lapse }
 
 // Ended reports whether the holder may have given up the link without being able to say so.
-func (l *Link) Ended(now Reading) bool { return l.silence(now) > time.Duration(l.grant.term.Load()) }
+func (l *Link) Ended(now Reading) bool { return l.Silence(now) > time.Duration(l.grant.term.Load()) }

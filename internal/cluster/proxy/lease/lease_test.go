@@ -53,6 +53,19 @@ func TestSilentHolderLosesItsWaitersAndThenItsLinks(t *testing.T) {
 	}
 }
 
+func TestBusyProcessHasNotStalled(t *testing.T) {
+	var stalls Stalls
+	for now := 500 * ms; now < 10*s; now += 500 * ms {
+		stalls.Ran(now)
+	}
+	busy := stalls.Tick(10*s, 5*s)
+	stalls.Ran(20 * s)
+	woken := stalls.Tick(20*s, 5*s)
+	if busy != NoStall || woken != LongStall {
+		t.Errorf("a late tick gives %d and a real stall %d", busy, woken)
+	}
+}
+
 func TestStallIsSeenBeforeAndAfterTheNextTick(t *testing.T) {
 	for gap, want := range map[time.Duration]Stall{900 * ms: NoStall, 4 * s: ShortStall, 5 * s: LongStall} {
 		var stalls Stalls

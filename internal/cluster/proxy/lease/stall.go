@@ -48,6 +48,14 @@ func (s *Stalls) Tick(now Reading, nodeTimeout time.Duration) Stall {
 	return kind
 }
 
+// Ran stands in for a Tick that waits behind other work: a process that serves clients is busy, and has not stalled.
+func (s *Stalls) Ran(now Reading) {
+	ticked := s.ticked.Load()
+	if gap := now - Reading(ticked); gap > TickEvery && gap < leastShort {
+		s.ticked.CompareAndSwap(ticked, int64(now))
+	}
+}
+
 // Note records that the process has just missed some time.
 func (s *Stalls) Note(now Reading, missed, nodeTimeout time.Duration) Stall {
 	kind := classify(missed, nodeTimeout)
