@@ -202,9 +202,9 @@ func (d *differential) migrate() {
 			moved++
 			continue
 		}
-		// The source limits how long it pauses writes, and keeps its slots if the hand-over takes
+		// A grant is valid for a limited time, and the source keeps its slots if the claim takes
 		// longer. That is a correct outcome, but it does not count: the data must be compared after real moves.
-		if m := job["message"]; !strings.Contains(m, "Timed out while writes were paused") && !strings.Contains(m, "in time") {
+		if m := job["message"]; !strings.Contains(m, "in time") {
 			d.t.Fatalf("the migration ended with %v", job)
 		}
 		d.t.Logf("the hand-over was abandoned: %v", job)

@@ -629,3 +629,35 @@ func TestHandoverWaitsForReplica(t *testing.T) {
 	t.Log(writers.Check(t, c))
 	proc.WaitForSync(t, to, successor)
 }
+
+// PAUSED reaches the target only after the source has resumed writes. The same job must then succeed, with those writes.
+func TestHandoverIsTriedAgain(t *testing.T) {
+	for _, safe := range []string{"no", "yes"} {
+		t.Run("safe writes "+safe, func(t *testing.T) {
+			t.Parallel()
+			c, relays := proc.FormRelayed(t, []int{1, 1, 0}, "--cluster-node-timeout", "15000", "--cluster-safe-writes", safe, "--cluster-safe-alone", "yes")
+			from, to := c.Nodes[0], c.Nodes[1]
+			const first, last = 100, 119
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			writers := workload.StartSure(ctx, c, 2, 10, workload.TagsIn(1, first, last-first+1)[0])
+			writers.Progress(t, 50, "before the move")
+
+			relays.HoldAt("PAUSED")
+			defer relays.Release()
+			workload.Migrate(t, from, to, first, last)
+			proc.Wait(t, proc.Patience, "the reason for the wait", func() string {
+				if job := workload.LastJob(t, from); !strings.Contains(job["message"], "will be tried again") {
+					return fmt.Sprint(job)
+				}
+				return ""
+			})
+			writers.Progress(t, 50, "between the attempts")
+
+			relays.Release()
+			workload.WaitJob(t, from, "success")
+			stop()
+			t.Log(writers.Check(t, c))
+		})
+	}
+}

@@ -189,6 +189,7 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 	if _, err := t.do(m.from.Addr, append(args, "NODE", m.to.ID)...); err != nil {
 		return err
 	}
+	explained := time.Now()
 	for began := time.Now(); ; {
 		job, err := t.lastJob(m.from.Addr)
 		if err != nil && !client.HasCode(err, "LOADING") { // without slots it copies the data of another
@@ -212,6 +213,10 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 			}
 			return ended
 		}
+		if time.Since(explained) >= time.Second {
+			explained = time.Now()
+			t.explainWait(m, job, b)
+		}
 		select {
 		case <-t.ctx.Done():
 			if _, err := t.do(m.from.Addr, "CLUSTER", "CANCELSLOTMIGRATIONS"); err != nil {
@@ -221,6 +226,23 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 		case <-time.After(pollDelay(began)):
 			b.draw()
 		}
+	}
+}
+
+// explainWait prints why the source or the target delays a running migration, once for each reason.
+func (t *tool) explainWait(m transfer, job map[string]string, b *progress) {
+	reason := job["message"]
+	if reason == "" && job["state"] == "replicating" { // the source waits for the target to ask
+		atTarget, _ := t.lastJob(m.to.Addr) // the source reports a target that does not answer
+		if atTarget["name"] == job["name"] {
+			reason = atTarget["message"]
+		}
+	}
+
+	line := fmt.Sprintf("The migration from %s to %s is waiting (Ctrl-C cancels it). %s.", m.from.Addr, m.to.Addr, reason)
+	if reason != "" && !slices.Contains(b.explained, line) {
+		b.explained = append(b.explained, line)
+		t.out.Linef("%s", line)
 	}
 }
 
@@ -315,6 +337,7 @@ type progress struct {
 	t           *tool
 	done, total int
 	start       time.Time
+	explained   []string // lines that explainWait has printed
 }
 
 func (b *progress) add(slots int) {

@@ -2,6 +2,7 @@ package byslot
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"strconv"
 	"time"
@@ -211,7 +212,7 @@ func (m *Mover) getSlotMigrations(c *command.Ctx) {
 		seconds("last_update_time", j.Updated)
 		seconds("last_ack_time", j.AckAt)
 		text("state", j.State.String())
-		text("message", j.Message)
+		text("message", cmp.Or(j.Message, j.Waiting))
 		seconds("cow_size", 0)
 		c.BulkString("remaining_repl_size")
 		c.Int(lags[j.Name])

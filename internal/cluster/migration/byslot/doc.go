@@ -32,6 +32,10 @@
 //	  | FAILOVER-GRANTED                 ------>  | tells its replicas (TAKING), likewise
 //	  |                                           | takes the slots: claim on the bus
 //
+// If the target does not answer PAUSED in time, the source resumes writes by itself. It answers a
+// late REQUEST-FAILOVER with RESUMED, and the target asks for another pause. A target announces with
+// CAPA that it knows this message; with an older one the job fails at that point.
+//
 // If anything fails before the grant, the source stays the owner and the target deletes
 // what it got. After the grant only the target knows the outcome. A source that then loses
 // the connection asks for it (PROBE) until it gets an answer, the claim arrives, or the

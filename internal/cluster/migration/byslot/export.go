@@ -12,6 +12,8 @@ import (
 //   - Writes are frozen exactly from ActFreeze to ActThaw.
 //   - FAILOVER-GRANTED is sent at most once, while writes are frozen and after
 //     everything before the freeze is sent.
+//   - A pause that lasts too long ends the attempt, not the job. The target answers each PAUSED
+//     once, and its answer to a pause that has ended never leads to a grant.
 //   - After the grant writes go on only when the outcome is known, or when Hold has passed.
 //     Hold counts from the grant or, if a successor of the target asks, from its question. The
 //     grant then belongs to the successor, and messages from the old target are ignored.
@@ -30,7 +32,24 @@ type Export struct {
 	probedAt  int64
 	probing   bool
 	cancelled bool // after the grant
+
+	targetRetries bool  // the target understands RESUMED
+	staleAnswer   bool  // the target has yet to answer the PAUSED of a pause that has ended
+	timeouts      int   // pauses that have expired
+	pausedAt      int64 // Mono: when the last pause began
+	nextPauseAt   int64 // Mono: no pause begins earlier
+	votersUntil   int64 // Mono: when to stop asking the voters; 0 until they are late for the first time
 }
+
+// restFactor is how many times as long as a failed pause writes run before the next one.
+const restFactor = 3
+
+// Reasons for Job.Waiting.
+const (
+	waitCatchUp  = "The target is catching up with the writes to the slots"
+	waitAnswer   = "The target was not ready while writes were paused, so the handover will be tried again"
+	waitReplicas = "The target's replicas have not confirmed the data yet"
+)
 
 // NewExport begins a job whose fields up to Created are set.
 func NewExport(j Job, lim Limits, t Times) *Export {
@@ -48,7 +67,7 @@ func (x *Export) become(t Times, s State) {
 // finish ends the job.
 func (x *Export) finish(t Times, s State, why string) (acts []Action) {
 	x.become(t, s)
-	x.Message = why
+	x.Message, x.Waiting = why, ""
 	if !x.lost && s != Success && !x.foreign() { // Redis and Valkey treat the end of the connection as FINISH
 		acts = append(acts, Action{ActSend, &Msg{Kind: MsgFinish, Name: x.Name, State: s, Text: why}})
 	}
@@ -129,13 +148,14 @@ func (x *Export) Step(t Times, ev Event) []Action {
 			return []Action{{ActSend, &Msg{Kind: MsgEOF}}}
 		}
 	case EvLag:
-		if x.State == WaitingToPause && !x.frozen && ev.Lag <= x.lim.PauseLag {
+		if x.State == WaitingToPause && !x.frozen && ev.Lag <= x.lim.PauseLag && t.Mono >= x.nextPauseAt {
 			x.frozen = true
 			return []Action{{Kind: ActFreeze}}
 		}
 	case EvFrozen:
 		if x.State == WaitingToPause && x.frozen {
 			x.become(t, FailoverPaused)
+			x.pausedAt = t.Mono
 		}
 	case EvDrained:
 		if x.State == FailoverPaused && !x.drained {
@@ -147,12 +167,51 @@ func (x *Export) Step(t Times, ev Event) []Action {
 	case EvTick:
 		switch {
 		case x.State == FailoverPaused && t.Mono-x.at > x.pause():
-			return x.finish(t, Failed, "Timed out while writes were paused")
+			return x.pauseExpired(t)
 		case x.State != WaitingToSnapshot && t.Mono-x.heard > x.lim.Silence:
 			return x.finish(t, Failed, errSilent)
+		case x.State == WaitingToPause && !x.frozen && t.Mono-max(x.at, x.nextPauseAt) > x.lim.Pause:
+			x.Waiting = waitCatchUp
 		}
 	}
 	return nil
+}
+
+// pauseExpired resumes writes, and gives the next attempt more time. The protocols of Redis and Valkey
+// have no second attempt.
+func (x *Export) pauseExpired(t Times) []Action {
+	if x.foreign() {
+		return x.finish(t, Failed, errPauseOver)
+	}
+
+	x.timeouts++
+	if !x.drained { // the target has not heard of this pause, so its request still stands
+		return x.resume(t, WaitingToPause, waitCatchUp)
+	}
+
+	x.staleAnswer = true
+	return x.resume(t, Replicating, waitAnswer)
+}
+
+// resume ends an attempt at the hand-over.
+func (x *Export) resume(t Times, next State, why string) []Action {
+	x.become(t, next)
+	x.Waiting = why
+	x.frozen, x.drained = false, false
+	x.nextPauseAt = t.Mono + restFactor*min(t.Mono-x.pausedAt, x.lim.MaxPause)
+	return []Action{{Kind: ActThaw}}
+}
+
+// lateAnswer handles the target's answer to a pause that has ended.
+func (x *Export) lateAnswer(t Times, answer Kind) []Action {
+	x.staleAnswer = false
+	switch {
+	case answer == MsgResume:
+		return nil
+	case !x.targetRetries:
+		return x.finish(t, Failed, errPauseOver)
+	}
+	return []Action{{ActSend, &Msg{Kind: MsgResumed}}}
 }
 
 // mark returns the argument of an ACK to this target.
@@ -167,14 +226,20 @@ func (x *Export) pause() int64 {
 	if x.foreign() {
 		return x.lim.ValkeyPause
 	}
-	return x.lim.Pause
+	return min(x.lim.Pause<<min(x.timeouts, 16), x.lim.MaxPause)
 }
 
 func (x *Export) message(t Times, m *Msg) []Action {
+	if x.staleAnswer && (m.Kind == MsgResume || m.Kind == MsgFailover) {
+		return x.lateAnswer(t, m.Kind)
+	}
+
 	switch m.Kind {
-	case MsgAck, MsgCapa:
+	case MsgAck:
+	case MsgCapa:
+		x.targetRetries = x.targetRetries || m.Retry
 	case MsgPause:
-		if x.State != Replicating {
+		if x.State != Replicating || x.staleAnswer {
 			return x.finish(t, Failed, "Target node asked for a pause out of turn")
 		}
 		x.become(t, WaitingToPause)
@@ -182,9 +247,7 @@ func (x *Export) message(t Times, m *Msg) []Action {
 		if x.State != FailoverPaused || !x.drained {
 			return x.finish(t, Failed, "Target node ended the pause out of turn")
 		}
-		x.become(t, Replicating)
-		x.frozen, x.drained = false, false
-		return []Action{{Kind: ActThaw}}
+		return x.resume(t, Replicating, waitAnswer)
 	case MsgFailover:
 		if x.State != FailoverPaused || !x.drained {
 			return x.finish(t, Failed, "Target node asked for a failover out of turn")
@@ -295,6 +358,10 @@ func (x *Export) given(t Times, ev Event) []Action {
 		x.lost = true
 	case EvFail:
 		x.replaced = x.replaced || ev.Text == errRoleLost
+	case EvCancel:
+		x.cancelled = true
+	case EvPending:
+		return x.notGiven(t, ev.Text)
 	case EvGiven:
 		if !ev.Flag {
 			return x.finish(t, Failed, ev.Text)
@@ -313,4 +380,19 @@ func (x *Export) given(t Times, ev Event) []Action {
 		}
 	}
 	return nil
+}
+
+// notGiven ends an attempt in which this node could not propose to give the slots.
+func (x *Export) notGiven(t Times, why string) []Action {
+	if x.votersUntil == 0 {
+		x.votersUntil = t.Mono + x.lim.Silence
+	}
+
+	switch {
+	case x.cancelled:
+		return x.finish(t, Cancelled, "")
+	case x.lost || x.replaced || !x.targetRetries || t.Mono > x.votersUntil:
+		return x.finish(t, Failed, why)
+	}
+	return append(x.resume(t, Replicating, why), Action{ActSend, &Msg{Kind: MsgResumed}})
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -43,6 +44,7 @@ type exporter struct {
 	x         *Export
 	todo      []Action
 	conn      exportConn
+	thawing   int   // calls of step that have yet to carry out their ActThaw
 	announced int64 // Mono of the last message to replicas; for the ticker only
 
 	// For the exporter's goroutine only.
@@ -62,9 +64,10 @@ type exporter struct {
 	left     bool          // the replicas were told that the slots may leave
 	deaf     chan struct{} // closed when read has ended; nil before it begins
 
-	shared  atomic.Pointer[Tail] // a copy of tail for other goroutines, until the grant; set after flushes
-	acked   atomic.Int64         // the last mark that the target has answered
-	lagging atomic.Int64         // for INFO
+	shared   atomic.Pointer[Tail] // a copy of tail for other goroutines, until the grant; set after flushes
+	acked    atomic.Int64         // the last mark that the target has answered
+	streamed atomic.Int64         // a copy of sent for other goroutines
+	lagging  atomic.Int64         // for INFO
 }
 
 // exportConn is the sending side of the connection to the target.
@@ -85,7 +88,7 @@ func (m *Mover) newExporter(j Job) *exporter {
 	x := &exporter{m: m, name: j.Name, kick: make(chan struct{}, 1), ended: make(chan struct{}), drainTo: -1, safe: j.Safe}
 	x.x = NewExport(j, m.limitsOf(&j), m.now())
 	x.slots = &x.x.Slots
-	x.brake = brake{e: e, slots: x.slots.set(), stats: &m.stats}
+	x.brake = brake{e: e, slots: x.slots.set(), stats: &m.stats, backlog: x.backlog, longest: time.Duration(x.x.lim.MaxPause) * time.Millisecond}
 	x.recs.many = e.Store.MaxDBs() > 1 // SELECT may add a database during the migration
 	x.recs.second = func() uint32 { return uint32(e.Now() / 1000) }
 	x.filter = newFilter(e.Table, x.slots, e.Store.MaxDBs())
@@ -98,16 +101,22 @@ func (m *Mover) newExporter(j Job) *exporter {
 // goroutine. Any goroutine may call it, without holding locks.
 func (x *exporter) step(ev Event) {
 	x.m.mu.Lock()
-	before := x.x.State
+	if ev.Kind == EvLag && x.thawing > 0 { // that thaw would end the new pause
+		x.m.mu.Unlock()
+		return
+	}
+
+	before, waited := x.x.State, x.x.Waiting
 	acts := x.x.Step(x.m.now(), ev)
 	over, advanced := x.x.State.Final(), x.x.State != before
-	conn := x.conn
+	conn, waiting := x.conn, x.x.Waiting
 	thaw := false
 	revoke := ""
 	for _, a := range acts {
 		switch a.Kind {
 		case ActThaw:
 			thaw = true
+			x.thawing++
 		case ActRevoke:
 			revoke = x.x.Target
 		default:
@@ -124,6 +133,13 @@ func (x *exporter) step(ev Event) {
 	case thaw:
 		x.brake.resume()
 	}
+	if thaw {
+		x.m.mu.Lock()
+		x.thawing--
+		x.m.mu.Unlock()
+	}
+
+	x.m.logWaiting(x.name, waited, waiting)
 	if len(acts) == 0 && !advanced {
 		return
 	}
@@ -298,11 +314,21 @@ func (x *exporter) connect() bool {
 
 const connectTime = 5 * time.Second
 
-// write sends b and reports whether that succeeded.
+// write sends b and reports whether that succeeded. The time limit applies to each piece, so a large key
+// may take any time.
 func (x *exporter) write(b []byte) bool {
-	if len(b) == 0 {
-		return true
+	for piece := range slices.Chunk(b, pieceMax) {
+		if !x.writePiece(piece) {
+			return false
+		}
+		if len(piece) >= markEvery { // less would fit into the socket of a target that hangs
+			x.brake.targetAdvanced()
+		}
 	}
+	return true
+}
+
+func (x *exporter) writePiece(b []byte) bool {
 	if x.broken {
 		return false
 	}
@@ -313,9 +339,8 @@ func (x *exporter) write(b []byte) bool {
 		}
 	}
 	n, err := x.conn.Write(b)
-	if x.sent += int64(n); x.channels != nil {
-		x.channels.streamed.Store(x.sent)
-	}
+	x.sent += int64(n)
+	x.streamed.Store(x.sent)
 	x.m.stats.BytesOut.Add(int64(n))
 	if err != nil {
 		x.broken = true
@@ -387,9 +412,17 @@ func (x *exporter) read() {
 // receive handles a message from the target.
 func (x *exporter) receive(m *Msg) {
 	if m.Kind == MsgAck {
-		raise(&x.acked, m.Mark)
+		x.confirmed(m.Mark)
 	}
 	x.step(Event{Kind: EvMsg, Msg: m})
+}
+
+// confirmed records that the target has run everything up to a mark.
+func (x *exporter) confirmed(mark int64) {
+	if mark > x.acked.Load() {
+		x.brake.targetAdvanced()
+	}
+	raise(&x.acked, mark)
 }
 
 // lookAtOwner tells the machine who owns the slots.
@@ -421,20 +454,29 @@ func (x *exporter) unsent() int64 {
 
 // lag returns the number of bytes that the target has not run yet. A Valkey does not report
 // that, so for one it is what has not been sent. The same holds with Redis's messages until the
-// target has applied what it kept during the snapshot.
+// target has applied what it kept during the snapshot. Any goroutine may call it.
 func (x *exporter) lag() int64 {
 	n := x.recs.size()
 	switch ch := x.channels; {
 	case ch != nil && ch.caughtUpAt.Load() != 0:
-		n += ch.streamed.Load() - x.acked.Load()
+		n += x.streamed.Load() - x.acked.Load()
 	case ch == nil && !x.valkey:
-		n += x.sent - x.acked.Load()
+		n += x.streamed.Load() - x.acked.Load()
 	}
-	if x.tail != nil {
-		n += x.tail.Lag()
+	if tail := x.shared.Load(); tail != nil {
+		n += (*tail).Lag()
 	}
 	x.lagging.Store(n)
 	return n
+}
+
+// backlog is the part of lag that writers have caused. During the snapshot it leaves out the data in
+// transit, because the walk keeps the connection full. Any goroutine may call it.
+func (x *exporter) backlog() int64 {
+	if x.state() == Snapshotting {
+		return x.unsent()
+	}
+	return x.lag()
 }
 
 // stream sends the slots and does what the machine wants until the job is over.
@@ -618,9 +660,6 @@ func (x *exporter) snapshot() bool {
 	})()
 	x.tail = tail
 	x.shared.Store(&tail)
-	if x.valkey {
-		x.brake.behind = func() bool { return x.recs.size()+tail.Lag() > 2*x.x.lim.PauseLag }
-	}
 	x.step(Event{Kind: EvBegun})
 	t := yield.New()
 	defer t.End()
@@ -766,9 +805,16 @@ func (x *exporter) writeRecords(recs []byte) bool {
 	return x.write(recs)
 }
 
+// wantsPause reports whether only the lag delays the hand-over.
+func (x *exporter) wantsPause() bool {
+	x.m.mu.Lock()
+	defer x.m.mu.Unlock()
+	return x.x.State == WaitingToPause && x.m.now().Mono >= x.x.nextPauseAt
+}
+
 func (x *exporter) slow() {
 	limit := int64(farLag)
-	if x.valkey || x.state() == WaitingToPause { // for a Valkey, the reported lag leaves out data in transit
+	if x.valkey || x.wantsPause() { // for a Valkey, the reported lag leaves out data in transit
 		limit = 2 * x.x.lim.PauseLag
 	}
 	x.brake.slowDown(x.lag(), limit)

@@ -10,6 +10,8 @@ package byslot
 //     slow replica: they go on, and the hand-over begins again. If replicas that have kept up
 //     so far do not confirm the last message, the job fails: the target may just have been cut
 //     off, and its claim would then compete with their election.
+//   - If the source answers the request with RESUMED, the target keeps its copy and begins the
+//     hand-over again.
 //   - A job that ends in another way deletes what it received, once nothing from its
 //     connection is running any more. Only then is it over.
 type Import struct {
@@ -28,8 +30,13 @@ type Import struct {
 	askedAt  int64 // Mono of REQUEST-FAILOVER
 	until    int64 // Mono: with Redis's messages, the end of the time in which the slots may be taken
 	heard    int64 // Mono of the last message
-	ackedAt  int64 // Mono of the last ACK to a Valkey
+	ackedAt  int64 // Mono of the last ACK
 	outcome  State // state after cleaning up
+
+	// With safe writes.
+	missed    int64  // the last limit that the replicas have missed during a pause
+	withdrawn bool   // RESUMED has come while taking is set
+	deferred  *Event // what would have ended the job while taking was set
 }
 
 // NewImport begins a job whose fields up to Created are set. The caller has
@@ -43,6 +50,9 @@ func (i *Import) become(t Times, s State) { i.State, i.Updated = s, t.Wall }
 
 // Taking reports whether the node is taking the slots, which can no longer be stopped.
 func (i *Import) Taking() bool { return i.taking }
+
+// Withdrawn reports whether ActTake waits in vain, because the source has resumed writes.
+func (i *Import) Withdrawn() bool { return i.withdrawn }
 
 // TakeUntil returns the time (Mono) after which the slots may no longer be taken. The
 // source may serve writes again much later, but this node may have been paused meanwhile.
@@ -65,6 +75,9 @@ func (i *Import) await(t Times, next Kind) []Action {
 	switch i.next = next; next {
 	case MsgPause:
 		i.wait = i.begunAt + i.lim.Replicas - t.Mono
+		if i.Safe {
+			i.wait = i.lim.MaxPause
+		}
 	case MsgFailover:
 		if i.wait = i.lim.Pause; i.Redis {
 			break
@@ -73,6 +86,9 @@ func (i *Import) await(t Times, next Kind) []Action {
 			break
 		}
 		i.wait = min(max(2*i.waited, i.lim.PausedReplicas), i.lim.PausedReplicasMax)
+		if i.Safe && i.missed > 0 {
+			i.wait = min(2*max(i.waited, i.missed), i.lim.MaxPause)
+		}
 	default:
 		if i.wait = i.lim.PausedReplicas / 4; i.followed {
 			i.wait = (i.TakeUntil() - t.Mono) / 2 // the other half is for the claim
@@ -87,12 +103,17 @@ func (i *Import) replicated(t Times, inTime bool) []Action {
 	next := i.next
 	i.next, i.waited = MsgNone, 0
 	if inTime {
-		i.waited = t.Mono - i.waitAt
+		i.waited, i.Waiting = t.Mono-i.waitAt, ""
+	} else {
+		i.Waiting = waitReplicas
 	}
 	switch next {
 	case MsgNone:
 		return nil
 	case MsgPause:
+		if i.Safe && !inTime { // no pause would be long enough
+			return i.await(t, MsgPause)
+		}
 		// A pause cannot be taken back in Redis's protocol, so the replicas must follow closely.
 		if i.Redis && i.waited > 2*i.lim.PausedReplicasMax && t.Mono-i.begunAt < i.lim.Replicas {
 			return i.await(t, MsgPause)
@@ -107,10 +128,11 @@ func (i *Import) replicated(t Times, inTime bool) []Action {
 		i.taking = true
 		return []Action{{Kind: ActTake}}
 	case MsgFailover:
-		if !inTime && !i.foreign() && t.Mono-i.begunAt < i.lim.Replicas {
+		if !inTime && !i.foreign() && (i.Safe || t.Mono-i.begunAt < i.lim.Replicas) {
+			i.missed = i.wait
 			return append([]Action{{ActSend, &Msg{Kind: MsgResume}}}, i.await(t, MsgPause)...)
 		}
-		if !inTime && (i.Safe || i.Redis) { // a task is tried again
+		if !inTime && i.Redis { // a task is tried again
 			return i.giveUp(t, Failed, errReplicasLate)
 		}
 		i.become(t, FailoverRequested)
@@ -138,7 +160,7 @@ func (i *Import) giveUp(t Times, s State, why string) (acts []Action) {
 		acts = append(acts, Action{ActAnnounce, &Msg{Kind: MsgTaking, Name: i.Name}})
 	}
 	i.become(t, CleaningUp)
-	i.outcome, i.Message = s, why
+	i.outcome, i.Message, i.Waiting = s, why, ""
 	if i.closed {
 		return append(acts, Action{Kind: ActClean})
 	}
@@ -172,7 +194,7 @@ func (i *Import) Step(t Times, ev Event) []Action {
 	case i.taking:
 		switch ev.Kind {
 		case EvTaken:
-			i.taking = false
+			i.taking, i.Waiting = false, ""
 			i.become(t, Success)
 			done := &Msg{Kind: MsgFinish, Name: i.Name, State: Success}
 			if i.foreign() { // a Valkey would take FINISH as a sign that its writers may go on
@@ -182,6 +204,9 @@ func (i *Import) Step(t Times, ev Event) []Action {
 		case EvRefused:
 			i.taking = false
 			return i.giveUp(t, Failed, ev.Text)
+		}
+		if i.Safe {
+			return i.requested(t, ev)
 		}
 		return nil
 	}
@@ -204,12 +229,18 @@ func (i *Import) Step(t Times, ev Event) []Action {
 		case t.Mono-i.heard > i.lim.Silence:
 			i.unheard = true
 			return i.giveUp(t, Failed, errSilent)
-		case i.State == FailoverRequested && i.late(t):
+		case i.foreign() && i.State == FailoverRequested && i.late(t): // a Skein may still answer RESUMED
 			i.unheard = true
 			return i.giveUp(t, Failed, errLateGrant)
 		case i.foreign() && i.State != WaitingForAck && t.Mono-i.ackedAt >= i.lim.AckEach:
 			return i.ack(t, noMark)
 		}
+	case EvHeard:
+		if !i.foreign() && i.State != WaitingForAck && t.Mono-i.ackedAt >= min(i.lim.AckEach, i.lim.Silence/4) {
+			return i.ack(t, noMark) // the next mark may be behind a large key
+		}
+	case EvPending:
+		i.Waiting = ev.Text
 	case EvReplicated:
 		return i.replicated(t, ev.Flag)
 	case EvAwaited:
@@ -222,6 +253,38 @@ func (i *Import) Step(t Times, ev Event) []Action {
 		return i.message(t, ev.Msg)
 	}
 	return nil
+}
+
+// requested handles events, with safe writes, after the target has asked for the slots. It must keep the
+// data until it knows that the source has not given them.
+func (i *Import) requested(t Times, ev Event) []Action {
+	switch ev.Kind {
+	case EvFail, EvCancel, EvClosed, EvLost:
+		if i.deferred == nil {
+			i.deferred = new(ev)
+		}
+	case EvMsg:
+		switch ev.Msg.Kind {
+		case MsgAck:
+			return i.ack(t, ev.Msg.Mark)
+		case MsgResumed:
+			i.withdrawn = true
+		}
+	case EvWithdrawn:
+		i.taking, i.withdrawn = false, false
+		if i.deferred != nil {
+			return i.Step(t, *i.deferred)
+		}
+		return i.tryAgain(t)
+	}
+	return nil
+}
+
+// tryAgain begins the hand-over anew after RESUMED.
+func (i *Import) tryAgain(t Times) []Action {
+	i.become(t, WaitingForPaused)
+	i.begunAt = t.Mono
+	return i.await(t, MsgPause)
 }
 
 // ack answers the source. A Valkey source sends nothing that needs an answer during its snapshot, so
@@ -238,6 +301,9 @@ func (i *Import) message(t Times, m *Msg) []Action {
 	case MsgAck:
 		if i.State == WaitingForAck {
 			i.become(t, ReceivingSnapshot)
+			if !i.foreign() {
+				return append(i.ack(t, m.Mark), Action{ActSend, &Msg{Kind: MsgCapa, Retry: true}})
+			}
 		}
 		return i.ack(t, m.Mark)
 	case MsgEOF:
@@ -253,6 +319,10 @@ func (i *Import) message(t Times, m *Msg) []Action {
 		if i.State == WaitingForPaused && i.next == MsgNone {
 			i.until = t.Mono + m.Left
 			return i.await(t, MsgFailover)
+		}
+	case MsgResumed:
+		if i.State == FailoverRequested {
+			return i.tryAgain(t)
 		}
 	case MsgGranted:
 		if i.State == FailoverRequested {

@@ -31,6 +31,7 @@ type importer struct {
 	// Guarded by m.mu.
 	i         *Import
 	heardAt   int64 // the session's last activity, as last seen; for the ticker only
+	received  int64 // likewise, the bytes that have arrived
 	announced int64 // Mono of the last message to replicas; for the ticker only
 }
 
@@ -50,7 +51,9 @@ func (i *importer) step(ev Event) {
 	m := i.m
 	limit := m.o.Settings().LogLen
 	m.mu.Lock()
+	waited := i.i.Waiting
 	acts := i.i.Step(m.now(), ev)
+	waiting := i.i.Waiting
 	wait, short := i.i.ReplicaWait()
 	var over *Job
 	if len(acts) > 0 && i.i.State.Final() {
@@ -65,6 +68,7 @@ func (i *importer) step(ev Event) {
 		}
 	}
 	m.mu.Unlock()
+	m.logWaiting(i.name, waited, waiting)
 	for _, a := range acts {
 		switch a.Kind {
 		case ActSend:
@@ -88,6 +92,10 @@ func (i *importer) step(ev Event) {
 				have := await(m.ctx, time.Duration(wait)*time.Millisecond)
 				if !have && !short && m.ctx.Err() == nil {
 					m.o.Log.Warn("Replicas have not acknowledged in time what a slot migration brought", "name", i.name, "millis", wait)
+					if i.safe && len(m.o.Cluster.Replicas()) == 0 { // they have failed, and are not just slow
+						i.step(Event{Kind: EvFail, Text: errReplicasLate})
+						return
+					}
 				}
 				for m.NoTake.Load() && m.ctx.Err() == nil && i.holdsGrant() {
 					time.Sleep(time.Millisecond)
@@ -266,12 +274,21 @@ func (i *importer) announce() {
 	}
 }
 
-// lookAtSession tells the machine whether the source has sent anything since the last call:
-// a Valkey sends no messages while it makes its snapshot. Only the ticker's goroutine calls
-// it.
+// trafficCounter is a connection that counts its bytes.
+type trafficCounter interface{ Traffic() (in, out int64) }
+
+// lookAtSession tells the machine whether a byte has arrived or a command has run since the last call.
+// Only the ticker's goroutine calls it.
 func (i *importer) lookAtSession() {
-	if at := i.s.RanAt(); at != i.heardAt {
-		i.heardAt = at
+	var received int64
+	if i.pull != nil {
+		received = i.pull.received.Load()
+	} else if conn, ok := i.conn.(trafficCounter); ok {
+		received, _ = conn.Traffic()
+	}
+
+	if at := i.s.RanAt(); at != i.heardAt || received != i.received {
+		i.heardAt, i.received = at, received
 		i.step(Event{Kind: EvHeard})
 	}
 }

@@ -31,7 +31,7 @@ func job() Job { return Job{Name: jobN, Slots: someSlots(1, 2), Source: nodeA, T
 
 // say writes actions on one line.
 func say(acts []Action) string {
-	names := [...]string{"send", "freeze", "thaw", "revoke", "hangup", "probe", "take", "show", "clean", "announce", "replicas"}
+	names := [...]string{"send", "freeze", "thaw", "revoke", "hangup", "probe", "take", "show", "clean", "announce", "replicas", "await", "give"}
 	var out []string
 	for _, a := range acts {
 		s := names[a.Kind]
@@ -74,6 +74,9 @@ func TestGoodWay(t *testing.T) {
 		{msg(MsgResume), "thaw", "replicating"}, // and again
 		{Event{Kind: EvLag, Lag: 0}, "", "replicating"},
 		{msg(MsgPause), "", "waiting-to-pause"},
+		{Event{Kind: EvLag, Lag: 0}, "", "waiting-to-pause"}, // writes run for three times as long as they waited
+		{Event{Kind: EvLag, Lag: 0}, "", "waiting-to-pause"},
+		{Event{Kind: EvLag, Lag: 0}, "", "waiting-to-pause"},
 		{Event{Kind: EvLag, Lag: 0}, "freeze", "waiting-to-pause"},
 		{Event{Kind: EvFrozen}, "", "failover-paused"},
 		{Event{Kind: EvDrained}, "send PAUSED", "failover-paused"},
@@ -97,7 +100,7 @@ func TestGoodWay(t *testing.T) {
 		want  string
 		state string
 	}{
-		{msg(MsgAck), "send ACK", "receiving-snapshot"},
+		{msg(MsgAck), "send ACK, send CAPA", "receiving-snapshot"},
 		{Event{Kind: EvOwner, Owner: OwnedBySource}, "", "receiving-snapshot"},
 		{msg(MsgEOF), "replicas", "waiting-for-paused"},
 		{msg(MsgAck), "send ACK", "waiting-for-paused"},
@@ -172,6 +175,7 @@ func TestFaultsInEachState(t *testing.T) {
 			continue // others have their turn
 		}
 		x := toState(t, s)
+		x.Step(at(testLimits.Pause+2), Event{Kind: EvTick})
 		x.Step(at(testLimits.Silence+2), Event{Kind: EvTick})
 		if x.State != Failed {
 			t.Errorf("silence in %s: %s", s, x.State)
@@ -432,7 +436,7 @@ func (w *world) run() error {
 		faultAt = -1
 	}
 	w.stepX(Event{Kind: EvBegun})
-	for ; w.now < 20_000; w.now++ {
+	for ; w.now < 20_000 || (w.now < 100_000 && w.now < w.x.at+10_000); w.now++ {
 		if fault == 7 && !w.dead && w.i.State == FailoverGranted {
 			faultAt = w.now + w.rnd.Int64N(2)
 		}

@@ -2,6 +2,7 @@ package byslot
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,13 +18,14 @@ const (
 	MsgNone      Kind = iota
 	MsgEstablish      // SOURCE id NAME n [CAPA c] SLOTSRANGE a b ...: a migration begins
 	MsgAck            // [n]: everything up to this mark of the source has run
-	MsgCapa           // word ...: later Valkeys may announce abilities with it; it has no effect
+	MsgCapa           // word ...: abilities of the sender; unknown ones are ignored
 	MsgEOF            // the snapshot is complete
 	MsgPause          // the target asks for writes to be stopped
 	MsgPaused         // writes have stopped, and this follows the last effect
 	MsgResume         // the target's replicas are late: writes go on, and it will ask again
 	MsgFailover       // the target asks for the slots
 	MsgGranted        // the source grants them
+	MsgResumed        // the source does not grant them, because it has resumed writes; the target asks for another pause
 	MsgFinish         // STATE s NAME n [MESSAGE m]: the job is over
 	MsgProbe          // NAME n SLOTSRANGE a b ...: has the target taken the slots?
 	MsgTaking         // NAME n LEFT ms: to the target's replicas: all data has arrived, and a successor may ask for the slots within ms; 0 revokes that
@@ -31,7 +33,7 @@ const (
 	MsgInherit        // SOURCE id NAME n SLOTSRANGE a b ...: may id, the target's successor, take the slots?
 )
 
-var kindWords = [...]string{"", "establish", "ack", "capa", "snapshot-eof", "request-pause", "paused", "request-resume", "request-failover", "failover-granted", "finish", "probe", "taking", "leave", "inherit"}
+var kindWords = [...]string{"", "establish", "ack", "capa", "snapshot-eof", "request-pause", "paused", "request-resume", "request-failover", "failover-granted", "resumed", "finish", "probe", "taking", "leave", "inherit"}
 
 func (k Kind) String() string { return strings.ToUpper(kindWords[k]) }
 
@@ -43,6 +45,7 @@ type Msg struct {
 	Slots  Slots
 	Valkey bool   // for MsgEstablish: there was no CAPA, so the source is a Valkey
 	Safe   bool   // for MsgEstablish: the source has cluster-safe-writes
+	Retry  bool   // for MsgCapa: the target understands MsgResumed
 	Mark   int64  // for MsgAck; noMark: there is none, as in Valkey
 	State  State  // for MsgFinish, a final state
 	Text   string // for MsgFinish
@@ -56,6 +59,9 @@ const capability = "skein1"
 
 // safeCapability is sent instead of capability when safe writes are on.
 const safeCapability = "skein1-safe"
+
+// retryCapability is the word in CAPA that stands for Msg.Retry.
+const retryCapability = "skein-retry"
 
 const noMark = -1
 
@@ -188,6 +194,8 @@ func ParseMsg(args [][]byte) (m Msg, errText string) {
 	switch m.Kind {
 	case MsgNone:
 		return m, command.ErrSyntax
+	case MsgCapa:
+		m.Retry = slices.ContainsFunc(args, func(word []byte) bool { return command.Word(word, retryCapability) })
 	case MsgAck:
 		if m.Mark = noMark; len(args) == 0 {
 			break
@@ -238,6 +246,10 @@ func (m *Msg) Append(dst []byte) []byte {
 			args = append(args, "CAPA", capability)
 		}
 		ranges()
+	case MsgCapa:
+		if m.Retry {
+			args = append(args, retryCapability)
+		}
 	case MsgAck:
 		if m.Mark != noMark {
 			args = append(args, strconv.FormatInt(m.Mark, 10))

@@ -253,6 +253,7 @@ func (m *Mover) limits() Limits {
 	s := m.o.Settings()
 	l := limits(s.Silence.Milliseconds(), s.NodeTimeout.Milliseconds())
 	l.Patience = max(s.Patience.Milliseconds(), l.Pause) // the target needs some time for its replicas
+	l.MaxPause = l.Patience
 	if s.PauseLag < 0 || s.PauseLag > anyLag {
 		s.PauseLag = anyLag
 	}
@@ -313,6 +314,7 @@ const (
 	errFailedOver = "A failover occurred during slot import"
 	errFlushed    = client.Flushed
 	errSilent     = "Timed out after too long with no interaction"
+	errPauseOver  = "Timed out while writes were paused"
 	errUnpaused   = "Unpaused before migration completed"
 	errTooSlow    = "Connection lost to target node: it lags too far behind (client-output-buffer-limit)"
 )
@@ -416,6 +418,13 @@ func (m *Mover) told(j *Job) {
 		log = m.o.Log.Warn
 	}
 	log("Slot migration is over", "name", j.Name, "operation", j.operation(), "slots", j.Slots.String(), "state", j.State.String(), "message", j.Message)
+}
+
+// logWaiting logs why a job waits, if the reason has changed.
+func (m *Mover) logWaiting(name, before, now string) {
+	if now != before && now != "" {
+		m.o.Log.Info("Slot migration is waiting", "name", name, "reason", now)
+	}
 }
 
 func (j *Job) operation() string {

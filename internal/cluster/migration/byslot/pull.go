@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -110,6 +111,8 @@ type puller struct {
 	redis    bool  // the source is a Redis
 	pauseMs  int64 // how long the source pauses writes at most
 	lagBytes int64 // it pauses them when an ACK is no further behind than this
+
+	received atomic.Int64 // bytes of both channels that were passed to apply
 
 	msetexCalls string // at a Redis source, before it began to send
 
@@ -293,6 +296,7 @@ func (p *puller) loadSnapshot() error {
 
 // apply runs the commands that data completes, and returns their size.
 func (p *puller) apply(data []byte) int {
+	p.received.Add(int64(len(data)))
 	kept := len(p.rest) > 0
 	if kept {
 		p.rest = append(p.rest, data...)

@@ -25,8 +25,8 @@ const pollEvery = time.Millisecond
 // await tells the cluster, for the target, that the slots are to come.
 func (i *importer) await() {
 	m := i.m
-	limit := time.Now().Add(time.Duration(m.limits().Replicas) * time.Millisecond)
-	for {
+	began := time.Now()
+	for i.state() == WaitingForPaused {
 		pending, err := m.o.Cluster.Await(i.name, &i.slots, i.source)
 		switch {
 		case err != nil:
@@ -35,9 +35,11 @@ func (i *importer) await() {
 		case pending == "":
 			i.step(Event{Kind: EvAwaited, Flag: true})
 			return
-		case time.Now().After(limit):
+		case time.Since(began) > m.o.Settings().Silence:
 			i.step(Event{Kind: EvAwaited, Text: pending})
 			return
+		case time.Since(began) > time.Second:
+			i.step(Event{Kind: EvPending, Text: pending})
 		}
 		select {
 		case <-m.ctx.Done():
@@ -50,17 +52,37 @@ func (i *importer) await() {
 // takeGiven asks for the slots and waits for the outcome. If the node ends first, its next start
 // or its successor settles it.
 func (i *importer) takeGiven() {
+	withdrawn := i.request()
+	if withdrawn { // only now are the slots thawed, which the next attempt freezes again
+		i.step(Event{Kind: EvWithdrawn})
+	}
+}
+
+func (i *importer) state() State {
+	i.m.mu.Lock()
+	defer i.m.mu.Unlock()
+	return i.i.State
+}
+
+func (i *importer) withdrawn() bool {
+	i.m.mu.Lock()
+	defer i.m.mu.Unlock()
+	return i.i.Withdrawn()
+}
+
+// request tells the machine the outcome of one request, unless the source has resumed writes.
+func (i *importer) request() (withdrawn bool) {
 	m, e := i.m, i.m.o.Engine
 	flushed := false
 	e.FreezeSlots(i.slots.set(), func() { flushed = e.Flushes() != i.flushes }) // a command that flushes everything waits
 	defer e.ThawSlots(i.slots.set())
 	if flushed {
 		i.step(Event{Kind: EvRefused, Text: errFlushed})
-		return
+		return false
 	}
 	if err := m.syncFile(time.Duration(m.limits().Pause) * time.Millisecond); err != nil {
 		i.step(Event{Kind: EvRefused, Text: err.Error()})
-		return
+		return false
 	}
 	i.send(&Msg{Kind: MsgFailover})
 	for {
@@ -68,14 +90,16 @@ func (i *importer) takeGiven() {
 		switch _, waits := coming[i.name]; {
 		case m.owns(&i.slots):
 			i.step(Event{Kind: EvTaken})
-			return
+			return false
+		case i.withdrawn():
+			return true
 		case !waits:
 			i.step(Event{Kind: EvRefused, Text: "Source node keeps the slots"})
-			return
+			return false
 		}
 		select {
 		case <-m.ctx.Done():
-			return
+			return false
 		case <-time.After(pollEvery):
 		}
 	}
@@ -97,7 +121,7 @@ func (x *exporter) give() {
 			x.step(Event{Kind: EvGiven, Text: err.Error()})
 			return
 		case time.Now().After(limit):
-			x.step(Event{Kind: EvGiven, Text: pending})
+			x.step(Event{Kind: EvPending, Text: pending})
 			return
 		}
 		time.Sleep(pollEvery)

@@ -228,7 +228,6 @@ type channels struct {
 	endAside func() // ends the goroutine that sends effects during the snapshot; nil: none runs
 
 	failedCommands string       // of a Redis target, before anything was sent
-	streamed       atomic.Int64 // exporter.sent, for other goroutines
 	caughtUpAt     atomic.Int64 // Mono + 1 of the first ACK that asked for the pause; 0: none yet
 }
 
@@ -351,7 +350,7 @@ func (x *exporter) hearOffset(state string, offset int64) {
 	if ch == nil {
 		return
 	}
-	raise(&x.acked, offset)
+	x.confirmed(offset)
 	x.step(Event{Kind: EvMsg, Msg: &Msg{Kind: MsgAck}})
 	if state == taskCaughtUp && ch.caughtUpAt.CompareAndSwap(0, x.m.now().Mono+1) {
 		x.m.spawn(x.requestPause)

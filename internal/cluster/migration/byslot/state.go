@@ -70,6 +70,7 @@ type Job struct {
 	AckAt    int64 // when the other side was last heard
 	State    State
 	Message  string // why it failed
+	Waiting  string // why the hand-over is delayed; "" once the job has ended
 	OnlySeen bool   // this node is only a replica of the target
 	Valkey   bool   // the other side knows only Valkey's messages
 	Redis    bool   // the two sides use Redis's messages (task.go)
@@ -83,8 +84,9 @@ func (j *Job) foreign() bool { return j.Valkey || j.Redis }
 
 // Limits are the times in milliseconds and the sizes in bytes that the machines obey.
 type Limits struct {
-	Silence   int64 // a migration fails after so long without a message from the other side
-	Pause     int64 // how long writes wait at most for the target to ask for the slots
+	Silence   int64 // a migration fails after so long without a byte from the other side
+	Pause     int64 // how long writes wait at first for the target to ask for the slots
+	MaxPause  int64 // ... and at most, in later attempts
 	GrantTTL  int64 // how long after asking for the slots the target may take them
 	Hold      int64 // how long after the grant the source waits at most for the outcome
 	HoldAll   int64 // ... and how long in total, if successors of the target ask meanwhile
@@ -95,7 +97,8 @@ type Limits struct {
 	// How long the target waits for its replicas to have what it received. Replicas is the
 	// limit before it lets the source stop writes. After that it waits twice as long as the
 	// replicas needed before, but within PausedReplicas and PausedReplicasMax. If that is
-	// not enough, it lets writes go on and begins again, for Replicas in total.
+	// not enough, it lets writes go on and begins again, for Replicas in total. With safe writes it cannot
+	// do without the replicas, so it keeps trying, and doubles the wait up to MaxPause.
 	Replicas, PausedReplicas, PausedReplicasMax int64
 
 	// Limits for a job with a Valkey. A Valkey target never asks the source to resume writes, so they are
@@ -110,7 +113,7 @@ type Limits struct {
 func limits(silence, nodeTimeout int64) Limits {
 	hold := 2000 + 2*nodeTimeout
 	ttl := min(1500, nodeTimeout/2)
-	return Limits{Silence: silence, Pause: 1000, GrantTTL: 2000, Hold: hold, HoldAll: 2 * hold, PauseLag: 128 << 10, ProbeEach: 100,
+	return Limits{Silence: silence, Pause: 1000, MaxPause: 5000, GrantTTL: 2000, Hold: hold, HoldAll: 2 * hold, PauseLag: 128 << 10, ProbeEach: 100,
 		Replicas: min(silence/4, 5000), PausedReplicas: 25, PausedReplicasMax: 100,
 		ValkeyPause: 5000, ValkeyReplicas: ttl / 3, ValkeyGrantTTL: ttl, AckEach: 1000}
 }
@@ -153,6 +156,8 @@ const (
 	EvReplicated                  // target: its replicas have what was received (Flag), or the wait is over
 	EvAwaited                     // target: the cluster knows that the slots are to come (Flag), or not. Text: why
 	EvGiven                       // source: the slots are the target's (Flag), or stay. Text: why
+	EvPending                     // the voters have not agreed yet, after ActAwait or ActGive. Text: why
+	EvWithdrawn                   // target: ActTake has ended because the source has resumed writes
 	EvTick
 )
 
@@ -178,13 +183,13 @@ const (
 	ActRevoke                     // source: before ActThaw: the target must not get the slots any more
 	ActHangUp                     // close the connection
 	ActProbe                      // source: ask over a new connection; then EvProbed
-	ActTake                       // target: claim the slots; then EvTaken or EvRefused
+	ActTake                       // target: claim the slots; then EvTaken, EvRefused or EvWithdrawn
 	ActShow                       // target: the slots are no longer hidden
 	ActClean                      // target: delete what was received; then EvCleaned
 	ActAnnounce                   // target: Msg, to its replicas
 	ActReplicas                   // target: wait for its replicas, for ReplicaWait at most; then EvReplicated
 	ActAwait                      // target: tell the cluster that the slots are to come; then EvAwaited
-	ActGive                       // source: stop reads as well and give the slots; then EvGiven
+	ActGive                       // source: stop reads as well and give the slots; then EvGiven or EvPending
 )
 
 // Action is an output of a machine.

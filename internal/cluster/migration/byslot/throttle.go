@@ -1,7 +1,9 @@
 package byslot
 
 import (
+	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
@@ -9,17 +11,23 @@ import (
 
 // brake stops or slows down writers of an export's slots. It stops them for the hand-over,
 // and before that for short pulses while the target is too far behind. A pulse ends when
-// the target has caught up by half, or after maxPulse; then writers may run for at least
-// minGap. So a write waits for one pulse at most. However many writers there are, they add
-// little in a gap compared with what the target runs in a pulse.
+// the target has caught up by half, or after pulseTime; then writers may run for at least
+// minGap. So a write waits for one pulse at most.
+//
+// With large values or a slow link, writers add more in a gap than the target runs in pulseTime.
+// The pulse then goes on until the target has run twice what they added, so that the backlog shrinks.
+// It does not go on for a target that makes no progress.
 //
 // The exporter checks the lag whenever a write to the target has returned. That may take
-// long, and writers would run freely all that time. With a Valkey the duration of writes is
-// also the only sign of its lag. Then behind decides whether the next pulse begins.
+// long, so the brake also checks it at the end of a gap.
 type brake struct {
-	e     *engine.Engine
-	slots *engine.SlotSet
-	stats *Stats
+	e       *engine.Engine
+	slots   *engine.SlotSet
+	stats   *Stats
+	backlog func() int64  // exporter.backlog
+	longest time.Duration // the limit of a pulse
+
+	advancedAt atomic.Pointer[time.Time] // when the target last made progress
 
 	mu     sync.Mutex // held while calling FreezeSlots, which takes slot locks; so do not take it while holding slot locks
 	frozen bool
@@ -28,13 +36,16 @@ type brake struct {
 	since  time.Time
 	openAt time.Time // end of the last pulse
 	timer  *time.Timer
-	behind func() bool // called after a gap, on any goroutine; nil: the exporter checks often enough
+	limit  int64 // as last passed to slowDown
+	left   int64 // the backlog at the end of the last pulse; 0 if the target had caught up
+	goal   int64 // the backlog at which this pulse may end
 }
 
 const (
-	maxPulse = 25 * time.Millisecond
-	minGap   = 2 * time.Millisecond
-	farLag   = 4 << 20 // writers are slowed down when more bytes than this are still to be run
+	stallTime = time.Second // a target without progress for so long is not waited for
+	pulseTime = 25 * time.Millisecond
+	minGap    = 2 * time.Millisecond
+	farLag    = 4 << 20 // writers are slowed down when more bytes than this are still to be run
 )
 
 // slowDown is called after each write to the target with the number of bytes that are still
@@ -42,6 +53,7 @@ const (
 func (b *brake) slowDown(lag, limit int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.limit = limit
 	switch {
 	case b.pulse && lag <= limit/2:
 		b.endPulse()
@@ -53,25 +65,53 @@ func (b *brake) slowDown(lag, limit int64) {
 func (b *brake) beginPulse() {
 	b.e.HoldSlots(b.slots)
 	b.frozen, b.pulse, b.since = true, true, time.Now()
+
+	b.goal = math.MaxInt64
+	if backlog := b.backlog(); b.left > 0 && backlog > b.limit {
+		b.goal = max(backlog-2*(backlog-b.left), b.limit/2)
+	}
+
 	began := b.since
-	b.timer = time.AfterFunc(maxPulse, func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		if b.pulse && b.since.Equal(began) {
-			b.endPulse()
-			if b.behind != nil {
-				b.timer = time.AfterFunc(minGap, b.again)
-			}
-		}
-	})
+	b.timer = time.AfterFunc(pulseTime, func() { b.checkPulse(began) })
+}
+
+// checkPulse ends or extends the pulse that has begun at the given time.
+func (b *brake) checkPulse(began time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.pulse || !b.since.Equal(began) {
+		return
+	}
+
+	backlog := b.backlog()
+	if backlog > b.goal && b.targetAdvances() && time.Since(began) < b.longest {
+		b.timer.Reset(pulseTime)
+		return
+	}
+
+	b.endPulse()
+	b.left = backlog
+	b.timer = time.AfterFunc(minGap, b.again)
+}
+
+// targetAdvanced records that the target has taken or run more data. It never waits.
+func (b *brake) targetAdvanced() { b.advancedAt.Store(new(time.Now())) }
+
+func (b *brake) targetAdvances() bool {
+	at := b.advancedAt.Load()
+	return at != nil && time.Since(*at) < stallTime
 }
 
 // again is called at the end of a gap in which the exporter may not have checked the lag.
 func (b *brake) again() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.frozen && !b.over && time.Since(b.openAt) >= minGap && b.behind() {
+	switch {
+	case b.frozen || b.over || time.Since(b.openAt) < minGap:
+	case b.targetAdvances() && b.backlog() > b.limit:
 		b.beginPulse()
+	default:
+		b.left = 0
 	}
 }
 
@@ -79,6 +119,7 @@ func (b *brake) endPulse() {
 	b.timer.Stop()
 	b.e.ThawSlots(b.slots)
 	b.frozen, b.pulse, b.openAt = false, false, time.Now()
+	b.left = 0
 	b.stats.throttle(b.openAt.Sub(b.since))
 }
 
