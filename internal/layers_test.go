@@ -168,7 +168,7 @@ const layers = `
 	clusteradmin: libcopy config balance dbrule resp client cmdline health terminal
 	indexcopy: client resp search/*
 	archive: hashslot resp
-	s3store: archive
+	s3store: archive progress
 	dataset: search/* compress glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
 	transfer: saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
 	importer: libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer
@@ -178,7 +178,7 @@ const layers = `
 	cli: replclient prompt config hashslot resp client clusteradmin cmdline terminal
 
 	# the parts of a server process
-	tlsconf: config stats
+	tlsconf: connlimit config stats
 	network: config rawio netio tlsconf
 	web: client resp acl model config connlimit dashboard health network nodelogin observe peers
 	process: config connlimit logfmt netio

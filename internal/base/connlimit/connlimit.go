@@ -9,21 +9,21 @@
 // get at most half of what is free. The oldest one is closed when a new one or a client needs its place,
 // so a node or a scraper can still log in while others hold connections open.
 //
+// The ports also share the processors: clients' TLS handshakes get at most half (handshake.go, turns.go).
+//
 // Any goroutine may call a Budget. A nil Budget has no limit, and so has its nil Ticket.
 package connlimit
 
 import (
 	"container/list"
 	"io"
+	"runtime"
 	"sync"
 	"time"
 )
 
 // maxStrangers bounds their memory where the limit on open files is very high.
 const maxStrangers = 10_000
-
-// HandshakeTime is how long a client has for its TLS handshake, also where it may log in as late as it likes.
-const HandshakeTime = 10 * time.Second
 
 // Options say what there is to share. The functions are called for each new connection.
 type Options struct {
@@ -36,7 +36,8 @@ type Options struct {
 
 // Budget counts the connections of one node.
 type Budget struct {
-	o Options
+	o     Options
+	turns turns
 
 	mu       sync.Mutex // a leaf
 	waiting  list.List  // of *Ticket: strangers without a complete request, the oldest first
@@ -46,7 +47,9 @@ type Budget struct {
 }
 
 // New returns a budget without connections.
-func New(o Options) *Budget { return &Budget{o: o} }
+func New(o Options) *Budget {
+	return &Budget{o: o, turns: turns{free: max(runtime.GOMAXPROCS(0)/2, 1)}}
+}
 
 // Ticket is a connection's place in the budget.
 type Ticket struct {

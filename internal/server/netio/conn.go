@@ -23,16 +23,17 @@ const connBytes = 8 << 10
 // Conn is one client connection. Its methods may be called from any goroutine
 // unless they say otherwise.
 type Conn struct {
-	s       *Server
-	totals  *traffic
-	sock    *socket  // nil: the connection has a goroutine, which uses nc
-	raw     net.Conn // as it was accepted; with sock only for its addresses
-	nc      net.Conn // raw, or TLS over it
-	tlsConf *tls.Config
-	plain   *rawio.Conn // nc, if that is a plain socket that no loop serves
-	under   *rawio.Conn // the socket under TLS, or nil
-	created time.Time
-	arrived time.Time // created, by the system's clock
+	s        *Server
+	totals   *traffic
+	sock     *socket  // nil: the connection has a goroutine, which uses nc
+	raw      net.Conn // as it was accepted; with sock only for its addresses
+	nc       net.Conn // raw, or TLS over it
+	tlsConf  *tls.Config
+	tlsStart *connlimit.Handshake // nil without TLS
+	plain    *rawio.Conn          // nc, if that is a plain socket that no loop serves
+	under    *rawio.Conn          // the socket under TLS, or nil
+	created  time.Time
+	arrived  time.Time // created, by the system's clock
 
 	// For the connection's goroutine only.
 	h Handler
@@ -44,6 +45,7 @@ type Conn struct {
 
 	// See links.go.
 	uncounted, fromNode, needsGreeting bool
+	greetingOver                       atomic.Bool
 	onTrial                            atomic.Bool
 
 	// The read deadline of nc, which Kick and the goroutine both set.
@@ -78,6 +80,9 @@ var _ engine.Conn = (*Conn)(nil)
 
 func newConn(s *Server, raw net.Conn, conf *tls.Config) *Conn {
 	c := &Conn{s: s, raw: raw, nc: raw, tlsConf: conf, created: s.opt.Clock.Now(), arrived: time.Now()}
+	if conf != nil {
+		c.tlsStart = new(connlimit.Handshake)
+	}
 	c.idle.Store(true)
 	c.sweepKick = -1
 	number := s.next.Add(1)
@@ -109,6 +114,9 @@ func (c *Conn) serve() {
 	c.h = c.s.opt.Open(c)
 	c.need, _ = c.h.(needer)
 	c.opened.Store(true)
+	if c.needsGreeting {
+		c.limitTrial()
+	}
 	if c.sock != nil {
 		c.join()
 		return
@@ -229,21 +237,19 @@ func (c *Conn) awake(err error) bool {
 }
 
 func (c *Conn) handshake() bool {
-	c.raw.SetDeadline(time.Now().Add(connlimit.HandshakeTime))
 	transport := c.raw
 	c.under = rawio.New(c.raw)
 	if c.under != nil {
 		transport = c.under
 	}
-	t := tls.Server(transport, c.tlsConf)
-	if err := t.HandshakeContext(c.s.ctx); err != nil {
+	t, err := c.tlsStart.Run(c.s.ctx, c.s.opt.Budget, transport, c.tlsConf)
+	if err != nil {
 		c.s.tlsFails.Add(1)
 		if c.s.opt.Hooks != nil {
 			c.s.opt.Hooks.HandshakeFailed(c.RemoteAddr(), err)
 		}
 		return false
 	}
-	c.raw.SetDeadline(time.Time{})
 	c.nc = t
 	return true
 }

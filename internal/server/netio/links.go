@@ -49,10 +49,13 @@ func (c *Conn) beginTrial() {
 	c.s.trials.Add(1)
 	c.onTrial.Store(true)
 	c.needsGreeting = true
+}
+
+// limitTrial starts the time limits of a trial. A TLS handshake comes before that, because it may have to wait for its turn.
+func (c *Conn) limitTrial() {
 	time.AfterFunc(greetingTime, func() {
-		if c.opened.Load() {
-			c.Kick()
-		}
+		c.greetingOver.Store(true)
+		c.Kick()
 	})
 	time.AfterFunc(trialTime, func() {
 		if c.endTrial() {
@@ -65,7 +68,8 @@ func (c *Conn) beginTrial() {
 func (c *Conn) checkGreeting() bool {
 	const greeting = "*3\r\n$4\r\nAUTH\r\n$10\r\n" + engine.NodeUser
 	got := string(c.in[c.r:min(c.w, c.r+len(greeting))])
-	if c.needsGreeting = got != greeting; !c.needsGreeting || strings.HasPrefix(greeting, got) && time.Since(c.arrived) < greetingTime {
+	c.needsGreeting = got != greeting
+	if !c.needsGreeting || (strings.HasPrefix(greeting, got) && !c.greetingOver.Load()) {
 		return true
 	}
 	c.s.rejected.Add(1)

@@ -545,10 +545,11 @@ func (s *Server) sweep(now time.Time) {
 	}
 }
 
-// active reports whether a command of the connection is running or waiting, or whether
+// active reports whether a command or the TLS handshake of the connection is running or waiting, or whether
 // anything was sent since the sweep asked last.
 func (c *Conn) active() bool {
-	busy := c.feeding.Load() || c.parked.Load()
+	_, delayed := c.tlsStart.Delay()
+	busy := c.feeding.Load() || c.parked.Load() || delayed
 	was := c.sweepSends
 	c.sweepSends = c.sends.Load() + c.partSent.Load()
 	return busy || c.sweepSends != was
@@ -557,7 +558,8 @@ func (c *Conn) active() bool {
 // lateForLogin reports whether the client has used up its time for logging in. That is real time: a test
 // that moves the clock must not close a client between its connect and its AUTH.
 func (c *Conn) lateForLogin(timeout time.Duration) bool {
-	if timeout == 0 || c.closed.Load() || time.Since(c.arrived) <= timeout {
+	delay, delayed := c.tlsStart.Delay()
+	if timeout == 0 || c.closed.Load() || delayed || time.Since(c.arrived)-delay <= timeout {
 		return false
 	}
 	if !c.opened.Load() { // in the TLS handshake

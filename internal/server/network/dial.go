@@ -39,9 +39,18 @@ func (d *Dialer) Dial(ctx context.Context, host, port string, secure, multipath 
 			nd.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))
 		}
 	}
-	conn, err := d.Connect(ctx, &nd, net.JoinHostPort(host, port))
-	if err != nil || !secure {
-		return conn, err
+
+	connect := func(priority bool) (net.Conn, error) {
+		conn, err := d.Connect(ctx, &nd, net.JoinHostPort(host, port))
+		if err != nil || !secure {
+			return conn, err
+		}
+		return d.TLS.Handshake(ctx, rawio.Wrap(conn), priority)
 	}
-	return d.TLS.Handshake(ctx, rawio.Wrap(conn))
+
+	conn, err := connect(true)
+	if tlsconf.RefusesPriority(err) {
+		return connect(false)
+	}
+	return conn, err
 }

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/connlimit"
 )
 
 // Provider holds a node's current TLS configuration. Any goroutine may call its methods, but
@@ -124,19 +125,34 @@ func (p *Provider) ForBus() (accept, dial *tls.Config) {
 }
 
 // Handshake does the TLS handshake on a new connection to another server. On an error it
-// closes the connection.
-func (p *Provider) Handshake(ctx context.Context, conn net.Conn) (net.Conn, error) {
+// closes the connection. With priority, it asks to pass the waiting handshakes of clients.
+func (p *Provider) Handshake(ctx context.Context, conn net.Conn, priority bool) (net.Conn, error) {
 	t := p.current.Load()
 	if t == nil {
 		conn.Close()
 		return nil, ErrConfig
 	}
-	tc := tls.Client(conn, t.dial)
+
+	conf := t.dial
+	if priority {
+		conf = conf.Clone()
+		conf.NextProtos = []string{connlimit.PriorityProtocol}
+	}
+
+	tc := tls.Client(conn, conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("server: TLS with %s: %w", conn.RemoteAddr(), err)
 	}
 	return tc, nil
+}
+
+// RefusesPriority reports whether a Handshake has failed because it asked for priority. Redis ignores that, but
+// a TLS proxy in front of a server may refuse ALPN names that it does not know.
+func RefusesPriority(err error) bool {
+	const noApplicationProtocol = tls.AlertError(120) // RFC 7301
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Err.Error() == noApplicationProtocol.Error() // crypto/tls does not export the type of a received alert
 }
 
 func newTLS(c *config.Config) (*tlsConfigs, error) {
@@ -176,6 +192,7 @@ func newTLS(c *config.Config) (*tlsConfigs, error) {
 	}
 	t := &tlsConfigs{clients: base.Clone(), peers: base.Clone(), dial: base.Clone()}
 	t.clients.Certificates = []tls.Certificate{cert}
+	t.clients.GetConfigForClient = connlimit.OnHello
 	switch c.TLSAuthClients.Get() {
 	case config.AuthClientsYes:
 		t.clients.ClientAuth = tls.RequireAndVerifyClientCert

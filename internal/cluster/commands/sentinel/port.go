@@ -103,12 +103,10 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn, 
 		ticket.Served()
 	}
 	if c.secure {
-		secured := tls.Server(conn, p.TLS())
-		conn.SetDeadline(time.Now().Add(connlimit.HandshakeTime))
-		if secured.Handshake() != nil {
+		secured, err := new(connlimit.Handshake).Run(ctx, p.Budget, conn, p.TLS())
+		if err != nil {
 			return
 		}
-		conn.SetDeadline(time.Time{})
 		if c.loggedIn {
 			ticket.Served()
 		}
