@@ -73,6 +73,16 @@ type Archive struct {
 	identities []age.Identity
 }
 
+// Retrier is a Storage that repeats failed requests.
+type Retrier interface{ LimitRetries() }
+
+// LimitRetries makes failing requests end soon, for a program that is stopping. Slow requests still take their time.
+func (a *Archive) LimitRetries() {
+	if r, ok := a.storage.(Retrier); ok {
+		r.LimitRetries()
+	}
+}
+
 // IsURL reports whether where is not a path.
 func IsURL(where string) bool { return strings.Contains(where, "://") }
 

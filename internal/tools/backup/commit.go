@@ -53,9 +53,8 @@ func (c *committer) run(stop, ctx context.Context) error {
 	var stopAt archive.Time
 	var failingSince time.Time
 	stopped := stop.Done()
-	defer context.AfterFunc(stop, func() {
-		time.AfterFunc(2*farewell, func() { r.fail(errors.New("interrupted before the last changes were saved")) })
-	})()
+	var streams catchUp
+	defer context.AfterFunc(stop, r.archive.LimitRetries)()
 	for failures, next := 0, time.Now(); ; {
 		if next = next.Add(min(takeEvery, r.CommitEvery)); !c.visible || stopAt != 0 {
 			next = time.Now().Add(pollEvery / 2)
@@ -79,7 +78,7 @@ func (c *committer) run(stop, ctx context.Context) error {
 		if next = time.Now(); len(c.unwritten) < commitBytes {
 			c.take()
 		}
-		late := stopAt != 0 && r.time().Sub(stopAt) > farewell
+		late := stopAt != 0 && streams.stalledFor(r, stopAt) > farewell
 		last := !r.Follow || late || stopAt != 0 && c.reached(stopAt)
 		if !last && failures == 0 && !c.due(next) {
 			continue
@@ -99,8 +98,10 @@ func (c *committer) run(stop, ctx context.Context) error {
 			return nil
 		case err == nil, ctx.Err() != nil:
 			failures = 0
-		case errors.Is(err, errOtherWriter), errors.Is(err, archive.ErrDeleted), client.Refused(err), late, !r.Follow && time.Since(failingSince) > patience:
+		case errors.Is(err, errOtherWriter), errors.Is(err, archive.ErrDeleted), client.Refused(err), !r.Follow && time.Since(failingSince) > patience:
 			return err
+		case stop.Err() != nil && time.Since(failingSince) > farewell:
+			return fmt.Errorf("interrupted before the last changes were saved: %w", err)
 		default:
 			r.warn(fmt.Errorf("write to %s: %w", r.archive, err))
 			if failures++; archive.IsFull(err) {
@@ -109,6 +110,30 @@ func (c *committer) run(stop, ctx context.Context) error {
 			sleep(ctx, 100*time.Millisecond<<min(failures, 5))
 		}
 	}
+}
+
+// catchUp follows the streams of a backup that has been told to stop. Behind a slow store or link, they may need
+// long to deliver the changes up to that time.
+type catchUp struct {
+	offsets int64     // the sum over the streams that are behind
+	movedAt time.Time // when that last changed
+}
+
+// stalledFor returns for how long no stream has come closer to stopAt.
+func (u *catchUp) stalledFor(r *recorder, stopAt archive.Time) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	var offsets int64
+	for _, s := range r.streams {
+		if len(s.marks) > 0 && s.seen < stopAt.Add(pollWait) { // a span needs the polls that follow it
+			offsets += s.offset
+		}
+	}
+	if offsets != u.offsets || u.movedAt.IsZero() {
+		u.offsets, u.movedAt = offsets, time.Now()
+	}
+	return time.Since(u.movedAt)
 }
 
 // reached reports whether every slot can be restored to t or later. One that is being moved, or whose new
@@ -314,7 +339,7 @@ func (c *committer) writeNotes(ctx context.Context) error {
 		return nil
 	}
 	c.noted = time.Now()
-	asking, hangUp := context.WithTimeout(ctx, askTime)
+	asking, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	conn, err := r.login.Open(asking, b.Streams[0].Node)
 	note := func(notes *[]archive.Note, stem string, command ...string) error {

@@ -159,6 +159,38 @@ func TestWhenABackupGivesUpCommitting(t *testing.T) {
 	}
 }
 
+// The stream is a minute behind when the backup is told to stop, and each request to the store takes 4 s.
+func TestStoppedBackupSavesItsBacklog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		c, s := newCommitter(t, refusing{archive.Folder(dir), func(string) error {
+			time.Sleep(4 * time.Second)
+			return nil
+		}})
+		r, change := c.r, resp.AppendCommandStrings(nil, "INCR", "n")
+		end := &mark{s: s, offset: int64(60 * len(change)), time: r.now().Add(time.Second)}
+		s.seen, s.marks, c.visible = r.now(), []*mark{end}, true
+		r.spans = append(r.spans, &span{from: c.b.To, to: end.time, marks: s.marks, parts: c.b.Layouts[0].Parts})
+		r.workers.Go(func() {
+			for range 60 {
+				time.Sleep(time.Second)
+				r.log(t.Context(), s, change, []unit{{size: len(change)}})
+			}
+		})
+		defer r.workers.Wait()
+
+		stop, cancel := context.WithCancel(t.Context())
+		cancel()
+		work, fail := context.WithCancelCause(t.Context())
+		r.fail = fail
+		check(t, c.run(stop, work))
+		if to := latest(t, dir).To; to != end.time {
+			t.Errorf("saved up to %v, want %v", to, end.time)
+		}
+	})
+}
+
 func TestTimeIsRestorableOnlyWhenItsChangesHaveArrived(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

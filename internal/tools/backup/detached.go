@@ -168,7 +168,7 @@ func (d *dumper) keys(names []resp.Reply) error {
 		return err
 	}
 	for _, name := range names {
-		d.c.SetDeadline(time.Now().Add(client.ReplyTime))
+		d.c.SetLimit(client.ReplyTime)
 		ttl, ttlErr := d.c.Next()
 		dump, dumpErr := d.c.Next()
 		if err := cmp.Or(ttlErr, dumpErr, ttl.Err(), dump.Err()); err != nil {

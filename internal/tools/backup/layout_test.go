@@ -189,6 +189,34 @@ func TestServerThatMayLackDataIsNotBackedUp(t *testing.T) {
 	}
 }
 
+// slowConn delays each request.
+type slowConn struct{ net.Conn }
+
+func (c slowConn) Write(b []byte) (int, error) {
+	time.Sleep(pollWait)
+	return c.Conn.Write(b)
+}
+
+func TestPollWaitsForANodeThatIsKnownToBeSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := recorderOn(t, t.TempDir())
+		defer r.workers.Wait()
+		r.Follow, r.seed = false, "seed"
+		r.login.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := answering("role:master").Dial(ctx, addr)
+			return slowConn{conn}, err
+		}
+
+		p := newPoller(r, nil)
+		for want := range 2 {
+			if answers, err := p.ask(t.Context()); len(answers) != want {
+				t.Errorf("%d answers (%v), want %d", len(answers), err, want)
+			}
+			time.Sleep(patience)
+		}
+	})
+}
+
 func TestSnapshotComesOnlyFromAReplicaInSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, change := range []string{"", "master_link_status:down", "master_replid:other", "master_repl_offset:6"} {

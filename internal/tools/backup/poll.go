@@ -22,7 +22,7 @@ type replyError = resp.ReplyError
 const (
 	pollEvery  = 100 * time.Millisecond
 	countEvery = time.Second     // for the keys of a shard
-	pollWait   = time.Second     // for the answers of one poll
+	pollWait   = time.Second     // for the answers of one poll, unless a node is known to be slow
 	askTime    = 5 * time.Second // until a connection is given up
 	maxSpans   = 10000           // polls that wait for a commit
 )
@@ -41,6 +41,7 @@ type answer struct {
 	revision uint8
 	local    bool // a Skein node on this machine; see turns
 	stream   *stream
+	took     time.Duration // 0 after an error
 }
 
 func (a *answer) number(field string) int64 { return client.Number(a.info, field) }
@@ -50,6 +51,7 @@ type contact struct {
 	conn    *client.Conn
 	busy    chan *answer
 	primary bool
+	took    time.Duration     // of its last answer; for the poller only
 	info    map[string]string // CLUSTER INFO, asked once per connection of a primary without slots
 
 	revision uint8 // see archive.Snapshot; asked once per connection
@@ -132,17 +134,33 @@ func fewShards(answers []*answer) bool {
 // ask returns the answers that arrive in time, and why one is missing.
 func (p *poller) ask(ctx context.Context) (answers []*answer, silence error) {
 	asked := map[string]*contact{}
+	limit := pollWait
 	for addr, c := range p.contacts {
 		if len(c.busy) > 0 { // too late for its own poll
+			c.took = (<-c.busy).took
 			c.busy = nil
 		}
 		if c.busy == nil && (c.primary || p.askAll) {
 			done := make(chan *answer, 1)
 			c.busy, asked[addr] = done, c
-			p.r.workers.Go(func() { done <- p.query(ctx, addr, c) })
+			if c.primary {
+				limit = max(limit, 2*c.took)
+			}
+			p.r.workers.Go(func() {
+				began := time.Now()
+				a := p.query(ctx, addr, c)
+				if a.err == nil {
+					a.took = time.Since(began)
+				}
+				done <- a
+			})
 		}
 	}
-	wait, cancel := context.WithTimeout(ctx, pollWait)
+	if p.r.Follow { // the end of a poll dates the offsets of all its answers
+		limit = min(limit, maxUncertainty)
+	}
+
+	wait, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, c := range asked {
 		var a *answer
@@ -154,7 +172,8 @@ func (p *poller) ask(ctx context.Context) (answers []*answer, silence error) {
 			}
 			a = <-c.busy
 		}
-		if c.busy = nil; a.err == nil {
+		c.busy, c.took = nil, a.took
+		if a.err == nil {
 			answers = append(answers, a)
 		} else if c.primary {
 			silence = a.err

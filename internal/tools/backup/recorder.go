@@ -139,7 +139,7 @@ type recorder struct {
 const (
 	// A single backup gives up if the cluster gives no usable answer for this long.
 	patience = 30 * time.Second
-	// How long a continuous backup that is told to stop waits for the last changes.
+	// How long a continuous backup that is told to stop waits for last changes that do not arrive, or cannot be written.
 	farewell = 5 * time.Second
 	// How many times in a row a single backup tries to reach a shard.
 	maxFailures = 5

@@ -176,10 +176,10 @@ func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive
 	if snap.Dialect = archive.DialectOf(info); info["valkey_version"] != "" && info["skein_version"] == "" {
 		c.Ask(askTime, "REPLCONF", "version", "9.1.0")
 	}
+	c.SetLimit(client.ReplyTime)
 	var core yield.Core
 	src := readerFunc(func(p []byte) (int, error) {
 		core.Offer()
-		c.SetDeadline(time.Now().Add(client.ReplyTime))
 		n, err := c.Read(p)
 		r.mu.Lock()
 		s.received += int64(n)

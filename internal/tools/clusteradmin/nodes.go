@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
@@ -17,10 +18,19 @@ func (t *tool) look(seed string) (*health.Picture, error) { return t.inspect(see
 
 // inspect is look with a choice: events, which brief leaves out, tell why a replica is not elected.
 func (t *tool) inspect(seed string, brief bool) (*health.Picture, error) {
-	w := health.New(health.Options{Seeds: []string{seed}, Dial: t.dial, Auth: func() (string, string) { return t.user, t.password },
-		Flags: client.Flags(t.user, t.tls), Brief: brief})
-	defer w.Close()
-	switch p := w.Look(context.WithoutCancel(t.ctx)); {
+	look := func(timeout time.Duration) *health.Picture {
+		w := health.New(health.Options{Seeds: []string{seed}, Dial: t.dial, Auth: func() (string, string) { return t.user, t.password },
+			Flags: client.Flags(t.user, t.tls), Brief: brief, Timeout: timeout})
+		defer w.Close()
+		return w.Look(context.WithoutCancel(t.ctx))
+	}
+
+	p := look(0)
+	for timeout := 4 * time.Second; timeout <= busyTime && t.ctx.Err() == nil && slices.ContainsFunc(p.Nodes, seemsBusy); timeout *= 2 {
+		p = look(timeout)
+	}
+
+	switch {
 	case p.Cluster:
 		return p, nil
 	case len(p.Nodes) == 1 && !p.Nodes[0].Running():
@@ -29,6 +39,15 @@ func (t *tool) inspect(seed string, brief bool) (*health.Picture, error) {
 		return nil, errors.New(strings.TrimSpace(p.Report(false)))
 	}
 	return nil, errors.New(seed + " is not in cluster mode: start it with cluster-enabled yes")
+}
+
+// busyTime is the longest that inspect waits for one reply of a busy node.
+const busyTime = 16 * time.Second
+
+// seemsBusy reports whether a node has accepted a connection but not answered in time, while no other node suspects it.
+func seemsBusy(n *health.Node) bool {
+	op, ok := errors.AsType[*net.OpError](n.Cause)
+	return ok && op.Op != "dial" && op.Timeout() && !n.Suspect && !n.Failed
 }
 
 // errNoSuchNode says that a name matches no member.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/health"
@@ -91,7 +90,7 @@ func (t *tool) addKeyCounts(keys map[int]int, addr string, slots []int) error {
 		for _, slot := range batch {
 			commands = resp.AppendCommandStrings(commands, "CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(slot))
 		}
-		c.SetDeadline(time.Now().Add(replyTime))
+		c.SetLimit(replyTime)
 		if _, err := c.Write(commands); err != nil {
 			return fmt.Errorf("%s: %w", addr, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/reasons"
@@ -14,10 +15,11 @@ import (
 
 // source is a node that is asked, and its last answers.
 type source struct {
-	addr   string
-	conn   *client.Conn
-	reused bool // conn is from an earlier look
-	brief  bool // ask only what decides whether the node serves
+	addr    string
+	conn    *client.Conn
+	reused  bool // conn is from an earlier look
+	timeout time.Duration
+	brief   bool // ask only what decides whether the node serves
 
 	err        string // why it did not answer; "": it did
 	cause      error  // err with its type
@@ -125,10 +127,11 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 }
 
 func (s *source) connect(ctx context.Context, o *Options) error {
+	s.timeout = cmp.Or(o.Timeout, askTimeout)
 	if s.reused = s.conn != nil; s.reused {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	conn, err := o.Dial(ctx, s.addr)
 	if err != nil {
@@ -149,7 +152,7 @@ func (s *source) connect(ctx context.Context, o *Options) error {
 			conn, user, password = ready, "", ""
 		}
 	}
-	if s.conn, err = client.On(conn, user, password, askTimeout); err == nil && o.Name != "" {
+	if s.conn, err = client.On(conn, user, password, s.timeout); err == nil && o.Name != "" {
 		if _, err = s.tell("HELLO", "2", "SETNAME", o.Name); err != nil { // unlike CLIENT SETNAME, it needs no right
 			s.hangUp()
 		}
@@ -237,7 +240,7 @@ func (s *source) askExports() error {
 }
 
 // do sends one command. An error reply is returned as an error, too.
-func (s *source) do(args ...string) (resp.Reply, error) { return s.conn.Ask(askTimeout, args...) }
+func (s *source) do(args ...string) (resp.Reply, error) { return s.conn.Ask(s.timeout, args...) }
 
 func eventOf(pairs []resp.Reply) (e Event) {
 	for i := 0; i+1 < len(pairs); i += 2 {

@@ -28,6 +28,8 @@ type Options struct {
 	// or nil if the password of Auth may be sent.
 	LogIn func(ctx context.Context, conn net.Conn, addr string) (net.Conn, error)
 	Every time.Duration // time between two looks of Run; 0: a second
+	// Timeout is how long a node may be silent; 0: two seconds.
+	Timeout time.Duration
 	// Flags are added to the commands that findings recommend, such as "--tls".
 	Flags string
 	// Brief leaves out events, metrics and running migrations.

@@ -107,16 +107,13 @@ func (l *link) run(db int, cmds [][]string, each func(i int, v resp.Reply)) erro
 	for _, args := range cmds {
 		b = resp.AppendCommandStrings(b, args...)
 	}
-	if err := l.SetDeadline(time.Now().Add(replyTime)); err != nil {
+	if err := l.SetLimit(replyTime); err != nil {
 		return err
 	}
 	if _, err := l.Write(b); err != nil {
 		return err
 	}
 	for i := range cmds {
-		if err := l.SetDeadline(time.Now().Add(replyTime)); err != nil {
-			return err
-		}
 		v, err := l.Next()
 		if err != nil {
 			return err

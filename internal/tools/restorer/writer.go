@@ -140,7 +140,7 @@ func (w *writer) flush(i int) (err error) {
 	p, addr := &w.pipes[i], w.t.Primaries[i].Addr
 	start := 0
 	if len(p.sent.ends) > 0 {
-		p.conn.SetDeadline(time.Now().Add(10 * client.ReplyTime))
+		p.conn.SetLimit(10 * client.ReplyTime)
 	}
 	for _, end := range p.sent.ends {
 		line, err := p.conn.Line() // all replies are one line
@@ -170,7 +170,8 @@ func (w *writer) flush(i int) (err error) {
 		p.db = p.sent.db
 		_, err = p.conn.Ask(client.ReplyTime, "SELECT", strconv.Itoa(p.db))
 	}
-	if p.conn.SetDeadline(time.Now().Add(10 * client.ReplyTime)); err == nil {
+	if err == nil {
+		p.conn.SetLimit(10 * client.ReplyTime)
 		_, err = p.conn.Write(p.sent.bytes)
 	}
 	if err != nil {
@@ -241,7 +242,7 @@ func (w *writer) once(addr string, db int, asking bool, cmd []byte) (v resp.Repl
 	if err != nil {
 		return v, err
 	}
-	c.SetDeadline(time.Now().Add(10 * client.ReplyTime))
+	c.SetLimit(10 * client.ReplyTime)
 	if _, err := c.Write(cmd); err != nil {
 		return v, err
 	}

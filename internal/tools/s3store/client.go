@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -24,6 +25,7 @@ import (
 	"github.com/aws/smithy-go/logging"
 	"github.com/aws/smithy-go/middleware"
 
+	"github.com/skeindb/skein/internal/base/progress"
 	"github.com/skeindb/skein/internal/tools/archive"
 )
 
@@ -40,7 +42,7 @@ func loadSettings(ctx context.Context) (aws.Config, error) {
 		config.WithHTTPClient(awshttp.NewBuildableClient()))
 }
 
-func newClient(endpoint string) (*s3.Client, error) {
+func newClient(endpoint string, stopping *atomic.Bool) (*s3.Client, error) {
 	keys := readFileKeys(context.Background()) // first, so that no renewal is missed
 	cfg, err := loadSettings(context.Background())
 	if err != nil {
@@ -56,7 +58,7 @@ func newClient(endpoint string) (*s3.Client, error) {
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired // the manifest has a SHA-256
 		o.Credentials = &credentials{provider: o.Credentials, fileKeys: keys}
 		o.APIOptions = append(o.APIOptions, unsignAcceptEncoding)
-		o.Retryer = newRetryer(&reached)
+		o.Retryer = newRetryer(&reached, stopping)
 		if base, ok := o.HTTPClient.(*awshttp.BuildableClient); ok {
 			o.HTTPClient = base.WithTransportOptions(func(t *http.Transport) {
 				t.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -65,7 +67,7 @@ func newClient(endpoint string) (*s3.Client, error) {
 						return nil, err
 					}
 					reached.Store(true)
-					return stallConn{conn}, nil
+					return progress.New(conn, stallTime), nil
 				}
 			}).Freeze()
 		}
@@ -89,8 +91,8 @@ func unsignAcceptEncoding(stack *middleware.Stack) error {
 }
 
 // newRetryer rides out a short outage. A server that has never been reached is probably a typing
-// error, so it gets only a few attempts.
-func newRetryer(reached *atomic.Bool) aws.Retryer {
+// error, so it gets only a few attempts. So do the requests of a program that is stopping, which waits for a silent server only once.
+func newRetryer(reached, stopping *atomic.Bool) aws.Retryer {
 	return retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts, o.RateLimiter = attempts, ratelimit.None
 		o.Retryables = append(o.Retryables,
@@ -99,6 +101,9 @@ func newRetryer(reached *atomic.Bool) aws.Retryer {
 			retry.RetryableErrorCode{Codes: map[string]struct{}{"ConditionalRequestConflict": {}}})
 		o.Backoff = retry.BackoffDelayerFunc(func(attempt int, err error) (time.Duration, error) {
 			if attempt > 4 && !reached.Load() {
+				return 0, err
+			}
+			if stopping.Load() && (attempt > 6 || errors.Is(err, os.ErrDeadlineExceeded)) {
 				return 0, err
 			}
 			return firstPause << min(attempt, 6), nil
@@ -113,20 +118,6 @@ func cutShort(err error) aws.Ternary {
 		return aws.TrueTernary
 	}
 	return aws.UnknownTernary
-}
-
-// stallConn fails when nothing is sent or received for stallTime. A limit on the whole request
-// would have to depend on the size of the object.
-type stallConn struct{ net.Conn }
-
-func (c stallConn) Read(p []byte) (int, error) {
-	c.SetDeadline(time.Now().Add(stallTime))
-	return c.Conn.Read(p)
-}
-
-func (c stallConn) Write(p []byte) (int, error) {
-	c.SetDeadline(time.Now().Add(stallTime))
-	return c.Conn.Write(p)
 }
 
 // refusal is an error reply of an S3 server. It has no request ID, so repeated warnings are recognized.

@@ -31,6 +31,7 @@ type bucket struct {
 	unconditional atomic.Bool // the server has refused a conditional PUT
 	sorted        atomic.Bool // it lists names in order, so StartAfter skips only lower ones
 	wholeFolders  atomic.Bool // it has refused to list a part of a folder
+	stopping      atomic.Bool // see LimitRetries
 }
 
 // Open is an archive.Remote. It sends no request.
@@ -39,14 +40,17 @@ func Open(location, endpoint string) (archive.Storage, error) {
 	if name == "" || strings.ContainsAny(name, ":@") {
 		return nil, errors.New("write an S3 location as s3://bucket/prefix, and give its server with --s3-endpoint")
 	}
-	c, err := newClient(endpoint)
+	b := &bucket{name: name, prefix: strings.Trim(path.Clean("/"+prefix), "/")}
+	c, err := newClient(endpoint, &b.stopping)
 	if err != nil {
 		return nil, err
 	}
-	b := &bucket{name: name, prefix: strings.Trim(path.Clean("/"+prefix), "/")}
 	b.client.Store(c)
 	return b, nil
 }
+
+// LimitRetries implements archive.Retrier.
+func (b *bucket) LimitRetries() { b.stopping.Store(true) }
 
 func (b *bucket) key(name string) *string { return aws.String(path.Join(b.prefix, name)) }
 

@@ -166,6 +166,21 @@ func TestListAtADemandingServer(t *testing.T) {
 	}
 }
 
+func TestStoppingProgramRepeatsLess(t *testing.T) {
+	var reached, stopping atomic.Bool
+	reached.Store(true)
+	retryer := newRetryer(&reached, &stopping)
+	for _, stops := range []bool{false, true} {
+		stopping.Store(stops)
+		_, first := retryer.RetryDelay(1, io.EOF)
+		_, tenth := retryer.RetryDelay(10, io.EOF)
+		_, silent := retryer.RetryDelay(1, os.ErrDeadlineExceeded)
+		if first != nil || (tenth != nil) != stops || (silent != nil) != stops {
+			t.Errorf("stopping %v: gives up with %v, %v and %v", stops, first, tenth, silent)
+		}
+	}
+}
+
 func TestRenewedCredentialsFileIsRead(t *testing.T) {
 	sent := make(chan string, 1)
 	b := serve(t, func(_ http.ResponseWriter, r *http.Request, _ []byte) { sent <- r.Header.Get("X-Amz-Security-Token") })
