@@ -72,7 +72,7 @@ func (l *Libraries) load(c *command.Ctx) {
 		err = errors.New("Engine '" + lib.Engine + "' not found")
 	}
 	if err == nil {
-		err = l.prepare(lib)
+		err = l.prepare(lib, loadTimeOf(c))
 	}
 	if err == nil {
 		early = !replace && l.loadedEarly(c, lib)
@@ -144,7 +144,7 @@ func (l *Libraries) restore(c *command.Ctx) {
 	err := rdb.EachFunction(c.Arg(2), func(source []byte) error {
 		lib, err := parse(source)
 		if err == nil {
-			err = l.prepare(lib)
+			err = l.prepare(lib, loadTimeOf(c))
 		}
 		libs = append(libs, lib)
 		return err

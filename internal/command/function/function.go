@@ -30,6 +30,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/lua"
 	"github.com/skeindb/skein/internal/base/lualib"
@@ -47,7 +48,8 @@ type Library struct {
 	proto     *lua.Proto
 	uses      keyUse
 	publishes bool
-	ran       bool // it has registered its functions within loadTime
+	ran       bool // it has registered its functions within limit
+	limit     time.Duration
 }
 
 func (lib *Library) bytes() int64 {
@@ -136,7 +138,7 @@ func (e existsError) Error() string { return "Library '" + string(e) + "' alread
 func (l *Libraries) Load(source []byte, replace bool) (*Library, error) {
 	lib, err := parse(source)
 	if err == nil {
-		err = l.prepare(lib)
+		err = l.prepare(lib, loadTime)
 	}
 	if err != nil {
 		return nil, err
@@ -154,7 +156,7 @@ func (l *Libraries) LoadFile(source []byte) error {
 	if err != nil {
 		return fmt.Errorf("function: load a library: %w", err)
 	}
-	if err := l.prepare(lib); err != nil && l.Log != nil { // keep the library all the same
+	if err := l.prepare(lib, reloadTime); err != nil && l.Log != nil { // keep the library all the same
 		l.Log.Warn("A function library was loaded, but its functions cannot run", "library", lib.Name, "err", err)
 	}
 	if err := l.add([]*Library{lib}, false); err != nil {

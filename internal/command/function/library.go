@@ -16,8 +16,21 @@ import (
 // loadTime is how long a library may take to register its functions.
 const loadTime = 500 * time.Millisecond
 
+// reloadTime replaces loadTime for a library that a server has accepted before: one from a file or from another
+// node. No client could send it again, so a busy machine must not lose it.
+const reloadTime = 60 * loadTime
+
+// loadTimeOf returns the limit for the libraries that a command brings.
+func loadTimeOf(c *command.Ctx) time.Duration {
+	if engine.SessionOf(c).IsPrimary() {
+		return reloadTime
+	}
+	return loadTime
+}
+
 // prepare runs a library to find out which functions it has.
-func (l *Libraries) prepare(lib *Library) error {
+func (l *Libraries) prepare(lib *Library, limit time.Duration) error {
+	lib.limit = limit
 	src := string(lib.Source)
 	end := 0
 	for end < len(src) && src[end] != '\n' {
@@ -33,6 +46,7 @@ func (l *Libraries) prepare(lib *Library) error {
 	defer l.putRunner(r)
 	lib.Functions = nil
 	if _, err := r.load(lib); err != nil {
+		lib.limit = loadTime // a library from a file is kept, and a call may run it again
 		return err
 	}
 	lib.ran = true
@@ -50,7 +64,7 @@ func (r *runner) load(lib *Library) (map[string]lua.Value, error) {
 	}
 	script := r.script
 	r.script, r.loading, r.found, r.first = nil, lib, map[string]lua.Value{}, lib.Functions == nil
-	late := time.AfterFunc(loadTime, func() { r.st.Stop(errTimeout) })
+	late := time.AfterFunc(lib.limit, func() { r.st.Stop(errTimeout) })
 	if lib.ran { // a stalled process must not fail a call in the middle of a transaction
 		late.Stop()
 	}

@@ -45,7 +45,7 @@ func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
 		if lib.Name != name {
 			return errors.New("the source is that of library " + lib.Name)
 		}
-		if err = l.prepare(lib); err != nil {
+		if err = l.prepare(lib, reloadTime); err != nil {
 			return err
 		}
 	}
