@@ -166,7 +166,8 @@ spec:
             initialDelaySeconds: 10
             periodSeconds: 10
             timeoutSeconds: 5
-            failureThreshold: 6
+            # A long command fails this probe too. The server gives it 5 minutes before a replica takes over.
+            failureThreshold: 33
           readinessProbe:
             exec:
               command:
