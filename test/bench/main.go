@@ -11,6 +11,7 @@ import (
 
 	"github.com/skeindb/skein/test/bench/everyday"
 	"github.com/skeindb/skein/test/bench/growth"
+	"github.com/skeindb/skein/test/bench/overload"
 	"github.com/skeindb/skein/test/bench/results"
 	"github.com/skeindb/skein/test/bench/rig"
 	"github.com/skeindb/skein/test/bench/save"
@@ -51,9 +52,10 @@ var parts = []benchmark{
 	{"search", "search beside Bleve and hnswlib", search},
 }
 
-// diagnostics only print.
+// diagnostics have no place on that page.
 var diagnostics = []benchmark{
 	{"growth", "how CPU time grows with the size of the job", growth.Run},
+	{"overload", "completed requests against offered load", overload.Run},
 	{"running", "full caches, expiry and the defragmenter", running},
 	{"compression", "what string-compression saves and costs", compression},
 	{"scaling", "requests a second by the number of cores that the server has", scaling},
