@@ -664,7 +664,17 @@ func (x *exporter) snapshot() bool {
 	t := yield.New()
 	defer t.End()
 	delay, delayed := rdb.Delay{PerKey: x.m.o.KeyDelay}, int64(0)
-	send, begun := func() bool { return x.pump(x.tail.End()) }, true
+
+	// On a full link, the walk gets to send as much as the writers just have. It would otherwise never end.
+	var share int64
+	send := func() bool {
+		before := x.sent
+		ok := x.pump(x.tail.End())
+		share = min(x.sent-before-int64(len(x.spare)), farLag/2)
+		return ok
+	}
+
+	begun := true
 	switch {
 	case x.channels != nil:
 		send, begun = x.sendRecords, x.beginSnapshot(functions)
@@ -687,7 +697,7 @@ func (x *exporter) snapshot() bool {
 		if x.ctx.Err() != nil {
 			return x.ctx.Err()
 		}
-		if x.recs.size() < markEvery && x.tail.Lag() < markEvery {
+		if size := x.recs.size(); size < share || (size < markEvery && x.tail.Lag() < markEvery) {
 			return nil
 		}
 		return alive()
