@@ -7,6 +7,9 @@ const (
 	FunctionKind = "function"
 	IndexKind    = "index"
 	DatabaseKind = "database"
+
+	// PasswordsKind reports a change of the default user that concerns only its passwords.
+	PasswordsKind = "passwords"
 )
 
 // Definitions is how commands report to that catalog (package definitions).
@@ -15,8 +18,10 @@ type Definitions interface {
 	Run(c *Ctx, run func(*Ctx))
 	// Changed says that a command has set or deleted a definition. It returns at once.
 	Changed(c *Ctx, kind, name, text string, gone bool)
-	// Rewritten says that the node's configuration now has the present definitions of a kind.
-	Rewritten(c *Ctx, kind string)
+	// WriteFiles calls write, which changes the node's configuration file or ACL file, and returns its error.
+	WriteFiles(c *Ctx, write func() error) error
+	// Loaded says that the node has replaced its definitions of a kind by those in its files.
+	Loaded(c *Ctx, kind string)
 }
 
 // Defining returns Spec.Run for a command that calls Ctx.Defined.
@@ -37,9 +42,17 @@ func (c *Ctx) Defined(kind, name, text string, gone bool) {
 	}
 }
 
-// Rewritten calls Definitions.Rewritten in a cluster.
-func (c *Ctx) Rewritten(kind string) {
+// WriteFiles calls write, in a cluster through Definitions.WriteFiles.
+func (c *Ctx) WriteFiles(write func() error) error {
+	if c.Env.Definitions == nil {
+		return write()
+	}
+	return c.Env.Definitions.WriteFiles(c, write)
+}
+
+// Loaded calls Definitions.Loaded in a cluster.
+func (c *Ctx) Loaded(kind string) {
 	if c.Env.Definitions != nil {
-		c.Env.Definitions.Rewritten(c, kind)
+		c.Env.Definitions.Loaded(c, kind)
 	}
 }

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
@@ -28,7 +30,7 @@ func (s *Server) newCatalog() error {
 		return err
 	}
 	s.catalog = definitions.New(definitions.Options{Log: s.Log, Clock: s.env.Clock, Files: files, View: s.bus.View,
-		Syncs: c.ClusterACLSync.Get, Exchange: s.exchangeDefinitions, Saved: s.legacy.Save}, inherited)
+		Syncs: c.ClusterACLSync.Get, HasProxyPort: s.hasProxyPort(), Exchange: s.exchangeDefinitions, Saved: s.legacy.Save}, inherited)
 	s.legacy.Catalog, s.cmdEnv.Definitions = s.catalog, s.catalogCommands()
 	s.ack.AwaitShared = func() { s.catalog.Flush(s.ctx) }
 	s.unsharded = unshard.New(unshard.Options{Engine: s.engine, Clock: s.env.Clock, Log: s.Log.With(journal.Kind("cluster")), Catalog: s.catalog,
@@ -37,7 +39,11 @@ func (s *Server) newCatalog() error {
 }
 
 func (s *Server) catalogCommands() definitions.Commands {
-	return definitions.Commands{Catalog: s.catalog, Peers: s.peers, Context: s.ctx}
+	return definitions.Commands{Catalog: s.catalog, Peers: s.peers, Context: s.ctx, BusyFor: s.slowExchange}
+}
+
+func (s *Server) slowExchange() time.Duration {
+	return max(s.Config.NodeTimeout(), definitions.SlowExchange)
 }
 
 // startCatalog applies the stored definitions. A node that is likely to share some then holds commands until it has caught up.
@@ -74,11 +80,11 @@ func (s *Server) closeEarlyClients() {
 }
 
 func (s *Server) exchangeDefinitions(ctx context.Context, n *model.NodeView, q definitions.Message) (a definitions.Message, err error) {
-	ctx, cancel := context.WithTimeout(ctx, max(s.Config.NodeTimeout(), definitions.SlowExchange))
-	defer cancel()
 	if n.Catalog {
 		a, err = s.catalogCommands().Exchange(ctx, n, q)
 	} else {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(q.HungAfter, s.slowExchange()))
+		defer cancel()
 		a, err = s.legacy.Exchange(ctx, n, q)
 	}
 	if err != nil {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -46,7 +47,7 @@ func crashAndStart(t *testing.T, n *proc.Node) {
 	n.Launch()
 	proc.Wait(t, proc.Patience, "the start", func() string {
 		if strings.Count(n.Log(), ready) == starts {
-			return n.Log()
+			return "its log has:\n" + n.Log()
 		}
 		return ""
 	})
@@ -167,4 +168,69 @@ func TestStoredPasswordThatWasLostLetsNobodyIn(t *testing.T) {
 		}
 	}
 	t.Error("a client without the password can read")
+}
+
+// Goal: an upgrade changes no value in force. Each release wrote its file: it started with the password "first", its
+// configuration was edited as below, and then its proxy port got those values, and after them the ones that are checked.
+func TestStoredRevocationsOfOlderReleases(t *testing.T) {
+	t.Parallel()
+	for _, commit := range []string{"7ae947f0", "0062d0cd"} {
+		text, err := os.ReadFile("testdata/revocations-" + commit)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := proc.NewNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-config-file", "nodes.conf")...)
+		n.Program.Args = append(slices.Clip(n.Program.Args), n.Path("skein.conf"))
+		deployLines(t, n, "skein.conf", "requirepass second", "user bob on >leaked ~* +@all", "user carol on >own ~* +@all", "timeout 600")
+		deployLines(t, n, "nodes.conf.definitions", strings.TrimSpace(string(text)))
+		for range 2 {
+			crashAndStart(t, n)
+			sayAt(t, n.Addr(), "AUTH second", "WRONGPASS", "AUTH bob leaked", "WRONGPASS", "AUTH third", "OK", "FLUSHALL", "NOPERM",
+				"CONFIG GET timeout", "900", "AUTH carol other", "OK")
+		}
+
+		for tool, want := range map[string]string{"status": `cannot tell .*user "bob"`, "cluster settings": "user:bob .*order unknown"} {
+			out, _ := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), append(strings.Fields(tool), "-a", "third", n.Addr())...)
+			if !regexp.MustCompile(want).MatchString(out) || !strings.Contains(n.Log(), "access is not widened") {
+				t.Errorf("skein %s or the log does not name the user:\n%s", tool, out)
+			}
+		}
+		sayAt(t, n.Addr(), "AUTH third", "OK", "CLUSTER DEFINITIONS RESET user bob", "OK", "AUTH bob leaked", "OK")
+	}
+}
+
+func TestStoredPasswordsAndRulesAreTwoValues(t *testing.T) {
+	t.Parallel()
+	c := formWithFiles(t, 1)
+	a, b := c.Nodes[0], c.Nodes[1]
+	sayAt(t, b.Addr(), "ACL SETUSER default -time", "OK")
+	sayAt(t, a.ProxyAddr(), "CONFIG SET requirepass p1", "OK")
+	sayAt(t, b.Addr(), "AUTH p1", "OK", "TIME", "NOPERM")
+
+	deployLines(t, b, "skein.conf", "requirepass p2")
+	sayAt(t, a.ProxyAddr(), "AUTH p1", "OK", "ACL SETUSER default -lastsave", "OK")
+	crashAndStart(t, b)
+	sayAt(t, b.Addr(), "AUTH p1", "WRONGPASS", "AUTH p2", "OK", "LASTSAVE", "NOPERM")
+
+	deployLines(t, b, "skein.conf", "requirepass p3") // ahead of a rotation
+	sayAt(t, b.Addr(), "AUTH p2", "OK", "ACL SETUSER default >p3", "OK")
+	crashAndStart(t, b)
+	sayAt(t, b.Addr(), "AUTH p2", "WRONGPASS", "AUTH p3", "OK", "LASTSAVE", "NOPERM")
+}
+
+func TestStoredValueThatCannotBeSavedIsReported(t *testing.T) {
+	t.Parallel()
+	n := formWithFiles(t, 0).Nodes[0]
+	if err := os.MkdirAll(n.Path("nodes.conf.definitions/obstacle"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	sayAt(t, n.ProxyAddr(), "ACL SETUSER app off", "cannot save it", "CONFIG SET timeout 900", "OK")
+	out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "status", n.Addr())
+	if err == nil || !strings.Contains(out, "cannot save its definitions") {
+		t.Errorf("skein status: %v\n%s", err, out)
+	}
+
+	os.RemoveAll(n.Path("nodes.conf.definitions"))
+	sayAt(t, n.ProxyAddr(), "ACL SETUSER app off", "OK")
+	sayAt(t, n.Addr(), "CLUSTER DEFINITIONS PROBLEMS", "[]")
 }

@@ -5,7 +5,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 )
 
 // The ACL file is read and written here, next to the configuration file, so that it is
@@ -17,19 +16,17 @@ func (c *Config) ReadACLFile() ([]byte, error) {
 	return cleanText(text), err
 }
 
-// FileStamp changes when a file does. It is zero if the file is missing.
-type FileStamp struct {
-	size     int64
-	modified time.Time
-}
-
-// ACLFileStamp returns the stamp of the ACL file.
-func (c *Config) ACLFileStamp() FileStamp {
-	info, err := os.Stat(c.Path(c.ACLFile.Get()))
-	if err != nil {
-		return FileStamp{}
+// RereadACLFile returns the text of the ACL file that the next start will read, if there is one.
+func (c *Config) RereadACLFile() ([]byte, error) {
+	name := c.Startup(c.Directive("aclfile")).Value
+	if name == "" {
+		return nil, nil
 	}
-	return FileStamp{info.Size(), info.ModTime()}
+	if isSpecial(c.Path(name)) {
+		return nil, fmt.Errorf("%s is not a regular file", name)
+	}
+	text, err := os.ReadFile(c.Path(name))
+	return cleanText(text), err
 }
 
 // WriteACLFile replaces the ACL file. The new file is durable when WriteACLFile returns.

@@ -290,8 +290,8 @@ type Config struct {
 	// <name> <rules>". If it is nil, the file's own lines stay. Set it before the server
 	// runs.
 	UserLines func() []string
-	// UsersWritten, if set, gets the user lines that the next start will read, after CONFIG REWRITE.
-	UsersWritten func(lines [][]string)
+	// UserMatches reports whether a user is as a line of Users says. Set it together with UserLines.
+	UserMatches func(line []string) bool
 
 	mu     sync.Mutex // serialises Assign, Set and Rewrite, and guards hooks
 	table  []*Directive

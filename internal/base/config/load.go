@@ -139,12 +139,13 @@ func (l Loader) Load(c *Config, cl CommandLine, stdin io.Reader) error {
 		if err != nil {
 			return fmt.Errorf("config: %s: %w", cl.File, err)
 		}
-		if all, err = os.ReadFile(path); err != nil {
+		if all, err = c.startup.readFile(path); err != nil {
 			return &OpenError{path, err}
 		}
 		all = slices.Clip(cleanText(all))
 		c.File = path
 	}
+	fileLines := bytes.Count(all, []byte("\n")) + 1
 	if cl.Stdin {
 		text, err := io.ReadAll(stdin)
 		if err != nil {
@@ -156,13 +157,17 @@ func (l Loader) Load(c *Config, cl CommandLine, stdin io.Reader) error {
 	if cl.Options != "" {
 		all = append(append(all, '\n'), cl.Options...)
 	}
-	r := reader{Loader: l, c: c, seen: make(map[*Directive]int)}
+	r := reader{Loader: l, c: c, seen: make(map[*Directive]int), given: make(map[string]Startup), fileLines: fileLines}
 	if err := r.read(all, 0); err != nil {
 		return err
 	}
 	c.followDialect(r.seen)
 	c.startup.commandLine = cl
-	c.startup.noteRead(r.seen)
+	for name, s := range r.given {
+		s.Value = c.byName[name].Value()
+		r.given[name] = s
+	}
+	c.startup.noteRead(r.given, c.Users)
 	if c.ClusterEnabled.Get() && c.ReplicaOf.Get().Host != "" {
 		return &LoadError{Reason: errors.New("replicaof directive not allowed in cluster mode")}
 	}
@@ -177,6 +182,16 @@ type reader struct {
 	Loader
 	c    *Config
 	seen map[*Directive]int // how often each directive is given
+
+	given       map[string]Startup // by directive; without the values until the end
+	fileLines   int                // of the main file, after which standard input and the options follow
+	fromProcess bool               // Startup.FromProcess for the present line
+}
+
+// note records a line that gives a directive.
+func (r *reader) note(d *Directive, values ...string) {
+	r.seen[d]++
+	r.given[d.Name] = Startup{Lines: append(r.given[d.Name].Lines, JoinArgs(values...)), FromProcess: r.fromProcess}
 }
 
 func (r *reader) read(text []byte, depth int) error {
@@ -194,6 +209,7 @@ func (r *reader) read(text []byte, depth int) error {
 		if len(args) == 0 {
 			continue
 		}
+		r.fromProcess = depth == 0 && n > r.fileLines
 		if err := r.directive(args, depth); err != nil {
 			if errors.As(err, new(*LoadError)) || errors.As(err, new(*OpenError)) {
 				return err // from an included file
@@ -214,7 +230,7 @@ func (r *reader) directive(args []string, depth int) error {
 		if d.Name == "save" && r.seen[d] > 0 && len(r.c.Save.Get()) > 0 { // lines add up, save "" starts again
 			r.c.Save.set(append(slices.Clip(old.([]SavePoint)), r.c.Save.Get()...))
 		}
-		r.seen[d]++
+		r.note(d, values...)
 		if depth > 0 {
 			r.c.included[d] = true
 		}
@@ -266,6 +282,7 @@ func (r *reader) fromEnv(name, variable string, depth int) error {
 	if value == "" {
 		return fmt.Errorf("the environment variable %s is empty or not set", variable)
 	}
+	r.fromProcess = true
 	return r.directive([]string{name, value}, depth+1) // for CONFIG REWRITE it is like an included line
 }
 
@@ -274,6 +291,7 @@ func (r *reader) include(pattern string, depth int) error {
 	if depth == maxIncludeDepth {
 		return errors.New("include is nested too deeply")
 	}
+	r.c.startup.usesFiles = true // a pattern may match a file later
 	pattern = r.c.Path(pattern)
 	paths := []string{pattern}
 	if strings.ContainsAny(pattern, "*?[") {
@@ -283,7 +301,7 @@ func (r *reader) include(pattern string, depth int) error {
 		}
 	}
 	for _, path := range paths {
-		text, err := os.ReadFile(path)
+		text, err := r.c.startup.readFile(path)
 		if err != nil {
 			return &OpenError{path, err}
 		}

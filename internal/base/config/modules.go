@@ -48,7 +48,7 @@ func (r *reader) moduleArguments(args []string) error {
 			if err := r.c.assign(d, pair[1:]); err != nil {
 				return fmt.Errorf("%s: %w", pair[0], err)
 			}
-			r.seen[d]++
+			r.note(d, d.Value())
 			r.c.included[d] = true // CONFIG REWRITE must override it, as it does an included file
 		}
 	}

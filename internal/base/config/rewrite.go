@@ -23,6 +23,9 @@ var ErrNoFile = errors.New("ERR The server is running without a config file")
 // comments stay, and runs of empty lines become one. A directive that the file lacks is
 // added at the end unless it has its default. The file is replaced as a whole and is
 // durable when Rewrite returns. The text of the error is the reply.
+//
+// The file is left alone if the server could not load the result. A user may have only one line, so one that an
+// included file or the command line defines is not written. If it has changed, Rewrite saves the rest and fails.
 func (c *Config) Rewrite() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -33,12 +36,53 @@ func (c *Config) Rewrite() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("ERR Rewriting config file: %s", Strerror(err))
 	}
-	if err := replaceFile(c.File, c.rewritten(old)); err != nil {
+
+	text, elsewhere, err := c.loadableRewrite(old)
+	if err != nil {
+		return fmt.Errorf("ERR Rewriting config file: it is unchanged, because the server could not start with the result: %v", err)
+	}
+	if err := replaceFile(c.File, text); err != nil {
 		return fmt.Errorf("ERR Rewriting config file: %s", Strerror(err))
 	}
-	c.readBack()
+
+	for _, line := range elsewhere {
+		if !c.UserMatches(line) {
+			return fmt.Errorf("ERR Rewriting config file: user %s was not saved, because an included file or the command line defines it. "+
+				"Change it there. The settings were saved", Quote(line[0]))
+		}
+	}
 	return nil
 }
+
+// loadableRewrite returns the new text of the file, and the user lines that are outside it.
+func (c *Config) loadableRewrite(old []byte) (text []byte, elsewhere [][]string, err error) {
+	var users []string
+	if c.writesUsers() {
+		without, err := c.loadNext(c.rewritten(old))
+		if err != nil {
+			return nil, nil, err
+		}
+		elsewhere = without.Users
+
+		defined := map[string]bool{}
+		for _, line := range elsewhere {
+			defined[line[0]] = true
+		}
+		users = slices.DeleteFunc(c.UserLines(), func(line string) bool {
+			words, _ := SplitArgs(line)
+			return defined[words[1]]
+		})
+	}
+
+	text = c.rewritten(old, users...)
+	next, err := c.loadNext(text)
+	if err == nil && len(next.Users) > 0 && next.ACLFile.Get() != "" {
+		err = errors.New("it would have both user lines and an aclfile")
+	}
+	return text, elsewhere, err
+}
+
+func (c *Config) writesUsers() bool { return c.UserLines != nil && c.ACLFile.Get() == "" }
 
 // page is a file being rewritten.
 type page struct {
@@ -49,8 +93,8 @@ type page struct {
 	fromEnv  map[string]string // directive -> the variable of its from-env line, if no include follows
 }
 
-// rewritten returns the new text of the file, given the old one.
-func (c *Config) rewritten(old []byte) []byte {
+// rewritten returns the new text of the file, given the old one and the user lines for it.
+func (c *Config) rewritten(old []byte, userLines ...string) []byte {
 	p := &page{places: make(map[string][]int), fromEnv: make(map[string]string)}
 	for raw := range bytes.Lines(cleanText(old)) {
 		c.scan(p, string(bytes.Trim(raw, " \t\r\n")))
@@ -78,9 +122,9 @@ func (c *Config) rewritten(old []byte) []byte {
 		}
 		p.put(d.Name, lines)
 	}
-	if c.UserLines != nil && c.ACLFile.Get() == "" {
+	if c.writesUsers() {
 		var users []line
-		for _, u := range c.UserLines() {
+		for _, u := range userLines {
 			users = append(users, line{u, true})
 		}
 		p.put("user", users)

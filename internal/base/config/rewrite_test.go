@@ -119,7 +119,7 @@ cluster-link-sendbuf-limit 1gb
 	if err := c.Set([]string{"save", ""}, false); err != nil {
 		t.Fatal(err)
 	}
-	text := string(c.rewritten([]byte("save 1 2\nsave 3 4\n\nuser alice on\nport \"1\nreplicaof a 1\n")))
+	text := string(c.rewritten([]byte("save 1 2\nsave 3 4\n\nuser alice on\nport \"1\nreplicaof a 1\n"), c.UserLines()...))
 	for _, want := range []string{"save \"\"\n\nuser alice off\n# ??? port \"1\n\n# Gen", "\nuser bob on\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("rewritten %q lacks %q", text, want)
@@ -158,5 +158,37 @@ func TestRewriteOfDefaultSavePoints(t *testing.T) {
 	}
 	if got := again.Get("save")[0].Value; got != points {
 		t.Errorf("after a rewrite and a start save is %q, want %q", got, points)
+	}
+}
+
+func TestRewriteLeavesFilesThatLoad(t *testing.T) {
+	dir := t.TempDir()
+	path, included := filepath.Join(dir, "r.conf"), filepath.Join(dir, "users.conf")
+	os.WriteFile(path, []byte("include "+Quote(included)+"\n"), 0o644)
+	os.WriteFile(included, []byte("user bob on\n"), 0o644)
+	c := New()
+	if err := (Loader{}).Load(c, CommandLine{File: path, Options: "user carol on"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	changed := ""
+	c.UserLines = func() []string { return []string{"user alice on", "user bob on", "user carol on"} }
+	c.UserMatches = func(line []string) bool { return line[0] != changed }
+
+	err := c.Rewrite()
+	c.Reread()
+	if users := c.StartupUsers(); err != nil || len(users) != 3 {
+		t.Errorf("after a rewrite (%v), the next start finds %v", err, users)
+	}
+
+	changed = "bob"
+	if err := c.Rewrite(); err == nil || !strings.Contains(err.Error(), "bob") {
+		t.Errorf("a change of an included user gives %v", err)
+	}
+
+	c.Assign("timeout", "7")
+	os.WriteFile(included, []byte("requirepas hush\n"), 0o644)
+	err = c.Rewrite()
+	if text, _ := os.ReadFile(path); err == nil || strings.Contains(err.Error(), "hush") || strings.Contains(string(text), "timeout") {
+		t.Errorf("beside a broken include: %v, and the file has\n%s", err, text)
 	}
 }

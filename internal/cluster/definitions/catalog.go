@@ -6,7 +6,8 @@
 // client ports, because the bus may trust whoever connects. A node whose catalog is empty sends nothing.
 //
 // Read table.go, kind.go, catalog.go (the node's table, and the rule for joiners), change.go (changes made here),
-// configured.go (the rule for settings and users), replicated.go (libraries), exchange.go, survey.go (what is in force),
+// configured.go (the rule for settings and users) with edit.go, written.go and history.go,
+// replicated.go (libraries), exchange.go, survey.go (what is in force),
 // spread.go (when nodes exchange), save.go and file.go, then commands.go and operator.go. Package kinds has the kinds,
 // and package legacy the exchanges and files of releases up to 0.4.0.
 //
@@ -26,13 +27,14 @@ import (
 
 // Options are what a Catalog needs from its node.
 type Options struct {
-	Log      *slog.Logger
-	Clock    *clock.Clock
-	Files    Files
-	View     func() *model.View
-	Syncs    func() bool // cluster-acl-sync
-	Exchange func(context.Context, *model.NodeView, Message) (Message, error)
-	Saved    func(Table) error // is called after a snapshot has been written
+	Log          *slog.Logger
+	Clock        *clock.Clock
+	Files        Files
+	View         func() *model.View
+	Syncs        func() bool // cluster-acl-sync
+	HasProxyPort bool
+	Exchange     func(context.Context, *model.NodeView, Message) (Message, error)
+	Saved        func(Table) error // is called after a snapshot has been written
 }
 
 // Catalog is a node's part. The caller of a method holds no locks, unless its comment allows that.
@@ -45,8 +47,9 @@ type Catalog struct {
 
 	standing atomic.Uint32
 	wasAlone atomic.Bool
-	unsaved  atomic.Bool
-	recheck  atomic.Bool // the next update looks at all Replicated and unfollowed entries
+	unsaved  atomic.Pointer[error] // of the last attempt to save; nil after a success
+	narrowed sync.Map              // has the keys of the choices that are narrowed
+	recheck  atomic.Bool           // the next update looks at all Replicated and unfollowed entries
 	edits    edits
 	contacts contacts
 
@@ -60,6 +63,12 @@ type Catalog struct {
 	unapplied  map[key]attempt // choices that are not in force yet
 	unfollowed map[key]bool    // entries that wait for cluster-acl-sync
 	taken      Entries         // until Start: see takenKind
+
+	updates      uint64 // counts the occasions on which the files may have changed
+	readings     map[*Kind]reading
+	splitAtStart map[*Kind]Value // what the files said about Kind.Split
+	history      history
+	hadHistory   bool // at the start
 
 	file          file
 	unwritten     Table // rows that the file lacks
@@ -79,15 +88,17 @@ const (
 // New returns a catalog with the table that the last process saved, merged with inherited.
 func New(o Options, inherited Table) *Catalog {
 	c := &Catalog{
-		o:          o,
-		kinds:      []*Kind{{Name: editedKind, Right: []string{"acl", "sync"}}},
-		wake:       make(chan struct{}, 1),
-		tried:      map[key]attempt{},
-		choices:    map[key]choice{},
-		unapplied:  map[key]attempt{},
-		unfollowed: map[key]bool{},
-		file:       file{files: o.Files},
-		unwritten:  Table{},
+		o:            o,
+		kinds:        []*Kind{{Name: editedKind, Right: []string{"acl", "sync"}}},
+		wake:         make(chan struct{}, 1),
+		tried:        map[key]attempt{},
+		choices:      map[key]choice{},
+		unapplied:    map[key]attempt{},
+		unfollowed:   map[key]bool{},
+		readings:     map[*Kind]reading{},
+		splitAtStart: map[*Kind]Value{},
+		file:         file{files: o.Files},
+		unwritten:    Table{},
 	}
 	c.contacts.byNode = map[model.NodeID]*contact{}
 	c.edits.byCommand = map[any][]key{}
@@ -190,6 +201,10 @@ func (c *Catalog) refresh() {
 			c.entries.drop()
 			c.needsSnapshot = true
 		}
+		for at, ch := range c.choices {
+			ch.rules = 0 // it counted the entries of the former catalog
+			c.choices[at] = ch
+		}
 		c.unshared.drop()
 		c.edits.news.Store(nil)
 		c.standing.Store(Joining)
@@ -202,6 +217,7 @@ func (c *Catalog) refresh() {
 func (c *Catalog) update(change func()) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.updates++
 	c.refresh()
 	change()
 	c.apply()
@@ -240,7 +256,7 @@ func (c *Catalog) enter(t Table, votes Votes) {
 		case k == nil || k.Apply == nil:
 			c.needsSnapshot = true // its user may rely on Options.Saved
 		case k.Config != nil:
-			c.take(k, at.name, e, votes.on(at, e))
+			c.take(k, at.name, e, votes)
 		}
 	}
 }

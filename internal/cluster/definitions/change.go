@@ -2,6 +2,7 @@ package definitions
 
 import (
 	"maps"
+	"strconv"
 	"sync"
 	"sync/atomic"
 )
@@ -31,6 +32,8 @@ type edit struct {
 	kind   *Kind
 	name   string
 	origin Origin
+
+	onlyPasswords bool
 }
 
 // adoptedCount is the count of an entry that a replica has made. Every real change has a higher one.
@@ -38,10 +41,10 @@ const adoptedCount = 1
 
 // Changed says that a definition has just been changed here, to the Text of e, or is Gone. The caller may hold any lock.
 func (c *Catalog) Changed(kind, name string, e Entry, origin Origin) {
-	k := c.Kind(kind)
+	k := c.changedKind(kind)
 	e.Count = c.nowMs()
 	c.edits.mu.Lock()
-	c.edits.pending = append(c.edits.pending, edit{e, k, name, origin})
+	c.edits.pending = append(c.edits.pending, edit{e, k, name, origin, kind != k.Name})
 	c.edits.mu.Unlock()
 	if k.Replicated && origin != Replication {
 		c.MarkUnflushed()
@@ -49,6 +52,16 @@ func (c *Catalog) Changed(kind, name string, e Entry, origin Origin) {
 	if origin != ProxyPort { // that command spreads the change itself
 		c.Wake()
 	}
+}
+
+// changedKind is Kind, but also knows Split.PasswordsKind.
+func (c *Catalog) changedKind(name string) *Kind {
+	for _, k := range c.kinds {
+		if k.Split != nil && k.Split.PasswordsKind == name {
+			return k
+		}
+	}
+	return c.Kind(name)
 }
 
 func (c *Catalog) nowMs() uint64 { return uint64(max(c.o.Clock.Now().UnixMilli(), 0)) }
@@ -136,6 +149,9 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 	e = ch.Entry
 	e.Count = c.nextCount(at, e.Count)
 	e.Node = c.o.View().Myself().ID.String()
+	if ch.onlyPasswords && (proxied || c.synced) {
+		e.Node += rulesOf + strconv.FormatUint(old.rulesCount(), 10)
+	}
 	if proxied || old.ForAll() {
 		e.Node += forAll
 	}
@@ -150,7 +166,7 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 	}
 	if k.Config != nil {
 		c.local.put(at, Entry{Count: ch.Count, Gone: ch.Gone})
-		c.changeHere(k, ch.name, ch.Entry)
+		c.changeHere(k, ch.name, ch.Entry, ch.onlyPasswords)
 		return e, false
 	}
 	undoesWrite := old.ForAll() && !k.Released(old) && e.Text != old.Text

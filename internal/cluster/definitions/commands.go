@@ -1,9 +1,12 @@
 package definitions
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
+	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
@@ -16,6 +19,8 @@ type Commands struct {
 	Catalog *Catalog
 	Peers   *peers.Peers
 	Context context.Context // ends when the node stops
+	// BusyFor returns how long an exchange waits without progress for a node that is up.
+	BusyFor func() time.Duration
 }
 
 // Specs returns the subcommands of CLUSTER.
@@ -36,7 +41,7 @@ func (cs Commands) Specs() []*command.Spec {
 	}
 	return []*command.Spec{
 		spec("exchange", command.Peers|command.Loading, cs.answer, "entries [checksum...]", "Used between nodes to exchange their definitions."),
-		spec("definitions", 0, cs.serve, "<action: SUMS | EXPORT | SOURCES | COMPARE | SET | RESET> [argument...]", "Used by tools to compare, copy and set the definitions of a cluster."),
+		spec("definitions", 0, cs.serve, "<action: SUMS | EXPORT | SOURCES | PROBLEMS | COMPARE | SET | SHARE | RESET> [argument...]", "Used by tools to compare, copy and set the definitions of a cluster."),
 	}
 }
 
@@ -50,15 +55,17 @@ func (cs Commands) Exchange(ctx context.Context, n *model.NodeView, q Message) (
 			rights = peers.Trusted
 		}
 	}
-	reply, err := cs.Peers.Ask(ctx, n.ID, rights, args...)
-	if peers.TurnedAway(err) {
+
+	busyFor := cs.BusyFor()
+	reply, err := cs.Peers.Do(ctx, n.ID, peers.Request{Rights: rights, HungAfter: cmp.Or(q.HungAfter, busyFor), BusyFor: busyFor}, args...)
+	if silence, _ := errors.AsType[peers.SilenceError](err); silence.Alive || peers.TurnedAway(err) {
 		a.Refusal = err.Error()
 	}
 	if errors.Is(err, peers.ErrUntrusted) { // the other kinds need no trust
 		q.Sums = maps.Clone(q.Sums)
 		maps.DeleteFunc(q.Sums, cs.needsTrust)
 		if len(q.Sums) > 0 {
-			rest, err := cs.Exchange(ctx, n, Message{Sums: q.Sums, Entries: q.Entries.Only(func(kind string) bool { return q.Sums[kind] != "" })})
+			rest, err := cs.Exchange(ctx, n, Message{Sums: q.Sums, HungAfter: q.HungAfter, Entries: q.Entries.Only(func(kind string) bool { return q.Sums[kind] != "" })})
 			rest.Refusal = a.Refusal
 			return rest, err
 		}
@@ -119,19 +126,26 @@ func proxied(c *command.Ctx) bool { return engine.SessionOf(c).Dispatcher() != n
 
 // Changed implements command.Definitions.
 func (cs Commands) Changed(c *command.Ctx, kind, name, text string, gone bool) {
-	origin := OrdinaryPort
+	k, origin := cs.Catalog.changedKind(kind), OrdinaryPort
 	if proxied(c) {
 		origin = ProxyPort
-		cs.Catalog.edits.noteFor(c, key{kind, name})
-	} else if cs.Catalog.Kind(kind).Config != nil && cs.Catalog.Has(kind, name) {
+		cs.Catalog.edits.noteFor(c, key{k.Name, name})
+	} else if k.Config != nil && cs.Catalog.Has(k.Name, name) {
 		engine.SessionOf(c).AfterLocks(cs.Catalog.settle) // a stored value must be replaced on disk before the reply
 	}
 	cs.Catalog.Changed(kind, name, Entry{Text: text, Gone: gone}, origin)
 }
 
-// Rewritten implements command.Definitions.
-func (cs Commands) Rewritten(c *command.Ctx, kind string) {
-	engine.SessionOf(c).Later(func() { cs.Catalog.Rewritten(kind) })
+// WriteFiles implements command.Definitions.
+func (cs Commands) WriteFiles(c *command.Ctx, write func() error) error {
+	done, err := cs.Catalog.WriteFiles(write)
+	engine.SessionOf(c).Later(done)
+	return err
+}
+
+// Loaded implements command.Definitions.
+func (cs Commands) Loaded(c *command.Ctx, kind string) {
+	engine.SessionOf(c).Later(func() { cs.Catalog.Loaded(kind) })
 }
 
 // Run implements command.Definitions. At the proxy port, the reply waits until the other nodes have the change.
@@ -172,12 +186,16 @@ func (cs Commands) hasSecret(news Table) bool {
 	return false
 }
 
-// spread gives news to all nodes.
+// spread gives news to all nodes. It also fails if this node cannot save a user or a password. Other changes
+// succeed then, because applications make them when they connect, and an operator may need them to free the disk.
 func (cs Commands) spread(ctx context.Context, news Table) error {
 	if len(news) == 0 {
 		return nil
 	}
 	err := cs.Catalog.Confirm(ctx, news)
+	if failure := cs.Catalog.unsaved.Load(); err == nil && failure != nil && cs.hasSecret(news) {
+		err = fmt.Errorf("this node cannot save it, so a restart may undo it: %w", *failure)
+	}
 	if err != nil {
 		return errors.New("ERR The change was made, but " + command.Clean([]byte(err.Error()), 500))
 	}

@@ -11,9 +11,10 @@ import (
 //	take         an entry has arrived; this happens once for each entry
 //	changeHere   a command has changed the name on this node alone
 //	resume       the node starts, and its files may have been edited
-//	Rewritten    the node has written or reloaded its files
 //
-// No clock takes part. The caller of these functions holds Catalog.mu, unless they are exported.
+// A choice records the lines that were on disk at that moment, which is how resume tells an edit (edit.go). Where the
+// order of an edit and a command cannot be known, the node keeps the narrower access, and reports that.
+// The caller of these functions holds Catalog.mu.
 
 // source is the action that a value comes from. It is stored, and shown to operators.
 type source string
@@ -31,99 +32,278 @@ type choice struct {
 	source source
 	atMs   uint64
 	entry  string // the id of the last entry that the node has taken
-	lines  string // Configured.Lines when the files were last read or written
+	rules  uint64 // the Entry.rulesCount that it has taken
 	stored bool   // Value overrides the files, also after a restart
+
+	lines      Lines  // on disk when the choice was made
+	unreadable bool   // the files could not be read then, so lines may be older
+	narrowed   bool   // the order of two values was unknown
+	lines060   string // Configured.Lines060, for a downgrade
+	from060    bool   // it has only lines060
 }
 
-const choiceFormat = "%s %t %q %q"
+// Release 0.6.0 has the first four fields, and ignores the others.
+const (
+	choiceFormat = "%s %t %q %q %q %d %t %t"
+	fieldsIn060  = 4
+)
 
 func (ch choice) row() Entry {
-	return Entry{Count: ch.atMs, Node: fmt.Sprintf(choiceFormat, ch.source, ch.stored, ch.entry, ch.lines), Text: ch.Text, Gone: ch.Gone}
+	fields := fmt.Sprintf(choiceFormat, ch.source, ch.stored, ch.entry, ch.lines060, ch.lines, ch.rules, ch.unreadable, ch.narrowed)
+	return Entry{Count: ch.atMs, Node: fields, Text: ch.Text, Gone: ch.Gone}
 }
 
 func parseChoice(row Entry) (choice, bool) {
-	ch := choice{Value: row.Value(), atMs: row.Count}
-	_, err := fmt.Sscanf(row.Node, choiceFormat, &ch.source, &ch.stored, &ch.entry, &ch.lines)
-	return ch, err == nil
+	ch, lines := choice{Value: row.Value(), atMs: row.Count}, ""
+	n, err := fmt.Sscanf(row.Node, choiceFormat, &ch.source, &ch.stored, &ch.entry, &ch.lines060, &lines, &ch.rules, &ch.unreadable, &ch.narrowed)
+	ch.lines = parseLines(lines)
+	ch.from060 = n == fieldsIn060
+	return ch, err == nil || ch.from060
 }
 
-// choose records a choice. It is stored only as long as the files say something else.
-func (c *Catalog) choose(k *Kind, name string, ch choice) {
-	at, files := key{k.Name, name}, k.Config.Configured(name)
-	ch.lines = files.Lines
-	ch.stored = ch.stored && !k.same(ch.Value, files.Value)
+// reread looks at a kind's files, once in each update, and reports whether they could be read.
+func (c *Catalog) reread(k *Kind) bool {
+	state := c.readings[k]
+	if state.update != c.updates {
+		err := k.Config.Reread()
+		if err != nil && !state.failed {
+			c.o.Log.Warn("Cannot read this node's files as its next start would. Check them before a restart", "kind", k.Name, "err", err)
+		}
+		state = reading{c.updates, err != nil}
+		c.readings[k] = state
+	}
+	return !state.failed
+}
+
+// reading is the last call of a kind's Config.Reread.
+type reading struct {
+	update uint64
+	failed bool
+}
+
+// onDisk returns what the files say about a name now or, if they cannot be read, what they last said.
+func (c *Catalog) onDisk(k *Kind, name string) Configured {
+	c.reread(k)
+	return k.Config.Configured(name)
+}
+
+// choose records a choice that supersedes some parts of the files. It is stored only as long as they say something else.
+func (c *Catalog) choose(k *Kind, name string, ch choice, superseded parts) {
+	at, files := key{k.Name, name}, c.onDisk(k, name)
+	ch.unreadable = !c.reread(k)
+	if k.same(ch.Value, files.Value) && !ch.unreadable {
+		ch.stored, superseded = false, allParts
+	}
+	ch.lines = ch.lines.with(superseded, files.Lines)
+	ch.lines060, ch.from060 = files.Lines060, false
+
+	if ch.narrowed {
+		c.narrowed.Store(at, true)
+	} else {
+		c.narrowed.Delete(at)
+	}
 	if c.choices[at] != ch {
 		c.choices[at] = ch
 		c.unwritten.Put(choiceKind, at.String(), ch.row())
 	}
 }
 
-// take makes an entry the node's choice, unless the votes say that it is no longer in force.
-func (c *Catalog) take(k *Kind, name string, e Entry, votes []Entry) {
+// commanded is choose for the result of a command. One that concerns only the rules of a Split name does not
+// supersede an edit of its passwords, and the other way round.
+func (c *Catalog) commanded(k *Kind, name string, ch choice, onlyPasswords bool) {
+	at := key{k.Name, name}
+	last, chosen := c.choices[at]
+	if !chosen {
+		last = choice{Value: c.splitAtStart[k], lines: c.history.of(at).lines}
+	}
+
+	superseded := allParts
+	switch {
+	case !k.splits(name):
+	case onlyPasswords:
+		superseded = passwordParts
+	case k.same(k.Split.WithPasswords(ch.Value, last.Value), ch.Value):
+		superseded = mainPart
+	case k.same(k.Split.WithPasswords(last.Value, ch.Value), ch.Value):
+		superseded = passwordParts
+	}
+	ch.lines = last.lines
+	c.choose(k, name, ch, superseded)
+}
+
+// notePassword remembers a password that a command has set. The environment may be given it too, and the node
+// would find that only at its next start, when the password may have been revoked.
+func (c *Catalog) notePassword(k *Kind, name string, v Value) {
+	for _, fingerprint := range k.Config.ProcessLines(name, v) {
+		c.history.outdate(key{k.Name, name}, untilStart+fingerprint)
+	}
+}
+
+// take makes an entry the node's choice, or what the votes say has replaced it.
+func (c *Catalog) take(k *Kind, name string, e Entry, votes Votes) {
 	at := key{k.Name, name}
 	if !c.follows(k, name, e) {
 		c.unfollowed[at] = true
 		return
 	}
 	delete(c.unfollowed, at)
-	last := c.choices[at]
+	last, chosen := c.choices[at]
 	if last.entry == e.id() {
 		return
 	}
-	inForce, inTheirFiles := k.tally(e, votes)
-	k.Config.NoteIfInFiles(name, inForce)
-	files := k.Config.Configured(name)
-	ch := choice{Value: inForce, source: fromCluster, atMs: e.Count, entry: e.id(), stored: true}
+
+	files := c.onDisk(k, name)
+	inForce, _ := k.tally(e, votes.on(at, e))
+	ch := choice{Value: inForce, source: fromCluster, atMs: e.Count, entry: e.id(), rules: max(last.rules, e.rulesCount()), stored: true}
 	if !k.same(inForce, e.Value()) {
 		ch.source, ch.atMs = fromOthers, c.nowMs()
 	}
-	ownLineCounts := files.Lines != "" && !last.stored && (inTheirFiles || k.editedTo(files.Value, votes))
-	keepsFiles := e.isReset() || ownLineCounts || len(votes) == 0 && c.overriddenIn050(at, e, files)
-	upgrading := c.taken != nil // an upgrade changes no value
-	if keepsFiles && (upgrading || !k.unprotects(name, inForce, files.Value)) {
-		ch.Value, ch.source = files.Value, fromFiles
+
+	hasOwnRules := chosen || files.Lines[MainLines] != "" || c.history.sinceMs <= e.Count // a new node has none
+	onlyPasswords := k.splits(name) && e.onlyPasswords() && e.rulesCount() <= last.rules && hasOwnRules
+	if onlyPasswords {
+		if !chosen {
+			last.Value = k.Config.Current(name)
+		}
+		ch.Value = k.Split.WithPasswords(last.Value, inForce)
 	}
-	c.choose(k, name, ch)
+
+	v, narrowed := c.againstOwnLines(k, name, e, ch.Value, votes)
+	if !k.same(v, ch.Value) || (e.isReset() && v == files.Value) {
+		ch.Value, ch.source = v, fromFiles
+	}
+	if narrowed {
+		ch.narrowed = true
+		c.warnOfUnknownOrder(k, name, v)
+	}
+
+	c.commanded(k, name, ch, onlyPasswords)
+	c.notePassword(k, name, ch.Value)
 	c.unapplied[at] = attempt{}
 }
 
-// changeHere records a change that is for this node alone. It replaces a stored value. Otherwise it lasts until
-// the node restarts, as in Redis.
-func (c *Catalog) changeHere(k *Kind, name string, e Entry) {
+// againstOwnLines returns the node's value, given that v is in force for e. That is v, unless the node has missed e and its
+// own lines may be newer. narrowed reports that the order is unknown, and matters.
+func (c *Catalog) againstOwnLines(k *Kind, name string, e Entry, v Value, votes Votes) (_ Value, narrowed bool) {
+	at, files := key{k.Name, name}, c.onDisk(k, name)
+	overrides, undated := c.editIn050(k, name, e, files)
+	switch upgrading := c.taken != nil; {
+	case overrides && undated != 0:
+		return k.afterEdit(name, v, files, files.given(), undated)
+	case e.isReset(), overrides && len(votes.on(at, e)) == 0:
+		if !upgrading && k.unprotects(name, v, files.Value) {
+			return v, false
+		}
+		return files.Value, false
+	}
+
+	seen := c.history.of(at)
+	if seen.lines == files.Lines && seen.atMs <= e.Count {
+		return v, false // nobody has touched them since
+	}
+
+	// A node that took e knows that its edit is newer. So the same edit here is newer too.
+	guards := k.Config.GuardsAccess(name)
+	for _, edit := range votes.edits(at, e) {
+		switch {
+		case !k.givenBy(name, files, v, edit):
+		case guards && !seen.edited: // a new node may have an old template, which one node has gone back to
+			v = k.Config.Narrower(name, edit, v)
+			return v, !k.same(v, edit)
+		default:
+			return edit, false
+		}
+	}
+
+	_, withdrawn := k.tally(e, votes.on(at, e))
+	switch {
+	case guards && seen.edited && seen.lines == files.Lines:
+		own := k.edited(name, v, files, files.given())
+		return k.Config.Narrower(name, v, own), !k.same(v, own)
+	case !guards && withdrawn && files.Lines.present() != 0:
+		return files.Value, false
+	}
+	return v, false
+}
+
+func (c *Catalog) warnOfUnknownOrder(k *Kind, name string, v Value) {
+	c.o.Log.Warn("Cannot tell whether this node's files or a command have the later value, so access is not widened. See skein cluster settings",
+		"kind", k.Name, "name", name, "value", k.show(name, v), "files", k.show(name, k.Config.Configured(name).Value))
+}
+
+// changeHere records a change that is for this node alone. It replaces a stored value, and a password that was set
+// for the cluster. Otherwise it lasts until the node restarts, as in Redis.
+func (c *Catalog) changeHere(k *Kind, name string, e Entry, onlyPasswords bool) {
 	at := key{k.Name, name}
+	c.notePassword(k, name, e.Value())
+
 	ch, chosen := c.choices[at]
-	if twin, ok := k.Config.Twin(name); ok && c.choices[key{twin.Kind, twin.Name}].stored {
+	twin, hasTwin := k.Config.Twin(name)
+	switch {
+	case hasTwin && (c.choices[key{twin.Kind, twin.Name}].stored || (chosen && c.Shares(k.Name, name))):
 		ch.stored = true
-	} else if !chosen {
+	case !chosen:
 		return
 	}
 	ch.Value, ch.source, ch.atMs = e.Value(), fromNode, e.Count
-	c.choose(k, name, ch)
+	ch.narrowed = false
+	c.commanded(k, name, ch, onlyPasswords)
 	delete(c.unapplied, at)
 }
 
 // resume continues with a choice of the last process.
 func (c *Catalog) resume(k *Kind, name string, ch choice) {
-	at, files := key{k.Name, name}, k.Config.Configured(name)
+	at, files := key{k.Name, name}, c.onDisk(k, name)
 	e, known := c.entries.get(at)
-	edited := files.Lines != ch.lines
-	switch {
-	case known && !e.ForAll() && !e.isReset() && !c.o.Syncs() && ch.source == fromCluster: // cluster-acl-sync was switched off
+	if known && !e.ForAll() && !e.isReset() && !c.o.Syncs() && ch.source == fromCluster { // cluster-acl-sync was switched off
 		delete(c.choices, at)
 		c.needsSnapshot = true
 		return
-	case files.Lines == "" && k.unprotects(name, ch.Value, files.Value) && (ch.stored || !e.isReset()) && !c.removedAtTwin(k, name):
-		ch.stored = true // a missing line never removes a password
-	case edited && ch.stored:
-		ch.Value, ch.source, ch.atMs = k.Config.AfterEdit(name, ch.Value, ch.lines), fromFiles, c.nowMs()
-		c.o.Log.Warn("This node's files were edited, which replaces the stored value", "kind", k.Name, "name", name)
-	case !ch.stored && !k.same(ch.Value, files.Value):
-		ch.Value, ch.source, ch.atMs = files.Value, fromFiles, c.nowMs()
 	}
-	c.choose(k, name, ch)
-	if ch.stored {
+	if ch.from060 {
+		ch.rules = e.rulesCount()
+	}
+
+	v, edited, withheld := c.afterOwnEdit(k, name, ch)
+	lineMissing := files.Lines.present() == 0
+	switch {
+	case !ch.stored && e.isReset(), lineMissing && c.removedAtTwin(k, name):
+		v, withheld = files.Value, false
+	case !edited && !ch.stored && !(lineMissing && k.unprotects(name, v, files.Value)):
+		v = files.Value
+	case ch.source == fromNode, ch.source == fromOthers, ch.source == fromCluster && e.onlyPasswords():
+		v = k.endOverlap(name, v, files)
+	}
+
+	if !k.same(v, ch.Value) || (edited && ch.stored && !withheld) {
+		if ch.stored {
+			c.o.Log.Warn("This node's files were edited, which replaces the stored value", "kind", k.Name, "name", name)
+		}
+		ch.Value, ch.source, ch.atMs = v, fromFiles, c.nowMs()
+	}
+	ch.stored = !k.same(v, files.Value)
+	ch.narrowed = withheld || (ch.narrowed && ch.stored && !edited)
+	if ch.narrowed {
+		c.warnOfUnknownOrder(k, name, v)
+	}
+	c.choose(k, name, ch, allParts)
+	if _, hasTwin := k.Config.Twin(name); ch.stored || hasTwin { // a stored twin may have changed it
 		c.unapplied[at] = attempt{}
 	}
+}
+
+// afterOwnEdit returns what the edits since a choice make of it. See Kind.afterEdit for withheld.
+func (c *Catalog) afterOwnEdit(k *Kind, name string, ch choice) (v Value, edited, withheld bool) {
+	files := c.onDisk(k, name)
+	changed, undated := ch.lines.diff(files.Lines), c.history.outdatedParts(key{k.Name, name}, files.Lines)
+	switch {
+	case ch.from060:
+		changed, undated = k.editIn060(name, ch, files)
+	case ch.unreadable:
+		undated |= allParts &^ k.processParts(name, files)
+	}
+	v, withheld = k.afterEdit(name, ch.Value, files, changed, undated)
+	return v, changed != 0, withheld
 }
 
 // removedAtTwin reports whether a password has been removed under its other name.
@@ -135,11 +315,22 @@ func (c *Catalog) removedAtTwin(k *Kind, name string) bool {
 
 // startKind applies the stored values of a kind, and logs them.
 func (c *Catalog) startKind(k *Kind) {
-	for at, ch := range c.choices {
-		if at.kind == k.Name {
-			c.resume(k, at.name, ch)
-		}
+	c.readings[k] = reading{update: c.updates} // the node has just read its files
+	if k.Split != nil {
+		c.splitAtStart[k] = c.onDisk(k, k.Split.Name).Value
 	}
+	for _, name := range union(k.Config.Names(), namesOf(k, c.history.seen), namesOf(k, c.choices)) {
+		at := key{k.Name, name}
+		found := sighting{lines: c.onDisk(k, name).Lines, atMs: c.nowMs(), edited: c.hadHistory}
+		if ch, chosen := c.choices[at]; chosen {
+			if _, edited, _ := c.afterOwnEdit(k, name, ch); !edited {
+				found.atMs, found.edited = ch.atMs, false
+			}
+			c.resume(k, name, ch)
+		}
+		c.history.started(at, found)
+	}
+
 	for at, e := range c.Table(k.Name).all() {
 		c.take(k, at.name, e, nil)
 	}
@@ -150,24 +341,6 @@ func (c *Catalog) startKind(k *Kind) {
 		}
 	}
 	c.applyChoices(k)
-}
-
-// Rewritten says that the node has written its present definitions of a kind to its files, or has read them from there.
-func (c *Catalog) Rewritten(kind string) {
-	c.update(func() {
-		for at, ch := range c.choices { // of all kinds, because a line may stand for a twin as well
-			k := c.Kind(at.kind)
-			if k == nil || k.Config == nil {
-				continue
-			}
-			files := k.Config.Configured(at.name)
-			if at.kind == kind && ch.source != fromCluster && k.same(ch.Value, files.Value) {
-				ch.source = fromFiles
-			}
-			ch.stored = ch.stored || files.Lines != ch.lines
-			c.choose(k, at.name, ch)
-		}
-	})
 }
 
 // applyChoices gives the node the values that it has chosen and does not have yet.
@@ -205,4 +378,11 @@ func namesOf[T any](k *Kind, m map[key]T) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// union returns the names in any of the lists, sorted.
+func union(lists ...[]string) []string {
+	names := slices.Concat(lists...)
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
 )
@@ -17,6 +18,9 @@ type Message struct {
 	// differ or, if the question WantsVotes, for all that it names.
 	Votes      Votes
 	WantsVotes bool
+	// HungAfter is how long a question waits for a node that gives no sign of life. It is not sent. With 0, such a
+	// node gets as long as a busy one. A question has no limit while its bytes move.
+	HungAfter time.Duration
 
 	Standing Standing // of the node that answers
 	Refusal  string   // why it has not applied some of the news; also set with an error, if the node is up
@@ -108,9 +112,9 @@ type result struct {
 }
 
 // exchange makes this node's and n's entries equal, for the kinds that which selects. n takes news without a survey.
-func (c *Catalog) exchange(ctx context.Context, n *model.NodeView, which func(k *Kind, n int) bool, news Table) (r result) {
+func (c *Catalog) exchange(ctx context.Context, n *model.NodeView, which func(k *Kind, n int) bool, news Table, hungAfter time.Duration) (r result) {
 	me, joining := c.o.View().Myself(), c.Standing() <= Joining
-	q := Message{Sums: c.sums(func(k *Kind, n int) bool { return k.Data == nil && which(k, n) })}
+	q := Message{Sums: c.sums(func(k *Kind, n int) bool { return k.Data == nil && which(k, n) }), HungAfter: hungAfter}
 	mine := Table{}
 	for _, k := range c.kinds {
 		if k.Data != nil && which(k, c.size(k)) {

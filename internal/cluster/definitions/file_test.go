@@ -73,6 +73,8 @@ func FuzzDecodeFile(f *testing.F) {
 		for _, row := range rows.all() {
 			parseChoice(row)
 		}
+		h := newHistory(0)
+		h.decode(crc(snapshot) + "\n" + snapshot)
 	})
 }
 

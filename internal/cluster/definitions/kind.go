@@ -19,6 +19,8 @@ type Kind struct {
 	Replicated bool
 	// Config is set instead if they come from the node's configuration.
 	Config Config
+	// Split may be set beside Config.
+	Split *Split
 
 	Data Data
 }
@@ -31,23 +33,43 @@ type Value struct {
 
 func (v Value) entry() Entry { return Entry{Text: v.Text, Gone: v.Gone} }
 
-// Configured is what a node's files said about a name when the node last read or wrote them.
+// Configured is what a node's files say about a name.
 type Configured struct {
-	Value        // what the node would start with
-	Lines string // a fingerprint of the lines for that name; "" if there is none
+	Value  // what the node would start with
+	Lines  Lines
+	ByTwin Value // for a Split name: what the lines of its twin give by themselves
+	// FromProcess says that the name, or the twin of a Split name, is set by the environment or the command line.
+	FromProcess bool
+	Lines060    string // what release 0.6.0 has in place of Lines
 }
+
+// Split describes the one name of a kind whose passwords and rules are two values.
+type Split struct {
+	Name          string
+	PasswordsKind string // stands for the kind in a change that concerns only the passwords
+
+	WithPasswords      func(v, from Value) Value
+	WithNewestPassword func(Value) Value
+}
+
+func (k *Kind) splits(name string) bool { return k.Split != nil && k.Split.Name == name }
 
 // Config connects a kind to the node's files. These include its command line and environment.
 type Config interface {
 	// Current returns the value that is in force on this node.
 	Current(name string) Value
+	// Reread updates Configured and Names from the disk. These three may be called under any lock.
+	Reread() error
 	Configured(name string) Configured
-	// Names returns the names in the files. It may leave out those that Kind.Present has.
+	// Names returns the names that have lines, and perhaps others.
 	Names() []string
-	// NoteIfInFiles counts the lines for a name as read, if the files on disk now say v.
-	NoteIfInFiles(name string, v Value)
-	// AfterEdit returns what replaces a stored value when the lines are no longer linesBefore.
-	AfterEdit(name string, stored Value, linesBefore string) Value
+	// ProcessLines returns the fingerprints that the name would have if the environment gave it a password of v.
+	// It returns none unless Configured.FromProcess is set.
+	ProcessLines(name string, v Value) []string
+	// GuardsAccess reports whether the name decides who gets in, or what they may do.
+	GuardsAccess(name string) bool
+	// Narrower returns kept, restricted by other as far as the two can be compared. The name guards access.
+	Narrower(name string, kept, other Value) Value
 	// Canonical returns the same text for all spellings of a value.
 	Canonical(text string) string
 	// Protects reports whether v is a password that the node must not lose by accident.

@@ -13,26 +13,39 @@ import (
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
-// ruleModel is the rule for settings and users in docs/reference/definitions.md, for one name. It sees all nodes at
-// once, and has no clocks, versions or messages. The value "" is a missing line or user.
+// ruleModel is the rule in docs/reference/definitions.md for one setting that guards no access. It sees all nodes at
+// once, and has no versions or messages. The value "" is a missing line. For users and passwords, see edit_test.go and
+// TestRevokedAccessStaysRevoked in test/e2e.
 type ruleModel struct {
-	password bool
-	shared   string // the last change for all nodes
-	reset    bool   // it gave the name back to the files
-	nodes    [4]modelNode
+	shared string // the last change for all nodes
+	reset  bool   // it gave the name back to the files
+	nodes  [4]modelNode
 }
 
 type modelNode struct {
-	file, read, value string
-	stored            bool
-	last              source // "" until a change for all nodes has reached it
-	reset             bool   // that change was a reset
-	down, missed      bool
+	file, value                  string
+	fileThen                     string // at the last action
+	stored, byFiles, fromCluster bool
+	down, missed                 bool
 }
 
-func (n *modelNode) set(value string, store bool, by source) {
-	n.value, n.last = value, by
-	n.stored = store && value != n.read
+func (n *modelNode) set(value string, store bool) {
+	n.value, n.fileThen = value, n.file
+	n.stored = store && value != n.file
+	n.byFiles, n.fromCluster = false, false
+}
+
+func (n *modelNode) takeFile() {
+	n.set(n.file, false)
+	n.byFiles = true
+}
+
+// editedTo reports whether the node has a value from an edit, or will have at its next start.
+func (n *modelNode) editedTo(value string) bool {
+	if n.file != n.fileThen {
+		return n.file == value && (n.byFiles || n.value != value)
+	}
+	return n.byFiles && n.value == value
 }
 
 // inForce returns the value that most running nodes have, and those nodes.
@@ -64,34 +77,31 @@ func (m *ruleModel) changeAll(value string, reset bool) {
 }
 
 func (m *ruleModel) reach(n *modelNode, value string, keepsLine bool) {
-	n.missed, n.reset = false, m.reset
-	switch {
-	case (m.reset || keepsLine) && !(m.password && n.read == "" && value != ""):
-		n.set(n.read, false, fromFiles)
-	case value == m.shared:
-		n.set(value, true, fromCluster)
-	default:
-		n.set(value, true, fromOthers)
+	n.missed = false
+	n.set(value, true)
+	n.fromCluster = value == m.shared
+	if m.reset || (keepsLine && value != n.file) {
+		n.takeFile()
 	}
 }
 
-func (m *ruleModel) start(n *modelNode) {
-	edited := n.file != n.read
-	n.read, n.down = n.file, false
-	switch {
-	case n.last == "":
-		n.value = n.file
-	case m.password && n.file == "" && n.value != "" && (n.stored || !n.reset):
-		n.stored = true
-	case n.stored && edited, !n.stored && n.value != n.file:
-		n.set(n.file, false, fromFiles)
+func (m *ruleModel) start(n *modelNode, isNew bool) {
+	touched := n.file != n.fileThen || isNew
+	n.down = false
+	if (touched && n.stored) || (!n.stored && n.value != n.file) {
+		n.takeFile()
 	}
-	if n.missed {
-		value, holders := m.inForce()
-		withdrawn := value != m.shared && slices.ContainsFunc(holders[value], func(o modelNode) bool { return o.read == value })
-		sameEdit := n.read != m.shared && slices.ContainsFunc(holders[n.read], func(o modelNode) bool { return o.last == fromFiles })
-		m.reach(n, value, n.read != "" && !n.stored && (withdrawn || sameEdit))
+	n.fileThen = n.file
+	if !n.missed {
+		return
 	}
+
+	value, holders := m.inForce()
+	withdrawn := value != m.shared && slices.ContainsFunc(holders[value], func(o modelNode) bool { return o.file == value })
+	sameEdit := n.file != m.shared && slices.ContainsFunc(m.nodes[:], func(o modelNode) bool {
+		return !o.down && !o.missed && o.editedTo(n.file)
+	})
+	m.reach(n, value, touched && (sameEdit || (withdrawn && n.file != "")))
 }
 
 // Goal: catalogs follow the rule. Method: random actions go to the model and to four nodes, which are compared after each.
@@ -102,16 +112,15 @@ func TestLastActionWins(t *testing.T) {
 	}
 	for seed := 0; seed < seeds && !t.Failed(); seed++ {
 		inWorld(t, 4, false, func(w *world, a, _ *node) {
-			name := []string{"alice", "password"}[seed%2]
+			name := "setting"
 			run := modelRun{w: w, name: name, rnd: rand.New(rand.NewPCG(uint64(seed), 1))}
-			run.password = name == "password"
 			a.set(ProxyPort, name, "a")
 			run.changeAll("a", false)
 			var history []string
 			for range 60 {
 				i, value := run.rnd.IntN(len(w.nodes)), []string{"", "a", "b", "c"}[run.rnd.IntN(4)]
 				history = append(history, fmt.Sprintf("node %d, %q: %s", i, value, run.act(i, value)))
-				time.Sleep(time.Duration(run.rnd.IntN(3)) * round / 2)
+				time.Sleep(time.Duration(run.rnd.IntN(3))*round/2 + 10*time.Millisecond)
 				synctest.Wait()
 				if fault := run.compare(); fault != "" {
 					w.t.Errorf("seed %d: %s, after\n%s", seed, fault, strings.Join(history, "\n"))
@@ -142,7 +151,7 @@ func (r *modelRun) act(i int, value string) string {
 		return "edit"
 	case action < 5 || m.down:
 		n.restart()
-		r.start(m)
+		r.start(m, false)
 		return "restart"
 	case action == 5:
 		n.set(ProxyPort, r.name, value)
@@ -150,10 +159,8 @@ func (r *modelRun) act(i int, value string) string {
 		return "proxy port"
 	case action == 6:
 		n.rewrite()
-		m.file, m.read, m.stored = m.value, m.value, false
-		if m.last != fromCluster {
-			m.last = fromFiles
-		}
+		m.file, m.fileThen = m.value, m.value
+		m.stored, m.byFiles = false, !m.fromCluster
 		return "rewrite"
 	case action == 7 && i > 0:
 		n.stop()
@@ -168,7 +175,7 @@ func (r *modelRun) act(i int, value string) string {
 		n.restart()
 		r.w.do(func() { n.alone = false })
 		time.Sleep(5 * round)
-		r.start(m)
+		r.start(m, true)
 		return "new node"
 	case action == 9:
 		n.clock.Move(time.Duration(r.rnd.IntN(60)) * time.Minute)
@@ -176,7 +183,7 @@ func (r *modelRun) act(i int, value string) string {
 	case action == 10 && value == "":
 		changed, _ := n.reset(n.Kind("user"), r.name)
 		n.Confirm(ctx, n.newsOf(changed))
-		r.changeAll(m.read, true)
+		r.changeAll(m.file, true)
 		return "reset"
 	case action == 10:
 		for _, e := range r.w.nodes[0].Export(ctx).all() {
@@ -187,7 +194,7 @@ func (r *modelRun) act(i int, value string) string {
 		return "backup and restore"
 	}
 	n.set(OrdinaryPort, r.name, value)
-	m.set(value, m.stored, fromNode)
+	m.set(value, m.stored)
 	return "ordinary port"
 }
 

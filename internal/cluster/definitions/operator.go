@@ -17,8 +17,10 @@ import (
 //	SUMS                      kind, name and checksum of this node's definitions that should be the same on all nodes
 //	EXPORT                    kind, name, text and perhaps "secret", for the definitions that may go to another cluster
 //	SOURCES                   this node's settings and users, without secrets: see Catalog.sourceRow
+//	PROBLEMS                  "unsaved" and an error, or "narrowed", kind and name
 //	COMPARE kind name text    "same", "differs", or "absent" if SET would replace nothing that someone has chosen
 //	SET kind name text        changes a definition on all nodes
+//	SHARE kind name           gives all nodes this node's setting or user, or with "passwords default" only those
 //	RESET kind name           gives a setting or a user back to the files: "OK" on all nodes, or "LOCAL" on this one
 func (cs Commands) serve(c *command.Ctx) error {
 	is := func(form string, args int) bool { return command.Word(c.Arg(2), form) && len(c.Argv) == 3+args }
@@ -33,6 +35,11 @@ func (cs Commands) serve(c *command.Ctx) error {
 			return err
 		}
 		return cs.replyRows(c, cs.Catalog.sourceRows())
+	case is("problems", 0):
+		cs.problems(c)
+		return nil
+	case is("share", 2):
+		return cs.share(c, string(c.Arg(3)), string(c.Arg(4)))
 	case !is("compare", 3) && !is("set", 3) && !is("reset", 2):
 		return errors.New(command.ErrSyntax)
 	}
@@ -42,7 +49,7 @@ func (cs Commands) serve(c *command.Ctx) error {
 		scope |= PerNode
 	}
 	if k == nil || k.Apply == nil || k.Scope(name)&scope == 0 || is("reset", 2) && k.Config == nil {
-		return errors.New("ERR The catalog has no such kind or name")
+		return errNoSuchName
 	}
 	err := checkRight(c, k.Right)
 	switch {
@@ -71,6 +78,56 @@ func (cs Commands) serve(c *command.Ctx) error {
 	return nil
 }
 
+var errNoSuchName = errors.New("ERR The catalog has no such kind or name")
+
+func (cs Commands) share(c *command.Ctx, kind, name string) error {
+	k := cs.Catalog.changedKind(kind)
+	if k == nil || k.Config == nil || k.Scope(name)&Shared == 0 || (kind != k.Name && !k.splits(name)) {
+		return errNoSuchName
+	}
+	err := checkRight(c, k.Right)
+	if err != nil {
+		return err
+	}
+	return cs.change(c, func() ([]key, error) { return cs.Catalog.share(kind, name) })
+}
+
+// share makes the node's present value a change for all nodes.
+func (c *Catalog) share(kind, name string) (changed []key, err error) {
+	k := c.changedKind(kind)
+	c.update(func() {
+		v := k.Config.Current(name)
+		if v.Gone && !c.Has(k.Name, name) {
+			err = errNoSuchName
+			return
+		}
+		c.Changed(kind, name, v.entry(), ProxyPort)
+		changed = []key{{k.Name, name}}
+
+		if twin, ok := k.Config.Twin(name); ok && twin.Follow != nil { // or the others would have only this password
+			other := c.Kind(twin.Kind)
+			c.Changed(other.Split.PasswordsKind, twin.Name, other.Config.Current(twin.Name).entry(), ProxyPort)
+			changed = append(changed, key{twin.Kind, twin.Name})
+		}
+		c.record()
+	})
+	return changed, err
+}
+
+// problems takes no lock of the catalog, so it answers while the disk hangs.
+func (cs Commands) problems(c *command.Ctx) {
+	var rows [][]string
+	if failure := cs.Catalog.unsaved.Load(); failure != nil {
+		rows = append(rows, []string{"unsaved", (*failure).Error()})
+	}
+	for narrowed := range cs.Catalog.narrowed.Range {
+		if at := narrowed.(key); checkRight(c, cs.Catalog.Kind(at.kind).Right) == nil {
+			rows = append(rows, []string{"narrowed", at.kind, at.name})
+		}
+	}
+	writeRows(c, rows)
+}
+
 // replyRows replies with rows that each begin with a kind.
 func (cs Commands) replyRows(c *command.Ctx, rows [][]string) error {
 	for _, row := range rows {
@@ -79,6 +136,11 @@ func (cs Commands) replyRows(c *command.Ctx, rows [][]string) error {
 			return err
 		}
 	}
+	writeRows(c, rows)
+	return nil
+}
+
+func writeRows(c *command.Ctx, rows [][]string) {
 	slices.SortFunc(rows, slices.Compare)
 	c.Array(len(rows))
 	for _, row := range rows {
@@ -87,7 +149,6 @@ func (cs Commands) replyRows(c *command.Ctx, rows [][]string) error {
 			c.BulkString(text)
 		}
 	}
-	return nil
 }
 
 func (c *Catalog) sumRows() (rows [][]string) {
@@ -117,9 +178,8 @@ func (c *Catalog) sourceRows() (rows [][]string) {
 				continue
 			}
 			present, _ := k.Present()
-			names := slices.Concat(slices.Collect(maps.Keys(present)), k.Config.Names(), namesOf(k, c.choices))
-			slices.Sort(names)
-			for _, name := range slices.Compact(names) {
+			c.reread(k)
+			for _, name := range union(slices.Collect(maps.Keys(present)), k.Config.Names(), namesOf(k, c.choices)) {
 				rows = append(rows, c.sourceRow(k, name))
 			}
 		}
@@ -135,14 +195,18 @@ func (c *Catalog) sourceRow(k *Kind, name string) []string {
 	ch, chosen := c.choices[at]
 	if !chosen {
 		ch.source = fromFiles
-		if differs {
-			last, _ := c.local.get(at)
+		if last, changed := c.local.get(at); differs && changed {
 			ch.source, ch.atMs = fromNode, last.Count
 		}
+	} else if next, _, _ := c.afterOwnEdit(k, name, ch); !k.same(next, ch.Value) {
+		ch.stored = false // an edit waits for the next start
 	}
 	sum, problem := "", ""
 	if !now.Gone {
 		sum = Sum(k.Config.Canonical(now.Text))
+	}
+	if ch.narrowed {
+		problem = "order unknown, access not widened"
 	}
 	if err := c.unapplied[at].err; err != nil {
 		problem = "cannot apply " + k.show(name, ch.Value) + ": " + err.Error()
@@ -201,21 +265,22 @@ func replyError(err error) error {
 
 // set changes a definition as a command at the proxy port would.
 func (c *Catalog) set(k *Kind, name, text string) (changed []key, err error) {
-	setOne := func(k *Kind, name, text string) {
+	setOne := func(kind, name, text string) {
+		k := c.changedKind(kind)
 		text, err = k.Apply(name, Entry{Text: text})
 		if err == nil {
-			c.Changed(k.Name, name, Entry{Text: text}, ProxyPort)
+			c.Changed(kind, name, Entry{Text: text}, ProxyPort)
 			c.record()
 			changed = append(changed, key{k.Name, name})
 		}
 	}
 	c.update(func() {
-		setOne(k, name, text)
+		setOne(k.Name, name, text)
 		if err != nil || k.Config == nil {
 			return
 		}
 		if twin, ok := k.Config.Twin(name); ok && twin.Follow != nil {
-			setOne(c.Kind(twin.Kind), twin.Name, twin.Follow(text))
+			setOne(c.Kind(twin.Kind).Split.PasswordsKind, twin.Name, twin.Follow(text))
 		}
 	})
 	return changed, err
@@ -231,7 +296,7 @@ func (c *Catalog) reset(k *Kind, name string) (changed []key, err error) {
 		news := Table{}
 		for _, at := range changed {
 			k := c.Kind(at.kind)
-			e := k.Config.Configured(at.name).entry()
+			e := c.onDisk(k, at.name).entry()
 			if k.Scope(at.name)&Shared == 0 {
 				_, err = k.Apply(at.name, e)
 				if err == nil {

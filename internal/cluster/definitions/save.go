@@ -16,8 +16,16 @@ func parseKey(text string) key {
 	return key{kind, name}
 }
 
-// load reads the file.
+// load reads the files.
 func (c *Catalog) load() {
+	c.history = newHistory(c.nowMs())
+	found, err := c.history.load(c.o.Files)
+	if err != nil {
+		c.o.Log.Warn("A file beside nodes.conf is damaged or unreadable. The node no longer knows how old the lines in its configuration are",
+			"suffix", historySuffix, "err", err)
+	}
+	c.hadHistory, c.history.dirty = found, !found
+
 	rows, err := c.file.read()
 	if err != nil {
 		c.o.Log.Warn("The file of definitions beside nodes.conf is damaged or unreadable. What is missing will be fetched from the other nodes",
@@ -35,7 +43,9 @@ func (c *Catalog) load() {
 	delete(rows, takenKind)
 	for at, e := range rows.all() {
 		_, chosen := c.choices[at]
-		if c.damaged && !chosen && c.taken[at.String()] == (Entry{Count: e.Count}) {
+		note, noted := c.taken[at.String()]
+		replaced := noted && (note == Entry{Count: e.Count} || note == Entry{})
+		if c.damaged && !chosen && replaced {
 			continue // the value that had replaced it is lost, so the other nodes must say what is in force
 		}
 		c.entries.put(at, e)
@@ -46,6 +56,7 @@ func (c *Catalog) load() {
 func (c *Catalog) save() (err error) {
 	switch {
 	case len(c.unwritten) == 0 && !c.needsSnapshot:
+		c.saveHistory()
 		return nil
 	case c.file.mayAppend() && !c.needsSnapshot:
 		err = c.file.append(c.unwritten)
@@ -54,11 +65,30 @@ func (c *Catalog) save() (err error) {
 	}
 	c.unwritten = Table{}
 	c.needsSnapshot = err != nil
-	failedBefore := c.unsaved.Swap(err != nil)
-	if err != nil && !failedBefore {
+	if err == nil {
+		c.unsaved.Store(nil)
+		c.saveHistory()
+		return nil
+	}
+
+	failure := err
+	before := c.unsaved.Swap(&failure)
+	if before == nil {
 		c.o.Log.Warn("Cannot save the file of definitions", "err", err)
 	}
 	return err
+}
+
+// saveHistory writes the history of a node that is likely to need it. After a failure, the next update tries again.
+func (c *Catalog) saveHistory() {
+	if !c.history.dirty || !(c.hadHistory || len(c.choices) > 0 || c.o.Syncs() || c.o.HasProxyPort) {
+		return
+	}
+	err := c.o.Files.Write(historySuffix, c.history.encode())
+	if err != nil && !c.history.failed {
+		c.o.Log.Warn("Cannot save a file beside nodes.conf", "suffix", historySuffix, "err", err)
+	}
+	c.history.dirty, c.history.failed = err != nil, err != nil
 }
 
 func (c *Catalog) saveSnapshot() error {
@@ -71,8 +101,12 @@ func (c *Catalog) saveSnapshot() error {
 			continue
 		}
 		rows.Put(choiceKind, at.String(), ch.row())
-		if known && ch.Value != e.Value() {
-			rows.Put(takenKind, at.String(), Entry{Count: e.Count}) // after a downgrade, the files then win over e
+		if k := c.Kind(at.kind); known && k != nil && k.Config != nil && !k.same(ch.Value, e.Value()) {
+			note := Entry{} // it is about no entry, so 0.5.0 takes e
+			if k.filesWinIn050(at.name, ch, e) {
+				note.Count = e.Count
+			}
+			rows.Put(takenKind, at.String(), note)
 		}
 	}
 	return errors.Join(c.file.replace(rows), c.o.Saved(table))
@@ -84,7 +118,7 @@ func (c *Catalog) Compact() {
 }
 
 // Saved reports whether the last attempt to save the table has succeeded. It takes no lock.
-func (c *Catalog) Saved() bool { return !c.unsaved.Load() }
+func (c *Catalog) Saved() bool { return c.unsaved.Load() == nil }
 
 // Damaged reports whether a part of the file was lost when the node started.
 func (c *Catalog) Damaged() bool { return c.damaged }

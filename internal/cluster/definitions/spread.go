@@ -20,7 +20,7 @@ const (
 
 	firstPause = 25 * time.Millisecond // after a failed exchange
 
-	// SlowExchange is the least time that an exchange should be given. A login takes four round trips.
+	// SlowExchange is the least time that an exchange should be given without progress. A login takes four round trips.
 	SlowExchange = 5 * time.Second
 )
 
@@ -31,22 +31,26 @@ func others(v *model.View) []*model.NodeView {
 	})
 }
 
-// Spread saves the changes made here so far, and gives them to the nodes that which selects. One that cannot
-// be asked within patience gets them later.
+// Spread saves the changes made here so far, and gives them to the nodes that which selects. One that gives
+// no sign of life for patience gets them later.
 func (c *Catalog) Spread(ctx context.Context, which func(model.NodeID) bool) {
 	c.withOthers(ctx, func(ctx context.Context, n *model.NodeView) error {
 		if which(n.ID) {
-			c.tell(ctx, n, nil)
+			c.tell(ctx, n, nil, patience)
 		}
 		return nil
 	})
 }
 
-// Confirm is Spread to all nodes. The error names one that is up, and has refused or put off the news until patience ran out.
+// Confirm is Spread to all nodes. The error names one that is up, and has not replied, or has refused or put off
+// the news until patience ran out.
 func (c *Catalog) Confirm(ctx context.Context, news Table) error {
 	return c.withOthers(ctx, func(ctx context.Context, n *model.NodeView) (err error) {
+		retries, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+
 		for retry := (backoff{}); peers.Reachable(n) && (err == nil || n.Answers); n = c.o.View().Node(n.ID) {
-			r := c.tell(ctx, n, news)
+			r := c.tell(ctx, n, news, patience)
 			if r.Refusal != "" {
 				err = fmt.Errorf("node %s has not confirmed it: %s", n.ID, r.Refusal)
 			} else if r.err == nil || err == nil { // a later error, such as a timeout, does not undo a refusal
@@ -54,7 +58,7 @@ func (c *Catalog) Confirm(ctx context.Context, news Table) error {
 			}
 			retry = retry.after(c.o.Clock.Now(), firstPause)
 			select {
-			case <-ctx.Done():
+			case <-retries.Done():
 				return err
 			case <-c.o.Clock.NewTimer(retry.pause).C:
 			}
@@ -68,8 +72,6 @@ func (c *Catalog) withOthers(ctx context.Context, ask func(context.Context, *mod
 	if c.Standing() == Outside {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
 	defer c.Wake()
 	return cmp.Or(peers.Each(others(c.o.View()), func(n *model.NodeView) error { return ask(ctx, n) })...)
 }
@@ -104,11 +106,11 @@ func (c *Catalog) Agree(ctx context.Context, kind string) (Entries, error) {
 		mine := own()
 		results := peers.Each(primaries, func(n *model.NodeView) result {
 			if !n.Slots.Empty() {
-				return c.exchange(ctx, n, only, news)
+				return c.exchange(ctx, n, only, news, 0)
 			}
 			ctx, cancel := context.WithTimeout(ctx, round)
 			defer cancel()
-			return result{Message: c.exchange(ctx, n, only, news).Message}
+			return result{Message: c.exchange(ctx, n, only, news, 0).Message}
 		})
 		var err error
 		for _, r := range results {
@@ -125,19 +127,23 @@ func (c *Catalog) Agree(ctx context.Context, kind string) (Entries, error) {
 	}
 }
 
-// CatchUp fetches what a restarted node has missed. It returns when a node that has been running has answered, or after patience.
+// CatchUp fetches what a restarted node has missed. It returns when a node that has been running has answered.
+// It looks for one for patience, but lets an exchange that has begun finish.
 func (c *Catalog) CatchUp(ctx context.Context) {
-	ctx, done := context.WithTimeout(ctx, patience)
+	ctx, done := context.WithCancel(ctx)
 	defer done()
+	search, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+
 	v := c.o.View()
 	peers.Each(v.Nodes, func(n *model.NodeView) (_ struct{}) {
-		for id := n.ID; id != v.Myself().ID && ctx.Err() == nil; {
+		for id := n.ID; id != v.Myself().ID && search.Err() == nil; {
 			n = c.o.View().Node(id)
 			if n == nil {
 				break
 			}
 			if n.Answers {
-				r := c.exchange(ctx, n, func(k *Kind, _ int) bool { return k.Data == nil }, nil)
+				r := c.exchange(ctx, n, func(k *Kind, _ int) bool { return k.Data == nil }, nil, patience)
 				if r.err == nil && n.Catalog && r.Standing == Member {
 					done()
 				}
@@ -186,7 +192,7 @@ func (c *Catalog) contact(n *model.NodeView) *contact {
 
 // tell exchanges the kinds of which this node has entries. Of the others, n tells it. Without news, it sends the latest
 // to a node that has been in touch. For any other node they may be old, and no longer in force.
-func (c *Catalog) tell(ctx context.Context, n *model.NodeView, news Table) (r result) {
+func (c *Catalog) tell(ctx context.Context, n *model.NodeView, news Table, hungAfter time.Duration) (r result) {
 	occasion := c.occasion(n)
 	c.contacts.mu.Lock()
 	with := *c.contact(n)
@@ -198,7 +204,7 @@ func (c *Catalog) tell(ctx context.Context, n *model.NodeView, news Table) (r re
 	}
 	which := func(k *Kind, n int) bool { return n > 0 && (k.Data == nil || withData) }
 	if c.hasAny(which) {
-		r = c.exchange(ctx, n, which, news)
+		r = c.exchange(ctx, n, which, news, hungAfter)
 		if r.err == nil && r.Standing == Outside {
 			r.err = errors.New("it knows no node with slots")
 		}
@@ -260,7 +266,7 @@ func (c *Catalog) Run(ctx context.Context) {
 			if due && n.Answers && !with.busy {
 				with.busy = true
 				wg.Go(func() {
-					c.tell(ctx, n, nil)
+					c.tell(ctx, n, nil, 0)
 					c.contacts.mu.Lock()
 					defer c.contacts.mu.Unlock()
 					with.busy = false

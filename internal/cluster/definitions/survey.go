@@ -15,7 +15,11 @@ import (
 
 // Votes say what nodes have now in the place of entries. Each has the Count of the entry, and in Node one of the
 // following words or nothing. An entry that no node has replaced has no votes.
+//
+// Under editsOf(key) are the values that nodes have from an edit since the entry, or will have from it at their next start.
 type Votes map[key][]Entry
+
+func editsOf(at key) key { return key{"edit", at.String()} }
 
 const (
 	voteInFiles = "files"  // the node's files say the same
@@ -23,7 +27,7 @@ const (
 )
 
 const (
-	surveyTime = 500 * time.Millisecond // a node that is slower has no vote
+	surveyTime = 500 * time.Millisecond // a node that gives no sign of life for this long has no vote
 	maxVoters  = 16                     // in a large cluster, every node may be asking on behalf of the same new one
 )
 
@@ -31,13 +35,23 @@ const (
 func (c *Catalog) replacements(sums map[string]string) Votes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.updates++
 	votes := Votes{}
 	for at, ch := range c.choices {
 		k := c.Kind(at.kind)
 		e, known := c.entries.get(at)
-		if !known || k == nil || k.Config == nil || sums[at.kind] == "" || k.same(ch.Value, e.Value()) {
+		if !known || k == nil || k.Config == nil || sums[at.kind] == "" {
 			continue
 		}
+
+		next, _, _ := c.afterOwnEdit(k, at.name, ch)
+		if (ch.source == fromFiles || !k.same(next, ch.Value)) && !k.same(next, e.Value()) {
+			votes[editsOf(at)] = []Entry{{Count: e.Count, Text: next.Text, Gone: next.Gone}}
+		}
+		if k.same(ch.Value, e.Value()) {
+			continue
+		}
+
 		vote := Entry{Count: e.Count, Text: ch.Text, Gone: ch.Gone}
 		switch {
 		case !k.same(ch.Value, k.Config.Configured(at.name).Value):
@@ -60,13 +74,11 @@ func (c *Catalog) survey(ctx context.Context, t Table, partner *model.NodeView, 
 	mine := c.Table()
 	nodes := slices.DeleteFunc(others(c.o.View()), func(n *model.NodeView) bool { return partner != nil && n.ID == partner.ID })
 	slices.SortFunc(nodes, func(a, b *model.NodeView) int { return cmp.Compare(a.ID.String(), b.ID.String()) })
-	ctx, cancel := context.WithTimeout(ctx, surveyTime)
-	defer cancel()
 	answers := peers.Each(nodes[:min(len(nodes), maxVoters)], func(n *model.NodeView) Message {
 		if !n.Catalog {
 			return Message{}
 		}
-		a, err := c.o.Exchange(ctx, n, Message{Sums: sums, WantsVotes: true})
+		a, err := c.o.Exchange(ctx, n, Message{Sums: sums, WantsVotes: true, HungAfter: surveyTime})
 		if err != nil || a.Refusal != "" {
 			return Message{}
 		}
@@ -78,6 +90,10 @@ func (c *Catalog) survey(ctx context.Context, t Table, partner *model.NodeView, 
 		var cast []Entry
 		replaced := false
 		for _, a := range answers {
+			if edits := a.Votes.on(editsOf(at), e); len(edits) > 0 {
+				votes[editsOf(at)] = append(votes[editsOf(at)], edits[0])
+			}
+
 			theirs := mine
 			if a.Sums[at.kind] != "" {
 				theirs = a.Entries
@@ -125,9 +141,14 @@ func (k *Kind) tally(e Entry, votes []Entry) (inForce Value, inFiles bool) {
 	return inForce, inFiles
 }
 
-// editedTo reports whether some node has replaced the entry by an edit to v. That edit may be on its way to all nodes.
-func (k *Kind) editedTo(v Value, votes []Entry) bool {
-	return slices.ContainsFunc(votes, func(vote Entry) bool { return vote.Node == voteEdited && k.same(vote.Value(), v) })
+// edits returns the values of the edits that have followed e on other nodes, sorted.
+func (v Votes) edits(at key, e Entry) (values []Value) {
+	of060 := slices.DeleteFunc(v.on(at, e), func(vote Entry) bool { return vote.Node != voteEdited })
+	for _, vote := range slices.Concat(v.on(editsOf(at), e), of060) {
+		values = append(values, vote.Value())
+	}
+	slices.SortFunc(values, func(a, b Value) int { return cmp.Compare(a.Text, b.Text) })
+	return values
 }
 
 // Export returns the definitions that may go to another cluster, with the values that are in force.

@@ -1,12 +1,14 @@
 package definitions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -29,14 +31,15 @@ type node struct {
 	w    *world
 	stop context.CancelFunc
 
-	syncs, alone, away, frozen, noDisk, replica, paused bool
+	syncs, alone, away, frozen, noDisk, replica, paused, unreadable bool
 
 	failing                    int // so many more changes cannot be applied
 	files, config, users, libs map[string]string
 
-	read                    map[string]string // config, as the node last read or wrote it
+	read                    map[string]string // config, as the node last read it
 	clock                   *clock.Clock
-	olderPrimary            bool // it is a replica of a node without a catalog
+	delay                   time.Duration // of its answers, during which it gives signs of life
+	olderPrimary            bool          // it is a replica of a node without a catalog
 	writtenBytes, sentBytes int
 }
 
@@ -86,7 +89,7 @@ func (n *node) Append(suffix, text string) error {
 	return n.Write(suffix, old+text)
 }
 
-// userFiles implements Config. The user "password" must not be lost.
+// userFiles implements Config. The user "password" must not be lost, and "setting" guards no access.
 type userFiles struct{ n *node }
 
 func valueOf(text string) Value { return Value{text, text == ""} }
@@ -97,22 +100,48 @@ func (f userFiles) Current(name string) (v Value) {
 }
 
 func (f userFiles) Configured(name string) (c Configured) {
-	f.n.w.do(func() { c = Configured{valueOf(f.n.read[name]), f.n.read[name]} })
+	f.n.w.do(func() { c = Configured{Value: valueOf(f.n.read[name]), Lines: Lines{f.n.read[name]}} })
 	return c
 }
 
-func (f userFiles) AfterEdit(name string, _ Value, _ string) Value { return f.Configured(name).Value }
-func (userFiles) Names() []string                                  { return nil }
-func (userFiles) NoteIfInFiles(string, Value)                      {}
-func (userFiles) Canonical(text string) string                     { return text }
-func (userFiles) Protects(name string, v Value) bool               { return name == "password" && !v.Gone }
-func (userFiles) Show(_, text string) string                       { return text }
-func (userFiles) Twin(string) (Twin, bool)                         { return Twin{}, false }
+func (f userFiles) Reread() (err error) {
+	f.n.w.do(func() {
+		if f.n.unreadable {
+			err = fs.ErrPermission
+		} else {
+			f.n.read = maps.Clone(f.n.config)
+		}
+	})
+	return err
+}
+
+func (f userFiles) Names() (names []string) {
+	f.n.w.do(func() { names = slices.Collect(maps.Keys(f.n.read)) })
+	return names
+}
+
+// Narrower takes a prefix of a text for less access.
+func (userFiles) Narrower(name string, kept, other Value) Value {
+	if strings.HasPrefix(kept.Text, other.Text) && name != "password" {
+		return other
+	}
+	return kept
+}
+
+func (userFiles) GuardsAccess(name string) bool       { return name != "setting" }
+func (userFiles) ProcessLines(string, Value) []string { return nil }
+func (userFiles) Canonical(text string) string        { return text }
+func (userFiles) Protects(name string, v Value) bool  { return name == "password" && !v.Gone }
+func (userFiles) Show(_, text string) string          { return text }
+func (userFiles) Twin(string) (Twin, bool)            { return Twin{}, false }
 
 // rewrite is ACL SAVE.
 func (n *node) rewrite() {
-	n.w.do(func() { n.config, n.read = maps.Clone(n.users), maps.Clone(n.users) })
-	n.Rewritten("user")
+	done, _ := n.WriteFiles(func() error {
+		n.w.do(func() { n.config = maps.Clone(n.users) })
+		return nil
+	})
+	done()
 }
 
 func (n *node) view() *model.View {
@@ -140,7 +169,14 @@ func (n *node) exchange(ctx context.Context, to *model.NodeView, q Message) (Mes
 	var other node
 	var away bool
 	if n.w.do(func() { other, away = *n.w.nodes[to.ID[0]-'a'], n.away }); other.frozen {
-		<-ctx.Done()
+		other.delay = cmp.Or(q.HungAfter, SlowExchange)
+	}
+	if other.delay > 0 {
+		select {
+		case <-ctx.Done():
+			return Message{}, ctx.Err()
+		case <-time.After(other.delay):
+		}
 	}
 	if away || other.away || other.frozen {
 		return Message{}, errors.New("no answer")
@@ -189,9 +225,10 @@ func (n *node) kind(name string, texts *map[string]string) *Kind {
 // restart starts the node from its files and its configuration, and returns when it would serve.
 func (n *node) restart() {
 	n.stop()
+	time.Sleep(time.Millisecond)
 	synctest.Wait()
 	n.w.do(func() { n.users, n.read = maps.Clone(n.config), maps.Clone(n.config) })
-	c := New(Options{Log: slog.New(slog.DiscardHandler), Clock: n.clock, Files: n, View: n.view, Exchange: n.exchange,
+	c := New(Options{Log: slog.New(slog.DiscardHandler), Clock: n.clock, Files: n, View: n.view, Exchange: n.exchange, HasProxyPort: true,
 		Syncs: func() (on bool) { n.w.do(func() { on = n.syncs }); return on }, Saved: func(Table) error { return nil }}, nil)
 	users := n.kind("user", &n.users)
 	users.Config = userFiles{n}

@@ -3,7 +3,7 @@
 // also from requirepass. A User never changes; an Account is a name under which
 // clients are logged in, and leads to the present User.
 //
-// Read acl.go, rights.go, user.go, file.go, startup.go, log.go, commands.go. Everything is safe for
+// Read acl.go, rights.go, user.go, file.go, startup.go, narrower.go, log.go, commands.go. Everything is safe for
 // concurrent use.
 package acl
 
@@ -44,6 +44,7 @@ type ACL struct {
 	limited func(bool)
 
 	startup startup
+	loaded  map[string]Listed      // the ACL file as the node last loaded or saved it; under mu
 	ignored atomic.Pointer[string] // a value of requirepass that is not for the default user; see KeepDefault
 }
 
@@ -75,7 +76,7 @@ func New(cfg *config.Config) *ACL {
 	a.replace(nil, map[string]*User{defaultUser: a.byRequirePass()})
 	a.DefaultIsShared = func() bool { return false }
 	cfg.UserLines = a.lines
-	cfg.UsersWritten = a.noteWritten
+	cfg.UserMatches = a.matchesLine
 	cfg.OnChange("requirepass", func(_, now string) error {
 		if ignored := a.ignored.Load(); ignored != nil && *ignored == now {
 			return nil
@@ -89,32 +90,43 @@ func New(cfg *config.Config) *ACL {
 // commands are known. Its errors have redis-server's texts.
 func (a *ACL) Load(t *command.Table) error {
 	a.table = t
-	users := map[string]*User{}
-	for _, line := range a.cfg.Users {
-		u, err := parseUser(t, line, a.allChannels())
-		if err != nil {
-			return err
-		}
-		if users[u.Name] != nil {
-			return fmt.Errorf("Error in user declaration '%s': %w", u.Name, ErrTwice)
-		}
-		users[u.Name] = u
+	users, err := a.parseLines(a.cfg.Users, a.allChannels())
+	if err != nil {
+		return err
 	}
 	if a.cfg.ACLFile.Get() != "" {
 		if len(users) > 0 {
 			return errBoth
 		}
-		var err error
-		if users, err = a.readFile(); err != nil {
+		users, a.startup.aclFile, err = a.readFile()
+		if err != nil {
 			return err
 		}
 	}
-	a.startup.rules = rulesOf(users)
+
+	a.loaded = listingOf(users)
+	a.startup.listed, a.startup.configLines = a.loaded, a.cfg.Users
 	if users[defaultUser] == nil {
 		users[defaultUser] = a.byRequirePass()
 	}
 	a.replace(nil, users)
 	return nil
+}
+
+// parseLines returns the users of a configuration's user lines.
+func (a *ACL) parseLines(lines [][]string, allChannels bool) (map[string]*User, error) {
+	users := map[string]*User{}
+	for _, line := range lines {
+		u, err := parseUser(a.table, line, allChannels)
+		if err != nil {
+			return nil, err
+		}
+		if users[u.Name] != nil {
+			return nil, fmt.Errorf("Error in user declaration '%s': %w", u.Name, ErrTwice)
+		}
+		users[u.Name] = u
+	}
+	return users, nil
 }
 
 // ErrTwice is the error for a configuration with two lines for one user.

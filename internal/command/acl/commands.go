@@ -234,7 +234,7 @@ func (a *ACL) loadCommand(c *command.Ctx) {
 		return
 	}
 	settleFor(c, gone)
-	c.Rewritten(command.UserKind)
+	c.Loaded(command.UserKind)
 	c.OK()
 }
 
@@ -243,12 +243,11 @@ func (a *ACL) saveCommand(c *command.Ctx) {
 		c.Error(errNoFile)
 		return
 	}
-	if err := a.save(); err != nil {
+	if err := c.WriteFiles(a.save); err != nil {
 		engine.SessionOf(c).Engine().Log.Warn("Error trying to save the ACLs", "file", a.cfg.Path(a.cfg.ACLFile.Get()), "err", err)
 		c.Error(errNoSave)
 		return
 	}
-	c.Rewritten(command.UserKind)
 	c.OK()
 }
 

@@ -20,13 +20,19 @@ const (
 	errKeyword = "should start with user keyword followed by the username"
 )
 
-// readFile returns the users in the file. The error names every wrong line.
-func (a *ACL) readFile() (map[string]*User, error) {
-	path := a.cfg.Path(a.cfg.ACLFile.Get())
+// readFile returns the users in the file, and its text.
+func (a *ACL) readFile() (map[string]*User, []byte, error) {
 	text, err := a.cfg.ReadACLFile()
 	if err != nil {
-		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %s", path, config.Strerror(err))
+		return nil, nil, fmt.Errorf("Error loading ACLs, opening file '%s': %s", a.cfg.Path(a.cfg.ACLFile.Get()), config.Strerror(err))
 	}
+	users, err := a.parseFile(text, a.allChannels())
+	return users, text, err
+}
+
+// parseFile returns the users in the text of the file. The error names every wrong line.
+func (a *ACL) parseFile(text []byte, allChannels bool) (map[string]*User, error) {
+	path := a.cfg.Path(a.cfg.ACLFile.Get())
 	users := map[string]*User{}
 	var faults []string
 	n := 0
@@ -45,7 +51,7 @@ func (a *ACL) readFile() (map[string]*User, error) {
 		case users[words[1]] != nil:
 			faults = append(faults, fmt.Sprintf("WARNING: Duplicate user '%s' found on line %d.", words[1], n))
 		default:
-			u, err := parseUser(a.table, words[1:], a.allChannels())
+			u, err := parseUser(a.table, words[1:], allChannels)
 			if err != nil {
 				if bad := (*ruleError)(nil); errors.As(err, &bad) {
 					if err = bad.why; err == errCommand { // other rules may contain a password
@@ -69,19 +75,19 @@ func (a *ACL) readFile() (map[string]*User, error) {
 func (a *ACL) load(c *command.Ctx) (gone []*Account, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	users, err := a.readFile()
+	users, _, err := a.readFile()
 	if err != nil {
 		return nil, err
 	}
-	before := a.startup.rules
-	a.startup.rules = rulesOf(users)
+	before := a.loaded
+	a.loaded = listingOf(users)
 	if users[defaultUser] == nil {
-		users[defaultUser] = a.unlistedDefault(before[defaultUser] != "")
+		users[defaultUser] = a.unlistedDefault(before[defaultUser].Rules != "")
 	}
 	// An edited line is a change even if this node has those rules already: the other nodes then look at their own files.
-	for name, rules := range a.startup.rules {
-		if before[name] != rules && a.Line(name) == rules {
-			c.Defined(command.UserKind, name, rules, false)
+	for name, line := range a.loaded {
+		if before[name].Rules != line.Rules && a.Line(name) == line.Rules {
+			c.Defined(command.UserKind, name, line.Rules, false)
 		}
 	}
 	for name := range before {
@@ -92,26 +98,34 @@ func (a *ACL) load(c *command.Ctx) (gone []*Account, err error) {
 	return a.replace(c, users), nil
 }
 
-// unlistedDefault returns the default user after ACL LOAD of a file that has no line for it. A password that was
-// set for the cluster gives way neither to an older requirepass nor to none.
+// unlistedDefault returns the default user after ACL LOAD of a file that has no line for it. If that user was
+// changed for the cluster, a missing line gives it neither a right nor a password that it lacks.
 func (a *ACL) unlistedDefault(wasListed bool) *User {
-	if a.DefaultIsShared() && (!wasListed || a.cfg.RequirePass.Get() == "") {
-		return a.first.user.Load()
+	if !a.DefaultIsShared() {
+		return a.byRequirePass()
 	}
-	return a.byRequirePass()
+	u := a.first.user.Load().clone()
+	if password := a.cfg.RequirePass.Get(); wasListed && password != "" && (u.NoPass || u.has([]byte(password))) {
+		u.setPassword(password)
+	}
+	return u
 }
 
 // save writes the present users to the file.
 func (a *ACL) save() error {
 	var text strings.Builder
-	var lines [][]string
+	saved := map[string]*User{}
 	for _, u := range a.sorted() {
 		text.WriteString(u.String() + "\n")
-		lines = append(lines, append([]string{u.Name}, splitLine(u.rules())...))
+		saved[u.Name] = u
 	}
 	err := a.cfg.WriteACLFile([]byte(text.String()))
-	if err == nil {
-		a.noteWritten(lines)
+	if err != nil {
+		return err
 	}
-	return err
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.loaded = listingOf(saved)
+	return nil
 }

@@ -46,14 +46,37 @@ func (a *ACL) KeepDefault(password string, set func() error) error {
 // NeedsLogin reports whether a default user with these rules, in the form of Lines, makes clients log in.
 func NeedsLogin(rules string) bool { return !strings.HasPrefix(rules, "on nopass ") }
 
-// WithPassword returns rules in the form of Lines with password as the only one. The password "" stands for nopass.
-func WithPassword(rules, password string) string {
-	words := slices.DeleteFunc(splitLine(rules), func(w string) bool { return w[0] == '#' || w == "nopass" })
-	word := "nopass"
-	if password != "" {
-		word = "#" + hash([]byte(password))
+// SplitPasswords separates the rules that are about passwords from the others.
+func SplitPasswords(rules []string) (passwords, others []string) {
+	for _, rule := range rules {
+		if strings.IndexAny(rule, "><#!") == 0 || strings.EqualFold(rule, "nopass") || strings.EqualFold(rule, "resetpass") {
+			passwords = append(passwords, rule)
+		} else {
+			others = append(others, rule)
+		}
 	}
-	return strings.Join(slices.Insert(words, min(1, len(words)), word), " ")
+	return passwords, others
+}
+
+// WithPasswords returns rules with the passwords of from. All three have the form of Lines.
+func WithPasswords(rules, from string) string {
+	passwords, _ := SplitPasswords(splitLine(from))
+	_, words := SplitPasswords(splitLine(rules))
+
+	at := min(1, len(words)) // after on or off
+	if len(words) > 1 && strings.TrimPrefix(words[1], "skip-") == "sanitize-payload" && !slices.Contains(passwords, "nopass") {
+		at++
+	}
+	return strings.Join(slices.Insert(words, at, passwords...), " ")
+}
+
+// WithNewestPassword returns rules in the form of Lines with only the password that was added last.
+func WithNewestPassword(rules string) string {
+	passwords, _ := SplitPasswords(splitLine(rules))
+	if len(passwords) < 2 {
+		return rules
+	}
+	return WithPasswords(rules, passwords[len(passwords)-1])
 }
 
 // WithoutHashes returns rules in the form of Lines with a placeholder for each password.
@@ -67,9 +90,11 @@ func WithoutHashes(rules string) string {
 	return strings.Join(words, " ")
 }
 
-// ReportDefault reports the default user as changed by a command that has set requirepass.
+// ReportDefault reports the default user's passwords as changed by a command that has set requirepass.
 func (a *ACL) ReportDefault(c *command.Ctx) {
-	a.change(c, defaultUser, func(*User) error { return nil })
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	c.Defined(command.PasswordsKind, defaultUser, a.Line(defaultUser), false)
 }
 
 // Passwords returns the password hashes in rules that have the form of Lines, sorted.
@@ -92,11 +117,9 @@ func (a *ACL) SetLine(e *engine.Engine, name, rules string, gone bool, pending f
 		return "", errors.New("the default user cannot be removed")
 	}
 	if !gone {
-		if u, err = parseUser(a.table, append([]string{name}, splitLine(rules)...), false); err != nil {
+		u, err = a.parseRules(name, rules)
+		if err != nil {
 			return "", err
-		}
-		if !strings.Contains(" "+rules+" ", "sanitize-payload ") {
-			u.sanitize = "" // the first default user does not have this word
 		}
 	}
 	a.mu.Lock()
@@ -117,4 +140,13 @@ func (a *ACL) SetLine(e *engine.Engine, name, rules string, gone bool, pending f
 		return "", nil
 	}
 	return u.rules(), nil
+}
+
+// parseRules is the reverse of User.rules.
+func (a *ACL) parseRules(name, rules string) (*User, error) {
+	u, err := parseUser(a.table, append([]string{name}, splitLine(rules)...), false)
+	if err == nil && !strings.Contains(" "+rules+" ", "sanitize-payload ") {
+		u.sanitize = "" // the first default user does not have this word
+	}
+	return u, err
 }

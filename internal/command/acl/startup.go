@@ -1,85 +1,86 @@
 package acl
 
 import (
+	"bytes"
+	"maps"
+	"slices"
 	"strings"
-
-	"github.com/skeindb/skein/internal/base/config"
+	"sync"
 )
 
-// startup is what the node's files say about users. ACL.mu guards it.
+// Listed is a user's line in the node's files.
+type Listed struct {
+	Words []string // after the name, as they are written
+	Rules string   // what they mean, in the form of Lines
+}
+
+// startup is what the node's files say about users.
 type startup struct {
-	rules map[string]string // of each user that had a line when the files were last read or written
+	mu     sync.Mutex // a leaf, except for that of Config.Startup
+	listed map[string]Listed
 
-	// The ACL file as NoteIfInFile last saw it.
-	peeked      map[string]string
-	peekedStamp config.FileStamp
+	// What listed was made from, so that unchanged users are not parsed again.
+	aclFile     []byte
+	configLines [][]string
 }
 
-func rulesOf(users map[string]*User) map[string]string {
-	rules := make(map[string]string, len(users))
+func listingOf(users map[string]*User) map[string]Listed {
+	listed := make(map[string]Listed, len(users))
 	for name, u := range users {
-		rules[name] = u.rules()
+		listed[name] = Listed{u.written, u.rules()}
 	}
-	return rules
+	return listed
 }
 
-// StartupLine returns the rules that a user would have after a restart, or "" if it would not exist.
-// listed says that the user has a line. The default user exists without one.
-func (a *ACL) StartupLine(name string) (rules string, listed bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	rules, listed = a.startup.rules[name]
-	if !listed && name == defaultUser {
-		rules = a.defaultWith(a.cfg.Startup(a.cfg.Directive("requirepass")).Value).rules()
+// Reread updates StartupLine and StartupNames from the files on disk. It changes no user. Call Config.Reread first.
+func (a *ACL) Reread() error {
+	s := &a.startup
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	text, err := a.cfg.RereadACLFile()
+	if err != nil {
+		return err
 	}
-	return rules, listed
+	lines := a.cfg.StartupUsers()
+	if bytes.Equal(text, s.aclFile) && slices.EqualFunc(lines, s.configLines, slices.Equal) {
+		return nil
+	}
+
+	allChannels := a.cfg.Startup(a.cfg.Directive("acl-pubsub-default")).Value == "allchannels"
+	users, err := a.parseLines(lines, allChannels)
+	if len(text) > 0 {
+		users, err = a.parseFile(text, allChannels)
+	}
+	if err != nil {
+		return err
+	}
+	s.listed, s.aclFile, s.configLines = listingOf(users), text, lines
+	return nil
 }
 
-// StartupNames returns the users that have a line in the node's files.
-func (a *ACL) StartupNames() (names []string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for name := range a.startup.rules {
-		names = append(names, name)
-	}
-	return names
+// StartupLine returns a user's line, as of Load or the last successful Reread.
+func (a *ACL) StartupLine(name string) (line Listed, ok bool) {
+	a.startup.mu.Lock()
+	defer a.startup.mu.Unlock()
+	line, ok = a.startup.listed[name]
+	return line, ok
 }
 
-// NoteIfInFile counts a user's line as read if the ACL file on disk now has these rules. The rules "" match a missing line.
-func (a *ACL) NoteIfInFile(name, rules string) {
-	if a.cfg.ACLFile.Get() == "" {
-		return
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if stamp := a.cfg.ACLFileStamp(); stamp != a.startup.peekedStamp {
-		a.startup.peeked, a.startup.peekedStamp = nil, stamp
-		users, err := a.readFile()
-		if err == nil {
-			a.startup.peeked = rulesOf(users)
-		}
-	}
-	switch onDisk := a.startup.peeked[name]; {
-	case a.startup.peeked == nil, Canonical(onDisk) != Canonical(rules):
-	case onDisk == "":
-		delete(a.startup.rules, name)
-	default:
-		a.startup.rules[name] = onDisk
-	}
+// StartupNames returns the users that have a StartupLine.
+func (a *ACL) StartupNames() []string {
+	a.startup.mu.Lock()
+	defer a.startup.mu.Unlock()
+	return slices.Collect(maps.Keys(a.startup.listed))
 }
 
-// noteWritten records the user lines that the node has just written, each without its first word.
-func (a *ACL) noteWritten(lines [][]string) {
-	rules := map[string]string{}
-	for _, line := range lines {
-		u, err := parseUser(a.table, line, a.allChannels())
-		if err == nil {
-			rules[u.Name] = u.rules()
-		}
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.startup.rules = rules
+// UnlistedDefault returns the rules of a default user that has no line, given requirepass.
+func (a *ACL) UnlistedDefault(password string) string { return a.defaultWith(password).rules() }
+
+// matchesLine implements Config.UserMatches.
+func (a *ACL) matchesLine(line []string) bool {
+	u, err := parseUser(a.table, line, a.allChannels())
+	return err == nil && Canonical(u.rules()) == Canonical(a.Line(u.Name))
 }
 
 // Canonical returns rules without the flag that the default user gains when it is written to a file and read again.

@@ -24,6 +24,7 @@ type User struct {
 	passwords []string // SHA-256 in hexadecimal, in the order in which they were added
 	own       *Rights
 	selectors []*Rights // further rights; each selector must allow a call alone
+	written   []string  // the rules of the line that it was read from, if any
 }
 
 // Error texts of redis-server about users.
@@ -93,6 +94,7 @@ func parseUser(t *command.Table, line []string, allChannels bool) (*User, error)
 			return nil, &ruleError{u.Name, rule, err}
 		}
 	}
+	u.written = line[1:]
 	return u, nil
 }
 

@@ -70,16 +70,12 @@ func (a *admin) warnOfOwnPolicy(db int) {
 }
 
 func (a *admin) configRewrite(c *command.Ctx) {
-	if err := a.Config.Rewrite(); err != nil {
+	if err := c.WriteFiles(a.Config.Rewrite); err != nil {
 		a.Log.Warn("CONFIG REWRITE failed", "err", err)
 		c.Error(err.Error())
 		return
 	}
 	a.Log.Info("CONFIG REWRITE executed with success.")
-	c.Rewritten(command.SettingKind)
-	if a.Config.ACLFile.Get() == "" {
-		c.Rewritten(command.UserKind)
-	}
 	c.OK()
 }
 

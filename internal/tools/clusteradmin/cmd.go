@@ -428,13 +428,17 @@ func (t *tool) addPasswordCommand() *cobra.Command {
 		Short: "Prepare all nodes for a new password",
 		Long: `Prepare a cluster for a change of requirepass and masterauth. All nodes then accept
 the new password (--pass) beside the old one, and use it to log in to each other.
-Save that with CONFIG REWRITE, because a node forgets it when it restarts. Then
-move the clients to the new password, and run CONFIG SET requirepass and CONFIG
-REWRITE on all nodes. A node without a password stays open until then.
+A node may forget that when it restarts, so store it with "skein cluster call":
 
-You can also put the new password into the configuration files, and restart the
-nodes one at a time. Delete any "user default" line that CONFIG REWRITE has
-written, because it overrides requirepass and keeps the old password valid.
+  CLUSTER DEFINITIONS SHARE passwords default
+  CLUSTER DEFINITIONS SHARE setting masterauth
+
+Then move the clients to the new password, and remove the old one likewise. A node
+without a password stays open until then.
+
+  CLUSTER DEFINITIONS SET setting requirepass NEW
+
+On Redis and Valkey nodes, use CONFIG SET requirepass and CONFIG REWRITE instead.
 
 The command uses the first HOST:PORT that answers to find the other nodes. Nodes
 that do not answer are skipped and listed at the end, and the exit code is still 0.

@@ -32,8 +32,8 @@ SOURCE is "cluster" for a change that was made for all nodes, "node" for one at 
 node's ordinary port, "files" for its own configuration, and "other-nodes" for a
 value that it took from the others when it joined or returned.
 
---reset gives a setting or a user back to the files, as each node last read or wrote
-them. A user that is not in them is deleted. Write user:NAME for a user that has the
+--reset gives a setting or a user back to the files, as they are on each node's disk
+now. A user that is not in them is deleted. Write user:NAME for a user that has the
 name of a directive.`,
 		Example: `  skein cluster settings 10.0.0.1:6379
   skein cluster settings --reset maxmemory-policy 10.0.0.1:6379`,
@@ -139,7 +139,8 @@ func (t *tool) listSettings(all clusterSettings) {
 	var names []settingName
 	for name := range all.byName {
 		unequal := len(all.where(name, "compared")) > 0 && len(all.variants(name)) > 1
-		if unequal || len(all.where(name, "differs")) > 0 || len(all.where(name, "stored")) > 0 {
+		hasProblem := slices.ContainsFunc(all.addrs, func(addr string) bool { return all.byName[name][addr]["problem"] != "" })
+		if unequal || hasProblem || len(all.where(name, "differs")) > 0 || len(all.where(name, "stored")) > 0 {
 			names = append(names, name)
 		}
 	}

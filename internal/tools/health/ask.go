@@ -52,6 +52,9 @@ type source struct {
 
 	sums   map[string]string // of its definitions; nil: unknown
 	noSums bool              // it refuses to tell them
+
+	catalog    catalogProblems
+	noProblems bool // it refuses to tell them
 }
 
 // stall is a replica's report that it cannot be elected without an operator.
@@ -104,7 +107,7 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 	s.info = client.Fields(info.Text())
 	if id := s.info["run_id"]; id != s.runID { // a new process counts from the start again
 		s.runID, s.after, s.noEvents, s.noMigrations, s.stall, s.unsaved = id, 0, false, false, stall{}, false
-		s.noHistogram, s.noSums = false, false
+		s.noHistogram, s.noSums, s.noProblems = false, false, false
 	}
 	if err := s.askCluster(); err != nil {
 		return err

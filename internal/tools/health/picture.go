@@ -81,6 +81,7 @@ type Node struct {
 	refusals     []refusal
 	info         map[string]string
 	sums         map[string]string // of its definitions; nil: unknown
+	catalog      catalogProblems
 	stall        stall
 	reason       reasons.Code // of Refuses
 	noAcceptData bool         // its release lacks CLUSTER ACCEPTDATA
@@ -291,7 +292,7 @@ func (p *Picture) buildFrom(table *source, at map[string]*source, asked map[stri
 		}
 		if n.Up {
 			n.fill(s.info)
-			n.sums = s.sums
+			n.sums, n.catalog = s.sums, s.catalog
 			n.Refuses, n.stall, n.Latency, n.HitRate = s.refuses, s.stall, s.latency.value, s.hitRate.value
 			n.voterIDs, n.noVoters = strings.Fields(s.cluster["cluster_voters"]), s.cluster["cluster_voters_reason"]
 			n.noVotersCode = client.VotersReason(s.cluster)

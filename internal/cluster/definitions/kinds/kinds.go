@@ -46,5 +46,10 @@ const (
 	defaultUser = "default"
 )
 
-// fingerprint returns a value for definitions.Configured.Lines.
-func fingerprint(text string) string { return definitions.Sum(text)[:16] }
+// fingerprint returns an element of definitions.Lines.
+func fingerprint(of string, words ...string) string {
+	return definitions.Sum(of + " " + config.JoinArgs(words...))[:16]
+}
+
+// fingerprint060 returns a part of definitions.Configured.Lines060.
+func fingerprint060(text string) string { return definitions.Sum(text)[:16] }

@@ -33,7 +33,7 @@ func (s settingConfig) scope(name string) (scope definitions.Scope) {
 		definitions.Synced:      c.SyncedName(d) != "",
 		definitions.NotExported: !d.Portable(),
 		definitions.Compared:    d.Has(config.Uniform),
-		definitions.Unset:       d.Value() == d.Default() && c.Startup(d).Lines == 0,
+		definitions.Unset:       d.Value() == d.Default() && len(c.Startup(d).Lines) == 0,
 	} {
 		if set {
 			scope |= flag
@@ -82,19 +82,54 @@ func (s settingConfig) Configured(name string) (files definitions.Configured) {
 	if d.Has(config.Immutable) { // only the server itself changes these
 		files.Text = d.Value()
 	}
-	if startup.Lines > 0 {
-		files.Lines = fingerprint(fmt.Sprintln(startup.Lines, startup.Value))
+	if len(startup.Lines) == 0 {
+		return files
 	}
+
+	files.Lines[definitions.MainLines] = fingerprint("setting", startup.Lines...)
+	if slices.Contains(passwords, name) {
+		files.Lines[definitions.MainLines] = passwordLines(startup, definitions.Sum(startup.Value))
+	}
+	files.FromProcess = startup.FromProcess
+	files.Lines060 = fingerprint060(fmt.Sprintln(len(startup.Lines), startup.Value))
 	return files
 }
 
-func (s settingConfig) AfterEdit(name string, _ definitions.Value, _ string) definitions.Value {
-	return s.Configured(name).Value
+// passwordLines returns the fingerprint of a password's lines if the last one has this SHA-256, which is all that a user keeps.
+func passwordLines(startup config.Startup, hash string) string {
+	return fingerprint(hash, startup.Lines[:len(startup.Lines)-1]...)
 }
 
-func (settingConfig) Names() []string                         { return nil } // every directive is present
-func (settingConfig) NoteIfInFiles(string, definitions.Value) {}             // no command reloads settings
-func (settingConfig) Canonical(text string) string            { return text }
+func (s settingConfig) ProcessLines(name string, v definitions.Value) []string {
+	if !s.Protects(name, v) {
+		return nil
+	}
+	startup := s.n.Config.Startup(s.n.Config.Directive(name))
+	if !startup.FromProcess {
+		return nil
+	}
+	return []string{passwordLines(startup, definitions.Sum(v.Text))}
+}
+
+func (s settingConfig) Reread() error              { return s.n.Config.Reread() }
+func (s settingConfig) Names() []string            { return s.n.Config.StartupNames() }
+func (settingConfig) Canonical(text string) string { return text }
+
+// narrowest has the directives that guard access apart from passwords, each with the value that admits the fewest.
+var narrowest = map[string]string{"protected-mode": "yes", "cluster-secret-also": "", "tls-auth-clients": "yes"}
+
+func (settingConfig) GuardsAccess(name string) bool {
+	_, listed := narrowest[name]
+	return listed || slices.Contains(passwords, name)
+}
+
+func (s settingConfig) Narrower(name string, kept, other definitions.Value) definitions.Value {
+	text, listed := narrowest[name]
+	if (listed && other.Text == text) || (!listed && kept.Text == "") {
+		return other
+	}
+	return kept
+}
 
 // passwords are the directives without which a port is open, or the node cannot log in to the others.
 var passwords = []string{requirePass, "masterauth", "cluster-secret", "cluster-sentinel-password", "metrics-password", "metrics-token"}
@@ -117,6 +152,8 @@ func (s settingConfig) Twin(name string) (definitions.Twin, bool) {
 	if name != requirePass {
 		return definitions.Twin{}, false
 	}
-	follow := func(password string) string { return acl.WithPassword(s.n.ACL.Line(defaultUser), password) }
+	follow := func(password string) string {
+		return acl.WithPasswords(s.n.ACL.Line(defaultUser), s.n.ACL.UnlistedDefault(password))
+	}
 	return definitions.Twin{Kind: command.UserKind, Name: defaultUser, Follow: follow}, true
 }

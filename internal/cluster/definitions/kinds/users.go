@@ -15,7 +15,15 @@ func users(n Node) *definitions.Kind {
 	u := userConfig{n}
 	n.ACL.DefaultIsShared = func() bool { return n.Catalog.Shares(command.UserKind, defaultUser) }
 	return &definitions.Kind{Name: command.UserKind, Right: []string{"acl", "setuser"}, Config: u, Scope: u.scope, Apply: u.apply,
-		Present: func() (map[string]string, bool) { return n.ACL.Lines(), true }}
+		Present: func() (map[string]string, bool) { return n.ACL.Lines(), true },
+		Split: &definitions.Split{
+			Name:          defaultUser,
+			PasswordsKind: command.PasswordsKind,
+			WithPasswords: func(v, from definitions.Value) definitions.Value {
+				return userValue(acl.WithPasswords(v.Text, from.Text))
+			},
+			WithNewestPassword: func(v definitions.Value) definitions.Value { return userValue(acl.WithNewestPassword(v.Text)) },
+		}}
 }
 
 // userConfig implements definitions.Config.
@@ -49,42 +57,63 @@ func userValue(rules string) definitions.Value {
 
 func (u userConfig) Current(name string) definitions.Value { return userValue(u.n.ACL.Line(name)) }
 
-// Configured counts requirepass among the lines of the default user, after a slash.
+func (u userConfig) Reread() error {
+	err := u.n.Config.Reread()
+	if u.n.ACL.Reread() != nil { // its error may quote a line
+		err = errors.Join(err, errors.New("the ACL file is missing or unreadable, or a user line is invalid"))
+	}
+	return err
+}
+
 func (u userConfig) Configured(name string) definitions.Configured {
-	rules, listed := u.n.ACL.StartupLine(name)
-	files := definitions.Configured{Value: userValue(rules)}
+	line, listed := u.n.ACL.StartupLine(name)
+	files := definitions.Configured{Value: userValue(line.Rules)}
 	if listed {
-		files.Lines = fingerprint(rules)
+		files.Lines[definitions.MainLines] = fingerprint("user", line.Words...)
+		files.Lines060 = fingerprint060(line.Rules)
 	}
-	if name == defaultUser && u.password().Lines != "" {
-		files.Lines += "/" + u.password().Lines
+	if name != defaultUser {
+		return files
 	}
+
+	password := settingConfig(u).Configured(requirePass)
+	files.Lines[definitions.TwinLines] = password.Lines[definitions.MainLines]
+	files.ByTwin = userValue(u.n.ACL.UnlistedDefault(password.Text))
+	files.FromProcess = password.FromProcess
+	if password.Lines060 != "" {
+		files.Lines060 += "/" + password.Lines060
+	}
+
+	if !listed {
+		files.Value = files.ByTwin
+		return files
+	}
+	passwords, rules := acl.SplitPasswords(line.Words)
+	files.Lines[definitions.MainLines] = fingerprint("rules", rules...)
+	files.Lines[definitions.PasswordWords] = fingerprint("passwords", passwords...)
 	return files
 }
 
-func (u userConfig) password() definitions.Configured {
-	return settingConfig(u).Configured(requirePass)
-}
-
-// AfterEdit does not go back to a user line that is unchanged. If only requirepass was edited, only the password changes.
-func (u userConfig) AfterEdit(name string, stored definitions.Value, linesBefore string) definitions.Value {
-	files := u.Configured(name)
-	before, _, _ := strings.Cut(linesBefore, "/")
-	now, _, _ := strings.Cut(files.Lines, "/")
-	switch password := u.password(); {
-	case now == "" || now != before:
-		return files.Value
-	case password.Lines == "":
-		return stored
-	default:
-		return userValue(acl.WithPassword(stored.Text, password.Text))
+func (u userConfig) ProcessLines(name string, v definitions.Value) (fingerprints []string) {
+	startup := u.n.Config.Startup(u.n.Config.Directive(requirePass))
+	if name != defaultUser || !startup.FromProcess {
+		return nil
 	}
+	for _, hash := range acl.Passwords(v.Text) {
+		fingerprints = append(fingerprints, passwordLines(startup, strings.TrimPrefix(hash, "#")))
+	}
+	return fingerprints
 }
 
-func (u userConfig) Names() []string { return u.n.ACL.StartupNames() }
-func (u userConfig) NoteIfInFiles(name string, v definitions.Value) {
-	u.n.ACL.NoteIfInFile(name, v.Text)
+func (u userConfig) Narrower(_ string, kept, other definitions.Value) definitions.Value {
+	if kept.Gone || other.Gone {
+		return definitions.Value{Gone: true}
+	}
+	return userValue(u.n.ACL.Narrower(kept.Text, other.Text))
 }
+
+func (u userConfig) Names() []string            { return append(u.n.ACL.StartupNames(), defaultUser) }
+func (userConfig) GuardsAccess(string) bool     { return true }
 func (userConfig) Canonical(text string) string { return acl.Canonical(text) }
 func (userConfig) Show(_, text string) string   { return acl.WithoutHashes(text) }
 

@@ -1,0 +1,193 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+// Goal: access that was revoked stays revoked. Method: an operator takes steps on real nodes, and writes down what each
+// step grants and revokes. After each, every password and right that was ever revoked is tried at every node.
+// The test knows nothing about how a node decides.
+func TestRevokedAccessStaysRevoked(t *testing.T) {
+	t.Parallel()
+	for name, story := range map[string]struct {
+		files fileKind
+		steps string
+	}{
+		"older edit":          {inConfig, "playbook delete password roll"},
+		"older environment":   {inEnvironment, "playbook password roll"},
+		"returning node":      {inConfig, "down disable unlist-running up"},
+		"rights and password": {inEnvironment, "restrict chart new"},
+		"template again":      {inACLFile, "save delete restrict password save render roll"},
+		"included users":      {inInclude, "save roll delete save roll"},
+		"edit while down":     {inConfig, "down disable edit"},
+		"second rotation":     {inEnvironment, "password update guide"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			newOperator(t, story.files).take(strings.Fields(story.steps)...)
+		})
+	}
+}
+
+func TestRotationOfTheGuideWithEveryKindOfFile(t *testing.T) {
+	t.Parallel()
+	for _, files := range fileKinds {
+		t.Run(string(files), func(t *testing.T) {
+			t.Parallel()
+			newOperator(t, files).take("create", "restrict", "down", "guide", "up", "roll", "update", "roll")
+		})
+	}
+}
+
+// SKEIN_SEEDS sets the number of sequences.
+func TestRevokedAccessAfterRandomSteps(t *testing.T) {
+	proc.Long(t)
+	t.Parallel()
+	steps := strings.Fields("guide chart password playbook update restrict create disable delete edit unlist save render roll roll down up new")
+	seeds, _ := strconv.Atoi(os.Getenv("SKEIN_SEEDS"))
+	for seed := range max(seeds, len(fileKinds)) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			o, rnd := newOperator(t, fileKinds[seed%len(fileKinds)]), rand.New(rand.NewPCG(uint64(seed), 1))
+			for range 16 {
+				o.take(steps[rnd.IntN(len(steps))])
+			}
+			o.take("up", "roll")
+		})
+	}
+}
+
+func TestRevokedAccessAcrossReleases(t *testing.T) {
+	proc.Long(t)
+	t.Parallel()
+	for _, commit := range []string{"7ae947f0", "0062d0cd"} { // 0.5.0 and 0.6.0
+		t.Run(commit, func(t *testing.T) {
+			older := proc.Released(t, commit)
+			for _, files := range fileKinds {
+				o := newOperator(t, files)
+				present := o.program
+				o.take("playbook", "restrict", "delete", "chart", "guide", "share")
+				o.program = older
+				o.take("roll")
+				if files != inEnvironment { // the older release cannot record that its environment is out of date
+					o.take("playbook", "delete", "password")
+				}
+				o.program = present
+				o.take("roll", "roll")
+			}
+		})
+	}
+}
+
+// step does what an operator would, and writes down the result.
+func (o *operator) step(name string) {
+	switch name {
+	case "guide":
+		o.rotateByTheGuide()
+	case "chart": // as the Helm chart changes the password
+		o.addPassword()
+		o.template.password = o.password
+		o.deploy()
+		o.revokeOtherPasswords("default", o.password)
+	case "password":
+		o.setPassword(o.fresh())
+	case "playbook": // it writes the files, and gives the running nodes the same values
+		o.template = template{password: o.fresh(), appPassword: o.fresh()}
+		o.render(o.running()...)
+		o.createApp(o.template.appPassword)
+		o.setPassword(o.template.password)
+	case "update": // the template gets the present password
+		o.template.password = o.password
+		o.render(o.running()...)
+	case "restrict":
+		o.restrictions++
+		command := []string{"TIME", "LASTSAVE", "LOLWUT"}[o.restrictions%3]
+		o.atProxy("ACL SETUSER default -" + command)
+		o.revoked[access{user: "default", command: command}] = true
+		if o.appPassword != "" {
+			o.atProxy("ACL SETUSER app -" + command)
+			o.revoked[access{user: "app", command: command}] = true
+		}
+	case "create":
+		o.createApp(o.fresh())
+	case "disable":
+		o.atProxy("ACL SETUSER app off")
+		o.noteApp("")
+	case "delete":
+		o.atProxy("ACL DELUSER app")
+		o.noteApp("")
+	case "edit":
+		o.template.appPassword = o.fresh()
+		o.deploy()
+		o.noteApp(o.template.appPassword)
+	case "unlist":
+		if o.template.appPassword != "" {
+			o.template.appPassword = ""
+			o.deploy()
+			o.noteApp("")
+		}
+	case "unlist-running":
+		o.template.appPassword = ""
+		o.render(o.running()...)
+		o.step("roll")
+	case "save": // it may fail, and must then do no harm
+		for _, n := range o.running() {
+			o.ask(n.Addr(), "CONFIG REWRITE")
+			o.ask(n.Addr(), "ACL SAVE")
+		}
+		o.saved = true
+	case "share": // what changes.md asks for before a downgrade
+		for _, name := range []string{"setting requirepass", "setting masterauth", "user default"} {
+			o.call("CLUSTER DEFINITIONS SHARE " + name)
+		}
+	case "render":
+		o.render(o.running()...)
+	case "roll":
+		for _, n := range o.running() {
+			o.restart(n)
+		}
+	case "down":
+		o.nodes[0].Kill()
+	case "up":
+		o.restart(o.nodes[0])
+	case "new":
+		o.replaceFirstNode()
+	default:
+		o.t.Fatalf("unknown step %q", name)
+	}
+}
+
+// rotateByTheGuide runs the commands that the guide has. A node restarts while both passwords are valid.
+func (o *operator) rotateByTheGuide() {
+	text, err := os.ReadFile("../../docs/guides/security.md")
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(text), "## Rotate the password")
+	section, _, _ = strings.Cut(section, "\n## ")
+	first, rest, _ := strings.Cut(section, "\n2. ")
+	run := func(part string) {
+		for line := range strings.Lines(part) {
+			if command, ok := strings.CutPrefix(strings.TrimSpace(line), "skein cluster call :7000 "); ok {
+				o.call(strings.ReplaceAll(command, "second-secret", o.password))
+			}
+		}
+	}
+
+	old := o.password
+	o.addPassword()
+	run(first)
+	o.restart(o.nodes[1])
+	if !o.works(o.nodes[1], access{user: "default", password: old}) {
+		o.t.Fatalf("the old password ends before the rotation does, after %s", o.taken)
+	}
+	run(rest)
+	o.revokeOtherPasswords("default", o.password)
+}
