@@ -364,6 +364,35 @@ func TestPrimaryThatStopsWithABacklogCountsAsCrashed(t *testing.T) {
 	})
 }
 
+// inject gives node 0 a message as the next batch of node 1.
+func (n *network) inject(t *testing.T, abandoned bool) {
+	from := n.nodes[1]
+	from.lock()
+	p := from.peers[0]
+	p.own.batch++
+	args := encode(from.view.Myself().ID, p.own, batch{messages: appendMessage(nil, &pubsub.Message{Channel: []byte("c"), Text: []byte("1")})})
+	from.mu.Unlock()
+
+	if _, err := n.nodes[0].receive([][]byte{[]byte(args[2]), []byte(args[3]), []byte(args[4] + args[5])}, func() bool { return abandoned }); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestStallDisconnectsOnlyIfTheSenderHasGivenUp(t *testing.T) {
+	for _, gaveUp := range []bool{false, true} {
+		inNetwork(t, func(t *testing.T, n *network) {
+			l, c := n.subscribe(0, "c"), n.nodes[0]
+			c.mu.Lock()
+			c.ticked = c.ticked.Add(-2 * patience)
+			c.mu.Unlock()
+			n.inject(t, gaveUp)
+			if _, dead := l.state(); dead != gaveUp {
+				t.Errorf("the sender has given up: %v; disconnected: %v", gaveUp, dead)
+			}
+		})
+	}
+}
+
 func TestMessagesGoOnlyWhereTheyAreWanted(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		n.nodes[0].Learn()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ import (
 const (
 	sampleEvery = 50 * time.Millisecond
 	probeAfter  = 300 * time.Millisecond // without a sign of life
+	lastTurns   = 3                      // that other goroutines get before a request is given up
 )
 
 // SilenceError ends a request of which no byte has moved for too long.
@@ -39,7 +41,7 @@ func (SilenceError) Unwrap() error { return context.DeadlineExceeded }
 
 // life has the signs of life of one node.
 type life struct {
-	reads   atomic.Int64 // that have brought bytes, on any connection from Open
+	reads   atomic.Int64 // that have brought bytes, on any connection to it
 	probing atomic.Bool
 }
 
@@ -50,6 +52,10 @@ func (p *Peers) life(id model.NodeID) *life {
 	}
 	return l.(*life)
 }
+
+// SignsOfLife returns a counter to raise whenever bytes arrive from a node on a connection from Dial. On a full
+// network, those may be all that arrives in time.
+func (p *Peers) SignsOfLife(id model.NodeID) *atomic.Int64 { return &p.life(id).reads }
 
 // forgetLives drops the entries of nodes that have left the cluster.
 func (p *Peers) forgetLives() {
@@ -135,8 +141,14 @@ func (w *wait) sample() {
 		return
 	}
 
+	w.silent += sampleEvery
+	w.unheard += sampleEvery
 	w.measure()
-	if w.unheard >= w.HungAfter || w.silent >= w.BusyFor {
+	for turn := 0; turn < lastTurns && w.overdue(); turn++ {
+		runtime.Gosched() // the reply may be here, while its reader waits for a processor
+		w.measure()
+	}
+	if w.overdue() {
 		w.cancel(SilenceError{For: w.silent, Alive: w.unheard < min(w.silent, w.HungAfter)})
 		return
 	}
@@ -150,11 +162,10 @@ func (w *wait) sample() {
 	w.timer.Reset(sampleEvery)
 }
 
-// measure updates silent and unheard. A request without a connection makes progress while those ahead of it do.
-func (w *wait) measure() {
-	w.silent += sampleEvery
-	w.unheard += sampleEvery
+func (w *wait) overdue() bool { return w.unheard >= w.HungAfter || w.silent >= w.BusyFor }
 
+// measure resets silent and unheard. A request without a connection makes progress while those ahead of it do.
+func (w *wait) measure() {
 	mark := progress.Mark{Transfers: w.pool.moves.Load()}
 	if w.conn != nil {
 		mark = w.conn.Mark()

@@ -70,6 +70,7 @@ func (q *requests) flush(w io.Writer, head []byte) error {
 type input struct {
 	conn  net.Conn
 	moved *atomic.Bool
+	signs *atomic.Int64 // see Peers.SignsOfLife
 	first [128]byte
 	ahead []byte // the unread part of first
 }
@@ -90,8 +91,13 @@ func (in *input) Read(b []byte) (int, error) {
 		in.ahead = in.ahead[n:]
 		return n, nil
 	}
-	defer in.moved.Store(true)
-	return in.conn.Read(b)
+
+	n, err := in.conn.Read(b)
+	if n > 0 {
+		in.moved.Store(true)
+		in.signs.Add(1)
+	}
+	return n, err
 }
 
 func (p *Proxy) borrowReader(from io.Reader) *bufio.Reader {

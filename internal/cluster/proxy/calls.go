@@ -165,8 +165,7 @@ func (c *Client) settle(calls []*call) {
 		case c.lockedOut(head):
 			return
 		case c.timedOut(head):
-			c.noteSilence(head)
-			c.gaveUp = time.Now()
+			c.gaveUp, c.silent = time.Now(), head.link.key.node
 			head.fail("CLUSTERDOWN The command has had no effect, and got no reply within proxy-timeout: " + head.why())
 			return
 		case code == "CROSSSLOT":
@@ -214,10 +213,13 @@ func (c *Client) settle(calls []*call) {
 	}
 }
 
-// timedOut reports whether a call has waited for all of proxy-timeout at a node that is up. That node may still be
-// working on it, so another attempt would only add load.
+// timedOut reports whether a call has waited for all of proxy-timeout at a node that is up. Another attempt
+// would only add load.
 func (c *Client) timedOut(one *call) bool {
-	return one.state == unsent && one.err == errBusy && c.p.now()-one.sentAt >= c.p.timeout()
+	code, _ := one.refusal()
+	late := code == engine.CodeLate && !one.private && !one.link.renewable()
+	unanswered := one.state == unsent && one.err == errBusy
+	return (late || unanswered) && c.p.now()-one.sentAt >= c.p.timeout()
 }
 
 // do settles one call, and returns its result.

@@ -28,7 +28,7 @@ func (l *link) renewable() bool {
 // writeLimit returns the time limit for a connected link's writes.
 func (l *link) writeLimit() time.Duration {
 	if l.renewable() {
-		return min(l.p.timeout(), l.p.leaseTerm())
+		return min(l.p.timeout(), max(l.p.o.Config.NodeTimeout(), lease.Lapse))
 	}
 	return l.p.timeout()
 }

@@ -283,7 +283,7 @@ func (l *link) abandon(g *group, outcome state) {
 
 // read passes replies to their calls until the link fails.
 func (l *link) read() (unanswered []*group, err error) {
-	in := &input{conn: l.conn, moved: &l.moved}
+	in := &input{conn: l.conn, moved: &l.moved, signs: l.p.o.Peers.SignsOfLife(l.key.node)}
 	for err == nil {
 		if err = in.await(); err == nil {
 			r := l.p.borrowReader(in)
