@@ -27,15 +27,15 @@ import (
 //
 // If ok is true, the command holds its locks and runs under s.terms. Otherwise it has
 // been answered, or the session must end. A command that is only queued takes just the locks of its
-// own keys.
-func (s *Session) admit(spec *command.Spec, queue bool) (ok bool) {
+// own keys. again says that the command has waited since the clock was read.
+func (s *Session) admit(spec *command.Spec, queue, again bool) (ok bool) {
 	c, e, l := &s.ctx, s.e, &s.held
 	patient := spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
 	plain := len(c.Keys) == 1 && locksOnlyKeys(spec) && plainCommand(spec)
 	s.deferral.allowed = plain && !queue
 	alone := false          // the command must not run beside a script on undeclared keys
 	var settled *route.View // no script uses an older view than this
-	for evicted, again := false, false; ; again = true {
+	for evicted := false; ; again = true {
 		if e.scripts.Load() != 0 && !patient && s.toldBusy(spec) {
 			s.refuse(spec, errBusy)
 			return false

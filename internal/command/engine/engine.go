@@ -114,13 +114,15 @@ type Engine struct {
 	_          cacheLine
 	scripts    atomic.Int32 // number of scripts that are running or about to start
 	scriptTime atomic.Int64 // Unix milliseconds of the running script on undeclared keys, or 0 (scripttime.go)
-	_          cacheLine
-	held       atomic.Int64 // memory of all sessions in bytes; see HeldBySessions
-	_          cacheLine
-	Hot        hotkeys.Sampler
-	_          cacheLine
-	waiters    waiters // blocked sessions, by key
-	_          cacheLine
+
+	scriptQueue *scriptQueue
+	_           cacheLine
+	held        atomic.Int64 // memory of all sessions in bytes; see HeldBySessions
+	_           cacheLine
+	Hot         hotkeys.Sampler
+	_           cacheLine
+	waiters     waiters // blocked sessions, by key
+	_           cacheLine
 
 	// Only the commands that use a feature touch these.
 
@@ -315,6 +317,7 @@ func New(o Options) *Engine {
 		e.Nodes = e.Clock
 	}
 	e.start = e.Clock.Now()
+	e.scriptQueue = newScriptQueue()
 	if e.Now == nil {
 		e.fastClock = true
 		e.Now = func() int64 { return e.nowAt(e.nanos()) }

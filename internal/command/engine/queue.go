@@ -44,7 +44,7 @@ func (s *Session) queueCommand(p *planned) {
 	c.Reset(spec, argv)
 	c.DB = s.e.Store.DB(q.db)
 	q.plan(c)
-	if !s.admit(spec, true) {
+	if !s.admit(spec, true, false) {
 		return
 	}
 	s.held.unlock(s.e.Store)

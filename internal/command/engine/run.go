@@ -170,12 +170,20 @@ func (s *Session) runOne(p *planned) {
 // execute runs the planned command of s.ctx under its locks.
 func (s *Session) execute(spec *command.Spec) {
 	c, e, l := &s.ctx, s.e, &s.held
-	for {
-		if !s.admit(spec, false) {
+	for waited := false; ; {
+		if !s.admit(spec, false, waited) {
 			s.deferral.allowed = false
 			return
 		}
-		s.carryOut()
+		if spec.Program == nil {
+			s.carryOut()
+		} else {
+			ran := s.carryOutScript(waited)
+			if !ran {
+				waited = true
+				continue
+			}
+		}
 		s.endDeferring()
 		if len(l.ready) != 0 {
 			e.serveWaiting(l, s.waiterTerms())
