@@ -47,6 +47,29 @@ func TestShortStallLeavesNoNodeOut(t *testing.T) {
 	})
 }
 
+// The client has had a reply since the stall, so it has not given up.
+func TestShortStallDropsNoLaterWrite(t *testing.T) {
+	t.Parallel()
+	nodes := proc.FormShards(t, []int{0, 0}, "--proxy-port", proc.OwnProxyPort).Nodes
+	for _, n := range nodes {
+		n.Must("CONFIG", "SET", "cluster-node-timeout", 600000)
+	}
+	client := dialProxyPort(t, nodes[0])
+	client.do("SET a 0")
+	nodes[0].Freeze()
+	time.Sleep(stallTime / 2)
+	nodes[0].Signal(syscall.SIGCONT)
+	time.Sleep(stallTime / 6)
+	client.do("GET a")
+
+	io.WriteString(client, strings.Repeat("INCR a\r\n", 1000))
+	client.Conn.(interface{ CloseWrite() error }).CloseWrite()
+	client.SetReadDeadline(time.Now().Add(proc.Patience))
+	if got, err := io.ReadAll(client); !strings.HasSuffix(string(got), ":1000\r\n") {
+		t.Errorf("got %d replies, and then %v", strings.Count(string(got), "\n"), err)
+	}
+}
+
 // Each command first asks all primaries. Its next step would undo what clients have done elsewhere during the stall.
 func TestCommandsTakeNoFurtherStepAfterALongStall(t *testing.T) {
 	t.Parallel()

@@ -1,0 +1,70 @@
+package proxy
+
+import (
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/skeindb/skein/internal/cluster/proxy/lease"
+)
+
+// The owner must decline a write from the moment at which its sender may give it up, and no earlier.
+func TestBothEndsAgreeWhenAWriteIsLate(t *testing.T) {
+	const limit, renewedAt = 5 * time.Second, 4 * time.Second
+	for _, tt := range []struct {
+		name      string
+		treatment treatment
+		lane      int
+		version   int64
+		lateAfter time.Duration
+	}{
+		{"a renewal extends the limit", fenced, 0, renewingVersion, renewedAt + limit},
+		{"not on a private link", fenced, privateLane, renewingVersion, limit},
+		{"nor beside a node of 0.6.0", fenced, 0, 2, limit},
+		{"the first attempt of such a node", brief, 0, 2, briefLimit},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &Proxy{born: time.Now()}
+			far := &peer{leased: true, version: tt.version}
+			far.lastRenewal.Store(new(p.born.Add(renewedAt)))
+			g := &group{link: &link{p: p, key: linkKey{lane: tt.lane}}, limit: limit}
+			g.link.peer.Store(far)
+
+			f := &fence{p: p, renewable: g.link.renewable(), callers: &callers{treatment: tt.treatment, limit: limit}}
+			f.lease = p.grants.Add("holder", 1, f, 0, time.Hour)
+			p.grants.Renew(f.lease, renewedAt, renewedAt, time.Hour, nil)
+
+			for ; p.now() < 3*limit; time.Sleep(lease.RenewEvery) {
+				want := p.now() > tt.lateAfter
+				if f.Late() != want || (tt.treatment == fenced && g.expired() != want) {
+					t.Fatalf("%s: after %v, late is %v and expired is %v", tt.name, p.now(), f.Late(), g.expired())
+				}
+			}
+		})
+	}
+}
+
+// sendBuffer is a connection that has a number of bytes queued.
+type sendBuffer struct {
+	net.Conn
+	bytes int
+}
+
+func (b *sendBuffer) Queued() int { return b.bytes }
+
+func TestOnlyTheOldestRequestCountsAsProgress(t *testing.T) {
+	buffer := new(sendBuffer)
+	l := &link{sent: []*group{{end: 100}, {end: 200}}}
+	l.peer.Store(&peer{raw: buffer})
+	l.written.Store(200)
+	for _, step := range []struct {
+		queued int
+		want   bool
+	}{{200, false}, {150, true}, {150, false}, {100, true}, {50, false}} {
+		buffer.bytes = step.queued
+		if got := l.requestMoved(); got != step.want {
+			t.Errorf("with %d bytes queued: got %v", step.queued, got)
+		}
+	}
+}
