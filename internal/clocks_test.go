@@ -27,7 +27,7 @@ const wallReadings = `
 	when keys were used: evict.pool.evictOne snapshot.Dataset.Begin migration.byslot.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Yield engine.Session.Replay engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.publish
-	a deadline that is over: netio.longAgo migration.byslot.exporter.connect
+	a deadline that is over: progress.Conn.check netio.longAgo migration.byslot.exporter.connect
 	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.write
 	the date functions of FT.AGGREGATE: search.*.timeOf search.*.secondsOf
 	when files changed: tlsconf.fileStates aside.Keeper.stampOf
@@ -47,7 +47,7 @@ const systemReadings = `
 	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.Connected netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.link.authenticate bus.Bus.withClient bus.Bus.handshakeHangs netio.Server.displaceStranger
 	the time to log in: netio.newConn netio.Conn.lateForLogin netio.Conn.limitTrial web.newHTTPServer
 	how long work takes, and how much it may: engine.trimmer.run engine.trimmer.empty engine.trimmer.rest server.engineNode.AwaitLogReaders engine.Engine.ExpireCycle defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit server.Server.cron memlimit.Limiter.CollapsePages memlimit.Holes.await memlimit.Limiter.awaitSnapshot defrag.Defragmenter.Run
-	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.Engine.WatchLocks engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.New netio.Server.now
+	a moment's patience with running commands: engine.scriptQueue.await engine.Engine.awaitUnlessBusy engine.Engine.WatchLocks engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.New netio.Server.now
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas shutdown.Coordinator.awaitIndexes bus.Bus.HandOver
 	the process's memory and log: observe.recent.get memlimit.Limiter.LimitOutput tlsconf.failureLog.add

@@ -59,6 +59,7 @@ const layers = `
 	uring:
 	alarm:
 	rawio:
+	progress:
 	clock:
 	mem:
 	disk:
@@ -67,7 +68,7 @@ const layers = `
 	connlimit:
 	compat: stats
 	config: compat disk glob
-	client: hashslot resp reasons
+	client: hashslot resp reasons progress
 	replclient: client resp
 
 	# the cluster protocol is a pure machine and stands alone; so does its counterpart on the
@@ -116,7 +117,7 @@ const layers = `
 	evict: command engine resp store
 	tunables: command config
 	clientcmd: clientinfo command engine tracking
-	netio: connlimit engine clock stats uring alarm rawio
+	netio: connlimit engine clock stats uring alarm rawio progress
 	acl: command config engine glob clock
 	admin: command compat compress config engine glob rdb store
 	observe: resp command compat config engine hotkeys journal mem stats store
@@ -139,14 +140,14 @@ const layers = `
 	migration/byslot: hashslot command config engine rdb resp stats store yield client
 	nodelogin: acl model command config engine resp client
 	bus: rawio protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
-	peers: acl command client config engine model nodelogin resp
+	peers: acl command client config engine model nodelogin resp progress
 	fanout: bus model command config engine peers resp route
 	definitions: clock command config engine model peers
 	definitions/legacy: command config definitions model peers search/*
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
-	courier: clock command engine glob model pubsub resp
+	courier: clock command engine glob model pubsub resp peers
 	proxy/lease:
-	proxy: rawio proxy/lease courier client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store
+	proxy: rawio proxy/lease courier client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store progress
 	commands: bus model command config engine insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	definitions/kinds: acl command config definitions definitions/legacy engine function model search/* unshard
@@ -256,6 +257,7 @@ const modules = `
 	disk: golang.org/x/sys/unix
 	clock: golang.org/x/sys/unix
 	netio: golang.org/x/sys/unix
+	progress: golang.org/x/sys/unix
 	alarm: golang.org/x/sys/unix
 	terminal: golang.org/x/term
 	cmdline: github.com/spf13/cobra github.com/spf13/pflag

@@ -3,7 +3,6 @@ package command
 import (
 	"bytes"
 	"slices"
-	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/store"
@@ -33,8 +32,8 @@ type Primary struct {
 // Shards runs searches in a cluster; package fanout implements it.
 type Shards interface {
 	// Search runs the search of c's command, with these arguments, for every slot. It returns each key once, or an error.
-	// workTime is how long the client allows a shard to compute, or 0 if it has named no limit.
-	Search(c *Ctx, argv [][]byte, workTime time.Duration) (found []Found, errText string)
+	// timeoutMs is how long the client allows a shard to compute, or 0 if it has named no limit.
+	Search(c *Ctx, argv [][]byte, timeoutMs int) (found []Found, errText string)
 	// Primaries returns the other primaries that have slots, or may get some.
 	Primaries() []Primary
 	// Unverified reports whether a replica may have newer data than this primary. Nothing may then be written to it, because

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -57,8 +58,8 @@ const (
 )
 
 // Search implements command.Shards.
-func (s *Shards) Search(c *command.Ctx, argv [][]byte, workTime time.Duration) ([]command.Found, string) {
-	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: argv, request: s.request(c, workTime)}
+func (s *Shards) Search(c *command.Ctx, argv [][]byte, timeoutMs int) ([]command.Found, string) {
+	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: argv, request: s.request(c, timeoutMs)}
 	left := new(model.SlotSet)
 	if pin := c.DB.Pin(); pin >= 0 {
 		left.Add(pin)
@@ -96,8 +97,9 @@ func (s *Shards) Search(c *command.Ctx, argv [][]byte, workTime time.Duration) (
 }
 
 // request returns how the shards are asked. One that is up gets at least the time that the user has allowed.
-func (s *Shards) request(c *command.Ctx, workTime time.Duration) peers.Request {
+func (s *Shards) request(c *command.Ctx, timeoutMs int) peers.Request {
 	session := engine.SessionOf(c)
+	workTime := time.Duration(min(timeoutMs, math.MaxInt32)) * time.Millisecond
 	proxyTimeout := time.Duration(s.o.Config.ProxyTimeout.Get()) * time.Millisecond
 	const margin = time.Second // so that a forwarding node gives up first, and does not ask again
 	return peers.Request{

@@ -61,7 +61,7 @@ func TestCommandsBetweenNodesNeedTheRightLogin(t *testing.T) {
 		{internal, "DEFINITIONS EXPORT", "NOPERM"},
 		{shop, "FORWARD HELLO shop 1 s name", "NOPERM"},
 		{shop, "FORWARD HELLO shop 9999 s name", "out of range"},
-		{shop, "FORWARD HELLO default 0 s name", " 2 "}, // the link keeps the user of its login
+		{shop, "FORWARD HELLO default 0 s name", " 3 "}, // the link keeps the user of its login
 		{shop, "FORWARD COUNT", "NOPERM User shop"},
 		{shop, "FORWARD AWAIT blpop other", "NOPERM"},
 		{shop, "FORWARD AWAIT get shop:1", "syntax"},

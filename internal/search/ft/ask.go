@@ -2,7 +2,6 @@ package ft
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
@@ -164,7 +163,7 @@ func (s *Search) ask(c *command.Ctx, t *task, q *merge.Question) merge.Answer {
 	}
 	argv := slices.Clone(c.Argv)
 	argv[1] = merge.Encode(q)
-	found, errText := c.Env.Shards.Search(c, argv, time.Duration(min(q.TimeoutMs, math.MaxInt32))*time.Millisecond)
+	found, errText := c.Env.Shards.Search(c, argv, q.TimeoutMs)
 	if errText != "" {
 		return merge.Answer{Error: errText}
 	}
