@@ -234,3 +234,22 @@ func TestStoredValueThatCannotBeSavedIsReported(t *testing.T) {
 	sayAt(t, n.ProxyAddr(), "ACL SETUSER app off", "OK")
 	sayAt(t, n.Addr(), "CLUSTER DEFINITIONS PROBLEMS", "[]")
 }
+
+func TestStoredRulesOutlastAPasswordFromANodeThatMissedThem(t *testing.T) {
+	t.Parallel()
+	c := formWithFiles(t, 1)
+	a, b := c.Nodes[0], c.Nodes[1]
+	b.Kill()
+	sayAt(t, a.ProxyAddr(), "ACL SETUSER default -time", "OK")
+	a.Kill()
+	b.Start()
+	sayAt(t, b.Addr(), "CLUSTER DEFINITIONS SET setting requirepass p1", "OK")
+	crashAndStart(t, a)
+
+	o := operator{t: t, nodes: c.Nodes, password: "p1", revoked: map[access]bool{
+		{user: "default", password: "p1"}:  false,
+		{user: "default", password: "any"}: true,
+		{user: "default", command: "TIME"}: true,
+	}}
+	proc.Wait(t, proc.Patience, "both changes on both nodes", o.fault)
+}

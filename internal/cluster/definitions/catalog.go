@@ -242,6 +242,7 @@ func (c *Catalog) Forget(kind string) {
 func (c *Catalog) enter(t Table, votes Votes) {
 	news := Table{}
 	for at, e := range t.all() {
+		e = c.withKnownRules(at, e)
 		newer := c.entries.put(at, e)
 		if newer {
 			news.Put(at.kind, at.name, e)

@@ -3,6 +3,7 @@ package definitions
 import (
 	"maps"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -171,6 +172,26 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 	}
 	undoesWrite := old.ForAll() && !k.Released(old) && e.Text != old.Text
 	return Entry{Count: e.Count, Node: e.Node}, undoesWrite
+}
+
+// withKnownRules returns e, unless it is a change of passwords from a node that had missed a change of the rules.
+// It then returns a later entry with both changes, which is the same on every node. The caller holds mu.
+func (c *Catalog) withKnownRules(at key, e Entry) Entry {
+	k := c.Kind(at.kind)
+	if k == nil || !k.splits(at.name) || !e.onlyPasswords() {
+		return e
+	}
+	old, _ := c.entries.get(at)
+	if old.compare(e) >= 0 || old.rulesCount() <= e.rulesCount() {
+		return e
+	}
+
+	node, _, _ := strings.Cut(e.Node, rulesOf)
+	node += rulesOf + strconv.FormatUint(old.rulesCount(), 10)
+	if e.ForAll() || old.ForAll() {
+		node += forAll
+	}
+	return Entry{Count: e.Count + 1, Node: node, Text: k.Split.WithPasswords(old.Value(), e.Value()).Text}
 }
 
 // nextCount returns the Count for a change made at atMs. The caller holds mu.

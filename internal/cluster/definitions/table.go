@@ -39,14 +39,11 @@ func (e Entry) onlyPasswords() bool { return strings.Contains(e.Node, rulesOf) }
 // rulesCount returns the Count of the last entry up to e that has set more than passwords, or 0.
 func (e Entry) rulesCount() uint64 {
 	_, mark, marked := strings.Cut(e.Node, rulesOf)
-	switch {
-	case marked:
-		count, _ := strconv.ParseUint(strings.TrimSuffix(mark, forAll), 10, 64)
-		return count
-	case e.isReset():
-		return 0
+	if !marked {
+		return e.Count
 	}
-	return e.Count
+	count, _ := strconv.ParseUint(strings.TrimSuffix(mark, forAll), 10, 64)
+	return count
 }
 
 // Value returns what the entry sets.
