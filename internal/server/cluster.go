@@ -54,6 +54,7 @@ func (s *Server) newBus() error {
 		Engine:       s.engine,
 		Repl:         replication,
 		LogsWrites:   s.aof.Current,
+		WatchDisk:    s.aof.WatchDisk,
 		SyncAOF:      s.aof.Flush,
 		BeforeDelete: func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
 		BeforeLateDelete: func(slots *model.SlotSet) {
@@ -86,6 +87,7 @@ func (s *Server) newBus() error {
 	s.data.SlotStates = slotStateSection{b}
 	s.durability.SetBus(b)
 	s.engine.PubSub.Forward = b.Publish
+	s.engine.PubSub.AwaitRoom = b.AwaitRoom
 	return nil
 }
 

@@ -108,6 +108,8 @@ type Options struct {
 	SyncAOF func() error
 	// LogsWrites reports whether the append-only file has the data and takes its changes. May be nil.
 	LogsWrites func() bool
+	// WatchDisk is aof.AOF.WatchDisk. May be nil.
+	WatchDisk func(limit time.Duration) (waited time.Duration, hung bool)
 	// BeforeDelete is called before so many keys are deleted that may exist nowhere else. May be nil.
 	BeforeDelete func(keys int)
 	// BeforeLateDelete is called before the keys of slots are deleted whose hand-over was interrupted. May be nil.

@@ -273,11 +273,21 @@ func (b *Bus) local() model.Local {
 		}
 		l.Report = number
 		p := b.opt.Repl.SafeProgress()
-		l.NeedsReplica, l.Unconfirmed, l.Applying = p.NeedsReplica, model.Millis(p.UnconfirmedMs), p.Applying
+		l.ReplicasNeeded, l.Unconfirmed, l.Applying = p.ReplicasNeeded, model.Millis(p.UnconfirmedMs), p.Applying
 	}
 	l.Unsaved, l.Trouble, l.LogsWrites = b.owed.Load(), b.trouble(), b.opt.LogsWrites != nil && b.opt.LogsWrites()
+	if b.opt.WatchDisk != nil {
+		waited, hung := b.opt.WatchDisk(time.Duration(min(b.m.Settings().NodeTimeout, longestHang)) * time.Millisecond)
+		l.DiskWait = model.Millis(waited.Milliseconds())
+		if hung {
+			l.Trouble |= model.HealthDiskError
+		}
+	}
 	return l
 }
+
+// longestHang keeps a huge node timeout from overflowing a time.Duration.
+const longestHang model.Millis = 1 << 40
 
 // trouble returns why the engine cannot serve.
 func (b *Bus) trouble() (h model.Health) {

@@ -1,7 +1,6 @@
 package bus
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -99,9 +98,11 @@ func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *model.
 			answers <- n
 		}()
 	}
-	var found *model.NodeView
 	for range asked {
-		found = cmp.Or(found, <-answers)
+		found := <-answers
+		if found != nil {
+			return found // the other questions end with ctx
+		}
 	}
-	return found
+	return nil
 }

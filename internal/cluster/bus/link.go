@@ -29,8 +29,8 @@ type link struct {
 	mu     sync.Mutex
 	conn   net.Conn // nil while connecting
 	direct net.Conn // conn, with raw system calls; set with serving
-	queue  [][]byte
-	size   int // bytes in the queue
+	outbox outbox
+	size   int // bytes in the outbox
 	closed bool
 	cancel context.CancelFunc // cancels the dial
 	to     string             // the address that is dialled
@@ -38,8 +38,10 @@ type link struct {
 	sent   int64              // bytes of all messages that were queued
 	taken  atomic.Int64       // bytes of all messages that the driver was given, or that were dropped
 
-	serving bool // the connection is ready for messages
-	writing bool // writeQueue runs
+	serving   bool        // the connection is ready for messages
+	writing   bool        // writeQueue runs
+	wroteAt   time.Time   // when it began its last write
+	peerJoins atomic.Bool // the peer reads messages in parts
 
 	admitted bool          // it has passed authenticate
 	secret   string        // with this cluster-secret
@@ -140,13 +142,13 @@ func (t *linkTable) send(e model.Envelope) {
 	}
 }
 
-// writeAtOnce is write, but needs no goroutine if the link is idle.
+// writeAtOnce sends a message of the protocol. It needs no goroutine if the link is idle.
 func (l *link) writeAtOnce(b []byte) {
 	l.mu.Lock()
 	socket := rawio.Under(l.direct)
 	if l.writing || l.closed || !socket.Ready(len(b)) {
 		l.mu.Unlock()
-		l.write(b)
+		l.enqueue(&l.outbox.urgent, b)
 		return
 	}
 	defer l.mu.Unlock()
@@ -157,13 +159,14 @@ func (l *link) writeAtOnce(b []byte) {
 	}
 }
 
-func (l *link) write(b []byte) {
+// enqueue adds a message to one of the queues of the outbox.
+func (l *link) enqueue(queue *[][]byte, b []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return
 	}
-	l.queue = append(l.queue, b)
+	*queue = append(*queue, b)
 	l.resize(len(b))
 	l.bus.sent.add(b)
 	l.sent += int64(len(b))
@@ -181,7 +184,7 @@ func (l *link) resize(by int) {
 // startWriter starts a goroutine that sends the queue, unless one runs. An idle link has none. The
 // caller holds mu.
 func (l *link) startWriter() {
-	if l.serving && !l.writing && !l.closed && len(l.queue) > 0 {
+	if l.serving && !l.writing && !l.closed && l.outbox.len() > 0 {
 		l.writing = true
 		l.bus.wg.Go(l.writeQueue)
 	}
@@ -191,7 +194,7 @@ func (l *link) startWriter() {
 func (l *link) pending() (n, size int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.queue), l.size
+	return l.outbox.len(), l.size
 }
 
 func (l *link) close() {
@@ -235,6 +238,7 @@ func (b *Bus) dial(d model.Dial) {
 		}
 		conn, err := b.connect(ctx, nd, d)
 		l.connected.Store(err == nil)
+		limitUnsent(conn)
 		if _, conf := b.opt.Transport.TLS(); err == nil && conf != nil {
 			t := tls.Client(rawio.Wrap(conn), conf)
 			if err = t.HandshakeContext(ctx); err != nil {
@@ -312,23 +316,25 @@ func (l *link) serve() {
 	l.readLoop()
 }
 
-// writeQueue sends messages until the queue is empty.
+// writeBuffers are for writeQueue, since an idle link keeps none.
+var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// writeQueue sends messages until the outbox is empty.
 func (l *link) writeQueue() {
-	for sent := 0; ; {
+	buf := writeBuffers.Get().(*[]byte)
+	defer writeBuffers.Put(buf)
+	for taken := 0; ; {
 		l.mu.Lock()
-		l.resize(-min(sent, l.size)) // which is 0 after close
-		batch, conn := net.Buffers(l.queue), l.conn
-		if len(batch) == 1 { // only conn can send several messages with one system call
-			conn = l.direct
-		}
-		l.queue, l.writing = nil, len(batch) > 0 && !l.closed
-		more := l.writing
+		l.resize(-min(taken, l.size)) // which is 0 after close
+		*buf, taken = l.outbox.take((*buf)[:0], l.peerJoins.Load())
+		more := taken > 0 && !l.closed
+		l.writing, l.wroteAt = more, time.Now()
 		l.mu.Unlock()
 		if !more {
 			return
 		}
-		n, err := batch.WriteTo(conn)
-		if sent = int(n); err != nil {
+
+		if _, err := l.direct.Write(*buf); err != nil {
 			l.down(false)
 			return
 		}
@@ -386,6 +392,9 @@ func (l *link) receive(dec *wire.Decoder, frame []byte, peer, local string) bool
 		return true
 	}
 	l.account(msg)
+	if msg.Features&model.FeatureParts != 0 {
+		l.peerJoins.Store(true)
+	}
 	if drop := b.dropFilter.Load(); drop == int32(msg.Type) || drop == -2 {
 		return !b.dropClose.Load()
 	}
@@ -506,50 +515,4 @@ func addrIP(a net.Addr) string {
 	}
 	ip, _ := netip.AddrFromSlice(t.IP)
 	return ip.Unmap().String()
-}
-
-// Publish sends a message of this node's clients to the other nodes: to all or, on a shard
-// channel, to those of its own shard.
-func (b *Bus) Publish(shard bool, channel, message []byte) {
-	v := b.view.Load()
-	t := model.TypePublish
-	if shard {
-		t = model.TypePublishShard
-	}
-	pub := &model.Publish{Channel: channel, Payload: message}
-	var full, light []byte
-	me := v.Myself()
-	for i, n := range v.Nodes {
-		if i == v.Me || n.Link == 0 || n.Flags.Any(model.FlagHandshake) || shard && !sameShard(v, me, n) {
-			continue
-		}
-		l := b.links.get(n.Link)
-		if l == nil {
-			continue
-		}
-		if n.Light {
-			if light == nil {
-				light = wire.Encode(nil, &model.Message{Type: t, Light: true, Pub: pub})
-			}
-			l.write(light)
-		} else {
-			if full == nil {
-				msg := v.Header(t, uint64(max(b.opt.Repl.Offset(), 0)))
-				msg.Pub = pub
-				full = wire.Encode(nil, msg)
-			}
-			l.write(full)
-		}
-	}
-}
-
-// sameShard reports whether n belongs to the same shard as me.
-func sameShard(v *model.View, me, n *model.NodeView) bool {
-	top := func(n *model.NodeView) model.NodeID {
-		if n.Primary.IsZero() {
-			return n.ID
-		}
-		return n.Primary
-	}
-	return top(me) == top(n)
 }

@@ -9,7 +9,7 @@ type Health uint16
 // The bits of Health.
 const (
 	HealthKnown         Health = 1 << iota // alone, it means that all is well
-	HealthDiskError                        // the data cannot be saved, so a primary refuses writes
+	HealthDiskError                        // the data cannot be saved: the disk fails or hangs
 	HealthBusyScript                       // a script has run for longer than busy-reply-threshold
 	HealthStuckLock                        // a lock has been held for longer than stuck-lock-threshold
 	HealthLoading                          // the data is being loaded, or checked after a restart

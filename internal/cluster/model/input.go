@@ -93,10 +93,12 @@ type Local struct {
 	Joined  []Member
 	Failing []NodeID
 	Report  uint64
-	// NeedsReplica, Unconfirmed and Applying are as in insync.Progress.
-	NeedsReplica bool
-	Unconfirmed  Millis
-	Applying     bool
+	// ReplicasNeeded, Unconfirmed and Applying are as in insync.Progress.
+	ReplicasNeeded int
+	Unconfirmed    Millis
+	Applying       bool
+	// DiskWait is for how long the present flush of the append-only file has been waiting for the disk.
+	DiskWait Millis
 	// Trouble has the bits of HealthCannotServe that apply.
 	Trouble Health
 	// LogsWrites says that the append-only file has the data, and takes its changes.

@@ -44,7 +44,7 @@ const PeerModule = uint64(0x726565706e6b73) // "sknpeer"
 // Kinds of these messages, and their payloads. Times are those of the named node's monotonic
 // clock, 8 bytes. Receivers ignore bytes after those that they know.
 const (
-	PeerAskStatus     uint8 = 1 + iota // a restarted primary to its replica; empty
+	PeerAskStatus     uint8 = 1 + iota // to a replica, from its restarted primary or a sibling; empty
 	PeerStatus                         // the answer; see AppendStatus
 	PeerTakeOver                       // the primary to its replica: the time from a PeerStatus
 	PeerAskSlots                       // the owner of divided slots to the other node: time, slots (2 bytes each)

@@ -84,7 +84,7 @@ type Names struct {
 }
 
 // Features are the bits in which a Skein node tells what it supports. Other servers send 0.
-type Features uint8
+type Features uint16
 
 // The features.
 const (
@@ -96,6 +96,7 @@ const (
 	FeatureLogin                         // has the login between nodes, and needs no internal secret (membership/secret.go)
 	FeatureSwapDB                        // applies SWAPDB from its primary
 	FeatureCatalog                       // has the catalog of definitions, and all else that came with release 0.5.0
+	FeatureParts                         // reads a published message in parts (wire/parts.go)
 )
 
 // Secret is an internal secret. The zero value is none.

@@ -23,8 +23,9 @@ func (m *Machine) breakCircle(p *node) {
 	}
 	m.circleEnd = m.env.Now.Mono
 	wait := 2 * T
-	behind := m.env.Local.Unsynced || m.env.Local.ReplOffset < p.Offset
-	if behind || m.env.Local.ReplOffset == p.Offset && p.ID.Less(m.self.ID) {
+	order := m.fitness.Ranking.Compare(m.self, p)
+	behind := m.env.Local.Unsynced || order < 0
+	if behind || (order == 0 && p.ID.Less(m.self.ID)) {
 		wait *= 2 // p goes first, unless it is of another implementation
 	}
 	if m.env.Since(m.circleAt) < wait {

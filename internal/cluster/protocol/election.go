@@ -232,7 +232,7 @@ func (m *Machine) noteCandidate(r *node, request *model.Message) {
 	const restTimeouts = 8
 	timeout, _ := m.env.VoteTimeout(0)
 	if p := m.self.Primary; p != nil && r.Primary == p && request.MFlags&model.MFlagForceAck == 0 &&
-		request.Offset >= m.env.Local.ReplOffset && m.env.Since(m.siblingUntil) > restTimeouts*timeout {
+		m.fitness.Ranking.Compare(r, m.self) >= 0 && m.env.Since(m.siblingUntil) > restTimeouts*timeout {
 		m.siblingUntil = m.env.Now.Mono + min(timeout, maxSiblingWait)
 	}
 }
@@ -273,10 +273,14 @@ func (m *Machine) rank() (rank int, slow bool) {
 		if sick := m.self.Health.Any(model.HealthCannotServe); sick != r.Health.Any(model.HealthCannotServe) {
 			winsTie = sick
 		}
-		if r.Offset > m.env.Local.ReplOffset || r.Offset == m.env.Local.ReplOffset && winsTie {
+		if order := m.fitness.Ranking.Compare(r, m.self); order > 0 || (order == 0 && winsTie) {
 			rank++
 			slow = slow || !r.Is(model.FlagPrimaryFail)
 		}
+	}
+	if m.fitness.Ranking.GoesLast() {
+		// A sibling that goes by the offsets may rank last, and then waits for up to one more second.
+		return rank + len(m.self.Primary.Replicas) + 1, true
 	}
 	return rank, slow
 }

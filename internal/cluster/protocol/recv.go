@@ -12,7 +12,7 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *model.Message) {
 	b := msg.Module.Payload
 	switch msg.Module.Kind {
 	case model.PeerAskStatus:
-		if m.self.Primary == sender {
+		if p := m.self.Primary; p != nil && (p == sender || p.ID == msg.ReplicaOf) {
 			status := m.env.OwnStatus()
 			status.Leftover = m.recovery.HasLeftover()
 			m.links.Send(l, m.links.PeerMessage(model.PeerStatus, model.AppendStatus(nil, m.env.Now.Mono, status)))
@@ -21,6 +21,7 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *model.Message) {
 	case model.PeerStatus:
 		m.recovery.HearStatus(sender, msg)
 		m.hearHistory(sender, b)
+		m.fitness.Ranking.HearStatus(sender, b)
 	case model.PeerTakeOver:
 		if len(b) >= model.TimeLen && m.self.Primary == sender {
 			m.takeOver(model.ParseTime(b))

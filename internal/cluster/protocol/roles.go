@@ -22,6 +22,9 @@ func (m *Machine) becomeReplica(p *node, closeSlots, fullResync bool) {
 	}
 	m.slots.Guard.Forget(nil)
 	otherShard := s.Shard != p.Shard
+	if s.Primary != p {
+		m.fitness.Ranking.NewPrimary()
+	}
 	m.nodes.SetPrimary(s, p)
 	s.Shard = p.Shard
 	m.nodes.Changed(s)

@@ -68,7 +68,7 @@ func (m *Machine) tickSwitch() {
 	if m.env.Since(max(m.mfSilentFrom, p.DataRecv)) < min(switchPatience, m.env.Cfg.ManualFailoverTimeout/2) {
 		return
 	}
-	if best := m.fitness.HandOver.Successor(p, true); best != nil && best.Offset > m.env.Local.ReplOffset {
+	if best := m.fitness.HandOver.Successor(p, true); best != nil && m.fitness.Ranking.Compare(best, m.self) > 0 {
 		m.resetManualFailover()
 		m.fitness.HandOver.Ask(best, true)
 		return

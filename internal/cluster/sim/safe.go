@@ -279,7 +279,10 @@ func (n *node) localSafe(l *model.Local) {
 	}
 	l.Report = number
 	// The other runs stand for cluster-safe-alone.
-	l.NeedsReplica, l.Unconfirmed, l.Applying = n.w.cfg.ShareHealth, model.Millis(n.safe.waited), n.stream >= streamBusy
+	if n.w.cfg.ShareHealth {
+		l.ReplicasNeeded = 1
+	}
+	l.Unconfirmed, l.Applying = model.Millis(n.safe.waited), n.stream >= streamBusy
 	l.Stopping = n.stream == streamStopping
 }
 

@@ -144,7 +144,7 @@ func TestEachFault(t *testing.T) {
 				"takeover": "command model.Failover", "disk": "disk refuses", "meet": "command model.Meet",
 				"setslot": "command model.SetSlot", "replicate": "command model.Replicate", "forget": "command model.Forget",
 				"nodereset": "command model.Reset", "takeslots": "command model.TakeSlots", "moveslots": "begins to move", "movekeys": "command model.SetSlot",
-				"voters": "command model.SetVoters", "sick": "asks a replica to take over", "stall": "asks a replica to take over"}
+				"voters": "command model.SetVoters", "sick": "asks a replica to take over", "stall": "no write has been confirmed"}
 			if signs[k.name] == "" || !strings.Contains(after, signs[k.name]) {
 				t.Errorf("no %q in the trace", signs[k.name])
 			}

@@ -71,7 +71,8 @@ const (
 	offReplicaOf    = 2128
 	offIP           = 2168
 	offExtensions   = 2214
-	offHealth       = 2223 // this and the next four are zero, and ignored, in other implementations
+	offFeaturesHigh = 2222 // this and the next five are zero, and ignored, in other implementations
+	offHealth       = 2223
 	offFeatures     = 2225
 	offVoterMode    = 2226
 	offVoterVersion = 2230
@@ -212,7 +213,7 @@ func encodeHeader(b *[headerLen]byte, m *model.Message) {
 		binary.BigEndian.PutUint16(b[offExtensions:], uint16(count))
 	}
 	binary.BigEndian.PutUint16(b[offHealth:], uint16(m.Health))
-	b[offFeatures] = byte(m.Features)
+	b[offFeaturesHigh], b[offFeatures] = byte(m.Features>>8), byte(m.Features)
 	binary.BigEndian.PutUint32(b[offVoterMode:], uint32(m.VoterMode))
 	binary.BigEndian.PutUint64(b[offVoterVersion:], m.VoterVersion)
 	binary.BigEndian.PutUint64(b[offClusterID:], m.ClusterID)
@@ -383,7 +384,7 @@ func (d *Decoder) decodeFull(m *model.Message, header, data []byte) error {
 	}
 	m.Port = binary.BigEndian.Uint16(header[offPort:])
 	m.Health = model.Health(binary.BigEndian.Uint16(header[offHealth:]))
-	m.Features = model.Features(header[offFeatures])
+	m.Features = model.Features(header[offFeaturesHigh])<<8 | model.Features(header[offFeatures])
 	m.VoterMode = model.VoterMode(binary.BigEndian.Uint32(header[offVoterMode:]))
 	m.VoterVersion = binary.BigEndian.Uint64(header[offVoterVersion:])
 	m.ClusterID = binary.BigEndian.Uint64(header[offClusterID:])

@@ -100,6 +100,7 @@ func measureExtensions(m *model.Message) (count, size int) {
 type Framer struct {
 	buf        []byte
 	head, tail int // the unread bytes are buf[head:tail]
+	parts      joiner
 }
 
 // A node has two links to every other, and most carry one short message at a time. So a buffer begins
@@ -138,6 +139,20 @@ func (f *Framer) Filled(n int) { f.tail += n }
 // Next returns the next complete message, valid until Space is called again, or nil when
 // more bytes are needed. An error is ErrCloseLink, and final.
 func (f *Framer) Next() ([]byte, error) {
+	for {
+		frame, err := f.cut()
+		if frame == nil {
+			return nil, err
+		}
+		message, err := f.parts.add(frame)
+		if message != nil || err != nil {
+			return message, err
+		}
+	}
+}
+
+// cut returns the next frame, which is a message or a part of one.
+func (f *Framer) cut() ([]byte, error) {
 	b := f.buf[f.head:f.tail]
 	if len(b) == 0 {
 		return nil, nil

@@ -149,6 +149,7 @@ type AOF struct {
 	written  atomic.Int64 // by the flusher
 	synced   atomic.Int64 // does not change in mode waiting
 	syncing  atomic.Bool  // an fsync of the increment is running
+	syncs    atomic.Int64 // how many of those have ended
 	feeds    atomic.Int32 // how many replicas wait in Sendable
 
 	mu        sync.Mutex
@@ -169,6 +170,7 @@ type AOF struct {
 	fileOff   int64    // everything up to this replication offset is written
 	diskOff   int64    // everything up to this replication offset is on disk
 	sizes     sizes
+	watch     diskWatch
 	ctl       control
 	age       age
 	claimed   string     // the path that lock locks, "" if there is no lock yet

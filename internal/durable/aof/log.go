@@ -151,7 +151,7 @@ func (a *AOF) Applied() {
 	}
 }
 
-// Sendable implements changelog.File. A log that is incomplete or cannot be written holds nothing back.
+// Sendable implements changelog.File. A log that is incomplete, cannot be written or hangs holds nothing back.
 func (a *AOF) Sendable(from int64, synced bool) (to int64) {
 	target := a.appended.Load()
 	if !a.is(on) {
@@ -182,12 +182,13 @@ func (a *AOF) fileOffset(strict bool) int64 {
 }
 
 // wait returns when the file has target bytes of commands, or a command beyond the replication
-// offset after.
+// offset after. Only the feed of a replica gives such an offset.
 func (a *AOF) wait(target, after int64, strict, wrote bool) (ok bool) {
 	synced, delayed := false, false
+	feed := after != math.MaxInt64
 	a.mu.Lock()
 	for !a.is(off) && !a.reached(target, strict) && a.fileOffset(strict) <= after {
-		if a.err != nil {
+		if a.err != nil || (feed && a.watch.hung) {
 			ok := !strict || !wrote
 			a.mu.Unlock()
 			return ok
@@ -201,6 +202,9 @@ func (a *AOF) wait(target, after int64, strict, wrote bool) (ok bool) {
 				a.sizes.delayed++
 			}
 			a.free.Wait()
+		case feed && strict && a.is(on): // the feed must be able to go on if this fsync hangs
+			a.flushing = true
+			go a.syncAndRelease()
 		default:
 			a.flushing = true
 			a.mu.Unlock()
@@ -222,6 +226,13 @@ func (a *AOF) wait(target, after int64, strict, wrote bool) (ok bool) {
 		a.o.Data.Changes.Synced()
 	}
 	return true
+}
+
+// syncAndRelease makes what is pending durable, and gives up the flusher's role.
+func (a *AOF) syncAndRelease() {
+	a.flush(true)
+	a.release()
+	a.o.Data.Changes.Synced()
 }
 
 // acquire takes the flusher's role.
@@ -375,6 +386,7 @@ func (a *AOF) syncFile(shared bool) error {
 	a.syncing.Store(true)
 	err := f.Sync()
 	a.syncing.Store(false)
+	a.syncs.Add(1)
 	a.reclaim()
 	if a.f != f { // a client has given the log up
 		return errStale

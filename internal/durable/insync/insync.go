@@ -35,9 +35,9 @@ func (s *State) Holds() bool { return s.On && !s.Loose }
 
 // Progress tells the cluster whether writes get confirmed, and if not, whose turn it is.
 type Progress struct {
-	NeedsReplica  bool  // as a primary, the node accepts no write without a replica in sync
-	UnconfirmedMs int64 // on a primary, the result of Tracker.Unconfirmed
-	Applying      bool  // a replica is busy with data that it has received and not yet confirmed
+	ReplicasNeeded int   // as a primary, the node accepts no write with fewer replicas in sync
+	UnconfirmedMs  int64 // on a primary, the result of Tracker.Unconfirmed
+	Applying       bool  // a replica is receiving or applying data that it has not yet confirmed
 }
 
 // ReadOnlyReason explains a primary that refuses safe writes for lack of replicas.
@@ -59,7 +59,7 @@ type Tracker struct {
 	peers map[[40]byte]*peer
 	ends  []mark // where the stream ended at the last ticks, oldest first
 
-	awaited mark // see Unconfirmed
+	awaited mark // the next byte to be confirmed; see Unconfirmed
 
 	patience int64 // 0: Patience
 
@@ -219,9 +219,9 @@ func (t *Tracker) Tick(now, end int64) bool {
 	return true
 }
 
-// Unconfirmed returns for how many milliseconds a write has been waiting for the fastest member, or for
-// this node's disk. It must be called at each tick. end is the end of the stream, and stored is how much
-// of it the node could confirm itself.
+// Unconfirmed returns for how many milliseconds writes have been waiting while the fastest member, or this
+// node's disk, has made no progress. It must be called at each tick. end is the end of the stream, and
+// stored is how much of it the node could confirm itself.
 func (t *Tracker) Unconfirmed(now, end, stored int64) int64 {
 	fastest := int64(-1)
 	for _, m := range t.must {
@@ -229,8 +229,8 @@ func (t *Tracker) Unconfirmed(now, end, stored int64) int64 {
 			fastest = max(fastest, p.ack)
 		}
 	}
-	if t.awaited.at == 0 || !t.leads || len(t.must) == 0 || min(fastest, stored) >= t.awaited.end {
-		t.awaited = mark{now, end}
+	if reached := min(fastest, stored); t.awaited.at == 0 || !t.leads || len(t.must) == 0 || reached >= t.awaited.end {
+		t.awaited = mark{now, min(end, reached+1)}
 	}
 	return now - t.awaited.at
 }

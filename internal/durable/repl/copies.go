@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -88,6 +89,14 @@ func (r *Repl) InSync() (n, of int, lagging []Lag) {
 		}
 	}
 	return n, n + len(lagging), lagging
+}
+
+// HasSuccessor reports whether a replica that may be elected has everything.
+func (r *Repl) HasSuccessor() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	needed, _ := r.neededLocked()
+	return slices.ContainsFunc(r.peers, func(p *peer) bool { return p.hasLocked(needed, inMemory) && r.mayLead(p.nodeID) })
 }
 
 // Successor returns the node id of a replica that has everything and would obey an order

@@ -247,10 +247,13 @@ func (r *Repl) AwaitMembers(ctx context.Context, limit time.Duration) bool {
 	}
 }
 
-// safeEnough reports whether so many replicas in step suffice for a write.
-func (r *Repl) safeEnough(replicas int) bool {
+// safeEnough reports whether so many replicas in sync suffice for a write.
+func (r *Repl) safeEnough(replicas int) bool { return replicas >= r.replicasNeeded() }
+
+// replicasNeeded returns how many replicas must be in sync for a write.
+func (r *Repl) replicasNeeded() int {
 	s := r.o.Settings()
-	return replicas >= max(s.MinReplicas, s.SafeReplicas)
+	return max(s.MinReplicas, s.SafeReplicas)
 }
 
 func (w *safeWrites) await(r *Repl, s *engine.Session, target int64) bool {
@@ -290,13 +293,17 @@ func (r *Repl) SafeReport() (joined []insync.Member, failing [][40]byte, number 
 	return r.safe.t.Report()
 }
 
+// receivingFor is how long after its last byte a replica still counts as receiving a long command.
+const receivingFor = 500 * time.Millisecond
+
 // SafeProgress returns whether writes get confirmed. It waits for no command and no disk.
 func (r *Repl) SafeProgress() insync.Progress {
-	p := insync.Progress{NeedsReplica: !r.safeEnough(0), UnconfirmedMs: r.safe.unconfirmedMs.Load()}
+	p := insync.Progress{ReplicasNeeded: r.replicasNeeded(), UnconfirmedMs: r.safe.unconfirmedMs.Load()}
 	switch phase := r.Role().Phase; {
 	case phase == role.Streaming:
-		end := r.log.Offset()
-		p.Applying = r.safe.applying.Load() || r.confirmable(end) < end
+		f, end := r.follower.Load(), r.log.Offset()
+		receiving := f.readTo.Load() > end && r.clock.Since(f.lastIO.Time()) < receivingFor
+		p.Applying = receiving || r.safe.applying.Load() || r.confirmable(end) < end
 	case phase.InFullSync():
 		p.Applying = r.clock.Since(r.follower.Load().lastIO.Time()) < probeAfter
 	}

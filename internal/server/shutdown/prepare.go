@@ -24,7 +24,7 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	// The proxy port is best drained while this node still takes writes, which its clients' last commands may need.
 	// But during a long wait for replicas it stays open, so that SHUTDOWN ABORT works there.
 	willRefuse := how.Safe && !how.Force && !how.Failover && c.o.Bus != nil && c.o.Bus.Leads() // see leaveCluster
-	if !how.Now && timeout > 0 && c.o.HasProxyPort && c.pauseIfReplicasLag(ctx) {
+	if !how.Now && timeout > 0 && c.o.HasProxyPort && c.pauseIfReplicasLag(ctx, how.Failover) {
 		timeout -= lagTime
 	} else if ctx.Err() == nil && !willRefuse {
 		drain()
@@ -39,7 +39,8 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 		return nil // the data is as it was loaded, and a new file would hide its age
 	}
 	c.endScripts(c.o.Engine.Running())
-	if !how.Now && timeout > 0 && !c.awaitReplicas(ctx, timeout) && ctx.Err() != nil {
+	deadline := time.Now().Add(timeout)
+	if !how.Now && timeout > 0 && !c.awaitReplicas(ctx, timeout, how.Failover) && ctx.Err() != nil {
 		return errAborted
 	}
 	c.mu.Lock()
@@ -56,7 +57,7 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	if of > 0 {
 		c.o.Log.Info(fmt.Sprintf("%d of %d replicas are in sync when shutting down.", in, of))
 	}
-	if err := c.leaveCluster(ctx, how); err != nil {
+	if err := c.leaveCluster(ctx, how, deadline); err != nil {
 		return err
 	}
 	drain()
@@ -92,9 +93,9 @@ func (c *Coordinator) awaitIndexes(ctx context.Context, how admin.Shutdown) erro
 const lagTime = time.Second
 
 // pauseIfReplicasLag reports whether the replicas need more than lagTime. If so, writes stay paused.
-func (c *Coordinator) pauseIfReplicasLag(ctx context.Context) bool {
+func (c *Coordinator) pauseIfReplicasLag(ctx context.Context, handsOver bool) bool {
 	c.o.Engine.BeginPause("shutdown", 1<<62, false)
-	if !c.awaitReplicas(ctx, lagTime) {
+	if !c.awaitReplicas(ctx, lagTime, handsOver) {
 		c.o.Log.Info("The proxy port stays open while the shutdown waits for replicas")
 		return true
 	}
@@ -109,11 +110,14 @@ const ackPoll = 10 * time.Millisecond
 const connectTime = 3 * time.Second
 
 // awaitReplicas waits until the connected replicas have acknowledged everything, and reports whether they have.
-func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) bool {
+// A primary that hands over needs only one successor, from which the others get the rest.
+func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration, handsOver bool) bool {
 	began, late := time.Now(), time.After(timeout)
 	for told := false; ; told = true {
 		// A replica without a link matters only if no other can take this node's place.
 		switch in, of, _ := c.o.Repl.InSync(); {
+		case handsOver && c.o.Bus != nil && c.o.Bus.Leads() && c.o.Repl.HasSuccessor():
+			return true
 		case in < of:
 		case in > 0 || c.o.Bus == nil || !c.o.Bus.Leads() || !c.o.Bus.HasAnsweringReplica():
 			return true
@@ -135,8 +139,8 @@ func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) 
 	}
 }
 
-// leaveCluster carries out the FAILOVER and SAFE options of SHUTDOWN.
-func (c *Coordinator) leaveCluster(ctx context.Context, how admin.Shutdown) error {
+// leaveCluster carries out the FAILOVER and SAFE options of SHUTDOWN. deadline ends the wait for replicas.
+func (c *Coordinator) leaveCluster(ctx context.Context, how admin.Shutdown, deadline time.Time) error {
 	if c.o.Bus == nil {
 		return nil
 	}
@@ -144,6 +148,9 @@ func (c *Coordinator) leaveCluster(ctx context.Context, how admin.Shutdown) erro
 		id, offset := c.o.Repl.Place()
 		if err := c.o.Bus.HandOver(ctx, c.o.Repl.Successor(), c.o.Repl.Append, id, offset); err != nil {
 			c.o.Log.Warn("No replica took over from this primary before the shutdown", "err", err)
+			if in, of, _ := c.o.Repl.InSync(); in < of && !how.Now { // any of them may be elected now
+				c.awaitReplicas(ctx, time.Until(deadline), false)
+			}
 		}
 	}
 	if how.Safe && c.o.Bus.Leads() {

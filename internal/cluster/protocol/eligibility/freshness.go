@@ -81,7 +81,7 @@ func (fr *Freshness) betterCopyRuns() bool {
 		return fr.env.Since(fr.peers.Of(n).connectedAt) <= vouchLife && (patient || fr.nodes.Answers(n))
 	}
 	return runs(fr.self.Primary) || slices.ContainsFunc(fr.self.Primary.Replicas, func(r *node) bool {
-		return r != fr.self && runs(r) && (!fr.nodes.Answers(r) || r.Offset > fr.env.Local.ReplOffset && !r.Health.Any(model.HealthUnsynced))
+		return r != fr.self && runs(r) && (!fr.nodes.Answers(r) || (fr.ranking.Compare(r, fr.self) > 0 && !r.Health.Any(model.HealthUnsynced)))
 	})
 }
 

@@ -47,6 +47,10 @@ func (ho *HandOver) tick() {
 		return
 	}
 	trouble := ho.self.Health & model.HealthCannotServe
+	stalled := trouble.Any(model.HealthWritesStalled)
+	if stalled && !ho.yield.Helps() {
+		trouble &^= model.HealthWritesStalled
+	}
 	ho.env.NoteSince(&ho.sickSince, trouble != 0 && ho.self.ServesSlots() && cfg.HealthFailover)
 	if ho.sickSince == 0 {
 		ho.attempts, ho.retryAt, ho.lastAsked = 0, 0, nil
@@ -56,7 +60,7 @@ func (ho *HandOver) tick() {
 		return
 	}
 	r, handTo := ho.healthyReplica(), func(r *node) { ho.Ask(r, false) }
-	if trouble.Any(model.HealthWritesStalled) {
+	if stalled {
 		r, handTo = ho.yield.Successor(), ho.yield.To
 	}
 	event := model.Event{Level: model.LevelWarn, Slot: -1, Info: trouble.String()}
@@ -121,7 +125,7 @@ func (ho *HandOver) Successor(p *node, silent bool) *node {
 	}
 	// No replica can catch up with a silent primary, so data counts for more than health, as in an
 	// election. A successor that cannot serve then hands over without a loss.
-	if newest := ho.best(p, func(r *node) bool { return !r.Health.Any(unfit) }); newest.Offset > healthy.Offset {
+	if newest := ho.best(p, func(r *node) bool { return !r.Health.Any(unfit) }); ho.ranking.Compare(newest, healthy) > 0 {
 		return newest
 	}
 	return healthy
@@ -129,10 +133,9 @@ func (ho *HandOver) Successor(p *node, silent bool) *node {
 
 // best returns the replica of p with the most data among those that are fit, reachable and willing.
 func (ho *HandOver) best(p *node, fit func(*node) bool) (best *node) {
-	ho.self.Offset = ho.env.Local.ReplOffset
 	for _, r := range p.Replicas {
 		reachable := r == ho.self || ho.works(r) && r.Features&model.FeatureWatch != 0
-		if reachable && fit(r) && !r.Is(model.FlagNoFailover) && (best == nil || outranks(r, best)) {
+		if reachable && fit(r) && !r.Is(model.FlagNoFailover) && (best == nil || ho.outranks(r, best)) {
 			best = r
 		}
 	}
@@ -140,8 +143,9 @@ func (ho *HandOver) best(p *node, fit func(*node) bool) (best *node) {
 }
 
 // outranks reports whether a has more data than b, or as much while the health of b is unknown.
-func outranks(a, b *node) bool {
-	return a.Offset > b.Offset || a.Offset == b.Offset && a.Health != 0 && b.Health == 0
+func (ho *HandOver) outranks(a, b *node) bool {
+	order := ho.ranking.Compare(a, b)
+	return order > 0 || (order == 0 && a.Health != 0 && b.Health == 0)
 }
 
 // works reports whether another node answers and is not suspected.

@@ -2,7 +2,8 @@
 //
 // Monitor works out the local node's model.Health, which every header carries. HandOver makes a primary
 // that cannot serve ask a healthy replica for a coordinated failover. Freshness decides whether a
-// replica's data is recent enough for an election, also after the replica has restarted.
+// replica's data is recent enough for an election, also after the replica has restarted. Ranking
+// decides which of two replicas has more data.
 package eligibility
 
 import (
@@ -51,6 +52,7 @@ type Stall interface {
 // Yield is what this package needs from safewrites.Yield.
 type Yield interface {
 	Active() bool
+	Helps() bool
 	Successor() *node
 	To(r *node)
 }
@@ -85,6 +87,7 @@ type deps struct {
 
 	handOver  *HandOver
 	freshness *Freshness
+	ranking   *Ranking
 
 	gossip   Gossip
 	majority Majority
@@ -101,20 +104,22 @@ type Parts struct {
 	Monitor   Monitor
 	HandOver  HandOver
 	Freshness Freshness
+	Ranking   Ranking
 }
 
 // Init connects the parts to each other and to their neighbours.
 func (p *Parts) Init(env *step.Env, out *step.Effects, nodes *membership.Table, links *membership.Links, n Neighbours) {
 	d := &deps{
 		env: env, out: out, self: nodes.Self(), nodes: nodes, links: links,
-		handOver: &p.HandOver, freshness: &p.Freshness,
+		handOver: &p.HandOver, freshness: &p.Freshness, ranking: &p.Ranking,
 		gossip: n.Gossip, majority: n.Majority, voters: n.Voters, recovery: n.Recovery, shard: n.Shard, stall: n.Stall, yield: n.Yield, host: n.Host,
 	}
-	p.Monitor.deps, p.HandOver.deps, p.Freshness.deps = d, d, d
+	p.Monitor.deps, p.HandOver.deps, p.Freshness.deps, p.Ranking.deps = d, d, d, d
 }
 
 // Tick does the periodic work of all parts.
 func (p *Parts) Tick() {
+	p.Ranking.tick()
 	if p.Monitor.env.Cfg.ShareHealth {
 		p.Monitor.tick()
 		p.Monitor.tellExcluded()

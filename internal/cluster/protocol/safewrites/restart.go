@@ -169,7 +169,7 @@ func (cp *Copies) tickCopies() {
 	}
 	if l := cp.loaded; l != nil && !l.outdated {
 		local := &cp.env.Local
-		l.outdated = p != nil || !local.NeedsReplica || cp.shard.loose() || cp.leader.lead.set != nil && (len(local.Joined) > 0 || len(cp.checkedHolders()) > 0)
+		l.outdated = p != nil || local.ReplicasNeeded == 0 || cp.shard.loose() || (cp.leader.lead.set != nil && (len(local.Joined) > 0 || len(cp.checkedHolders()) > 0))
 	}
 	cp.tickUnchecked()
 	stuck := !cp.shard.Complete() && cp.shard.leadsShard() || cp.primarySilent() || cp.primaryCannotLead()

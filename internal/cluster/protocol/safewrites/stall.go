@@ -7,13 +7,14 @@ import (
 	"github.com/skeindb/skein/internal/cluster/protocol/recovery"
 )
 
-// When no replica confirms writes, the leader cannot tell whose fault that is. Removing them all would
-// gain nothing: it could accept no write, and no node could replace it. So a late member is removed only
+// When no replica confirms writes, the leader cannot tell whose fault that is. If it removed them all,
+// it could accept no write, and no node could replace it. So a late member is removed only
 // if another one keeps up, or if waiting for it is pointless (see gone).
 //
 // Meanwhile clients wait, and the leader asks the members whether they are busy with what they have
 // received. If none is, the stream does not reach them, and the leader's own disk or network may be the
-// cause. It then hands over (yield.go).
+// cause. It then hands over (yield.go), if the successor could accept writes without it. With too few
+// replicas for that, it removes the late members after all, so that it can serve reads.
 
 const (
 	// stallTime is how long a write may wait for its first confirmation before the leader investigates.
@@ -44,6 +45,7 @@ type Stall struct {
 	askedAt   model.Millis
 	allLateAt model.Millis // when last no member kept up
 	busyAt    model.Millis // when a member last said that it is busy
+	excusedAt model.Millis // when last something other than a broken link explained the stall
 	long      bool         // no write has been confirmed for a node timeout
 	sightings map[witness]sighting
 
@@ -61,13 +63,17 @@ type sighting struct {
 
 // applies reports whether self is a leader that can accept no write without a replica.
 func (sl *Stall) applies() bool {
-	return sl.env.Local.NeedsReplica && sl.shard.InForce() && sl.leader.lead.set != nil
+	return sl.env.Local.ReplicasNeeded > 0 && sl.shard.InForce() && sl.leader.lead.set != nil
 }
 
 // tick asks the voters and the members for as long as a stall lasts.
 func (sl *Stall) tick() {
 	sl.noteCutOff()
 	local, set := &sl.env.Local, sl.leader.lead.set
+	if local.DiskWait >= stallTime || sl.shard.CutOff() {
+		sl.excusedAt = sl.env.Now.Mono
+	}
+
 	long := sl.applies() && local.Unconfirmed >= max(sl.env.Cfg.NodeTimeout, reconnectTime)
 	if long && !sl.long {
 		sl.out.Log(model.LevelWarn, "Clients wait because no write has been confirmed for a node timeout. Look for a long command, a stalled disk or a broken replication link in this shard", nil)
@@ -83,6 +89,9 @@ func (sl *Stall) tick() {
 		return
 	}
 	sl.askedAt = sl.env.Now.Mono
+	for _, r := range sl.self.Replicas {
+		sl.refresh(r)
+	}
 	for _, o := range set.Members {
 		if o.ID == sl.self.ID {
 			continue
@@ -107,7 +116,7 @@ func (sl *Stall) leaving(set *model.InSync) (ids []model.NodeID) {
 	}
 	anotherStays := sl.env.Since(sl.allLateAt) > catchUpTime && sl.env.Local.Unconfirmed < stallTime
 	for _, id := range sl.env.Local.Failing {
-		if id != sl.self.ID && set.Has(id) && (!sl.applies() || anotherStays || sl.gone(id)) {
+		if id != sl.self.ID && set.Has(id) && (!sl.applies() || anotherStays || sl.gone(id) || sl.onlyReadsRemain()) {
 			ids = append(ids, id)
 		}
 	}
@@ -143,6 +152,30 @@ func (sl *Stall) gone(id model.NodeID) bool {
 		votes++
 	}
 	return sl.nodes.Answers(n) || votes >= sl.voters.Quorum()
+}
+
+// onlyReadsRemain reports whether the links to the members are broken, and no successor of self would
+// have enough replicas for a write either.
+func (sl *Stall) onlyReadsRemain() bool {
+	usable := 0
+	for _, r := range sl.self.Replicas {
+		if mayConfirm(r) {
+			usable++
+		}
+	}
+	return usable <= sl.env.Local.ReplicasNeeded && sl.unexplainedSince(sl.excusedAt)
+}
+
+// mayConfirm reports whether nothing is known that keeps a replica from confirming a new primary's writes soon.
+func mayConfirm(r *node) bool {
+	return !r.IsFail() && !r.Health.Any(model.HealthDiskError|model.HealthLoading|model.HealthUnsynced|model.HealthMissedWrites)
+}
+
+// runs reports whether a replica is known to be alive: self or a voter hears it, or only self has missed
+// it for so long that it would be FAIL otherwise.
+func (sl *Stall) runs(r *node) bool {
+	longSilent := r.PingSent != 0 && sl.env.Since(r.PingSent) > sl.env.Cfg.NodeTimeout*7/4
+	return sl.nodes.Answers(r) || sl.count(r, memberIdle) > 0 || (longSilent && !r.IsFail())
 }
 
 // count returns how many other voters have just found a member in a condition.
@@ -199,6 +232,9 @@ func (sl *Stall) hearAnswer(sender *node, member model.NodeID, c condition) {
 	}
 	if c == memberBusy {
 		sl.busyAt = sl.env.Now.Mono
+		if !sender.Health.Any(model.HealthLinkDown) { // a full sync is the result of a broken link
+			sl.excusedAt = sl.env.Now.Mono
+		}
 	}
 	if sender.ID != member && !sl.voters.IsVoter(sender) {
 		return
@@ -223,14 +259,14 @@ func (sl *Stall) noteCutOff() {
 // not to count as failed.
 func (sl *Stall) flaps() bool {
 	return sl.lastCutOff-sl.firstCutOff >= sl.leader.leaseTime() && sl.env.Since(sl.lastCutOff) <= model.TickPeriod &&
-		sl.env.Local.NeedsReplica && sl.shard.InSet() && sl.shard.CutOff() && sl.majority.Reached()
+		sl.env.Local.ReplicasNeeded > 0 && sl.shard.InSet() && sl.shard.CutOff() && sl.majority.Reached()
 }
 
 // OwnFault reports whether self has had no write confirmed for a node timeout, and no busy member
 // explains that, or whether its network flaps.
-func (sl *Stall) OwnFault() bool {
-	if sl.flaps() {
-		return true
-	}
-	return sl.long && sl.since != 0 && sl.env.Since(sl.since) >= newsTime && sl.env.Since(sl.busyAt) > max(sl.env.Cfg.NodeTimeout/2, newsTime)
+func (sl *Stall) OwnFault() bool { return sl.flaps() || sl.unexplainedSince(sl.busyAt) }
+
+// unexplainedSince reports whether the stall is a long one, and its last explanation is out of date.
+func (sl *Stall) unexplainedSince(at model.Millis) bool {
+	return sl.long && sl.since != 0 && sl.env.Since(sl.since) >= newsTime && sl.env.Since(at) > max(sl.env.Cfg.NodeTimeout/2, newsTime)
 }

@@ -87,7 +87,7 @@ func (cp *Copies) checkReturned(n *node, status *model.ReplicaStatus) {
 // than another node has.
 func (cp *Copies) mayStepBack(other *model.ReplicaStatus) bool {
 	l := cp.loaded
-	return l != nil && !l.outdated && cp.env.Local.NeedsReplica && len(cp.checkedHolders()) == 0 && other.Ahead(&l.own)
+	return l != nil && !l.outdated && cp.env.Local.ReplicasNeeded > 0 && len(cp.checkedHolders()) == 0 && other.Ahead(&l.own)
 }
 
 // checkedHolders returns the other members that may synchronize with self, and so confirm its writes.

@@ -31,7 +31,8 @@ func (vc *Vacancy) tick() {
 	if p != vc.demoted {
 		vc.demoted = nil
 	}
-	vacant := p != nil && (p == vc.demoted || p.Health.Any(model.HealthCutOff)) && !p.IsFail() && vc.nodes.Answers(p)
+	cutOff := p != nil && p.Health.Any(model.HealthCutOff) && vc.hasMajorityWithout(p)
+	vacant := p != nil && (p == vc.demoted || cutOff) && !p.IsFail() && vc.nodes.Answers(p)
 	vc.env.NoteSince(&vc.since, vacant && vc.mayStand())
 	if vc.since == 0 || vc.env.Since(vc.since) < vc.env.Cfg.NodeTimeout+model.Millis(vc.host.Rank())*rankDelay {
 		return
@@ -43,4 +44,16 @@ func (vc *Vacancy) tick() {
 func (vc *Vacancy) mayStand() bool {
 	own := vc.env.OwnStatus()
 	return vc.shard.InSet() && !own.NoFailover && !own.MissedWrites && !vc.host.InManualFailover() && vc.shard.MajorityAnswers()
+}
+
+// hasMajorityWithout reports whether self would not be cut off in p's place. Otherwise the trouble is with
+// the voters. p does not count, because it may know a new voter that self has missed.
+func (vc *Vacancy) hasMajorityWithout(p *node) bool {
+	count := 0
+	for _, n := range vc.nodes.All {
+		if n != p && vc.voters.IsVoter(n) && !n.IsFail() && (n == vc.self || vc.nodes.Answers(n)) {
+			count++
+		}
+	}
+	return count >= vc.voters.Quorum()
 }

@@ -21,6 +21,19 @@ type Yield struct {
 // Active reports whether self has given up the lead, and waits for the election of its successor.
 func (yd *Yield) Active() bool { return yd.until != 0 }
 
+// Helps reports whether a successor could do more than self: accept writes with the other replicas, or at
+// least serve reads while self keeps losing the voters. Otherwise the role might pass to the faulty
+// machine, and nobody could take it back if that one died.
+func (yd *Yield) Helps() bool {
+	usable := 0
+	for _, r := range yd.self.Replicas {
+		if mayConfirm(r) && yd.stall.runs(r) {
+			usable++
+		}
+	}
+	return usable > yd.env.Local.ReplicasNeeded || yd.stall.flaps()
+}
+
 // Successor returns the fit member with the most data, so that the others can continue its stream. It
 // prefers one that has not failed at the last attempt, and returns nil if none is fit.
 func (yd *Yield) Successor() (best *node) {
