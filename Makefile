@@ -75,7 +75,7 @@ test-all: tools test test-rest ## all kinds of tests in their short form, and li
 test-rest: tools e2e libraries mixed-smoke guides fault-smoke apps-smoke clients page sim-smoke lint
 
 # Each step runs even if an earlier one has failed.
-NIGHTLY := lint-all cross-all unit smoke sim-smoke bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small fault-one-machine mutants handover aof-kill kernel package-test upstream
+NIGHTLY := lint-all cross-all unit smoke sim-smoke bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small fault-one-machine fault-one-replica fault-overload mutants handover aof-kill kernel package-test upstream
 
 .PHONY: nightly
 nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
@@ -251,6 +251,14 @@ fault-small: ## the same for clusters of one or two shards, in which replicas vo
 .PHONY: fault-one-machine
 fault-one-machine: ## the same for three machines of which one falters; no loss or long outage is excused
 	$(MAKE) fault FAULTS=one-machine
+
+.PHONY: fault-one-replica
+fault-one-replica: ## the same for three shards with one replica each, with and without safe writes
+	$(MAKE) fault FAULTS=one-replica
+
+.PHONY: fault-overload
+fault-overload: ## no fault, but slow links and more load than fits; the cluster may only get slower
+	$(MAKE) fault FAULTS=overload
 
 .PHONY: mutants
 mutants: ## remove one safeguard at a time, and check that a test notices; T=name selects

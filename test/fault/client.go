@@ -136,6 +136,9 @@ func (c *client) send(commands [][]string) (w *write, reply resp.Reply, p *proce
 		}
 	}
 	members := c.members()
+	if c.NoFaults { // a node that is being added may not know the cluster yet
+		members = c.founders()
+	}
 	c.at = members[c.rnd.IntN(len(members))]
 	return w, resp.Reply{}, nil
 }

@@ -163,7 +163,7 @@ func (p processFS) fs() *disktest.FS {
 // awaitSync takes the time of an fsync. A long one ends within a second of the disk's repair.
 func (p processFS) awaitSync(path string) {
 	left := syncTime
-	if !p.onlyAOF || strings.HasSuffix(path, ".aof") {
+	if !p.onlyAOF || strings.HasSuffix(path, ".aof") || strings.HasSuffix(path, ".incr") { // after a full sync, it was opened under a temporary name
 		left += p.delay
 	}
 	for ; left > time.Second && p.delay > 0; left -= time.Second {

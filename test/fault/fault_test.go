@@ -115,6 +115,12 @@ func TestFaultSmallClusters(t *testing.T) { runSeeds(t, "1..16", "all,"+Small) }
 // TestFaultOneMachine runs generated schedules in which one machine of three falters.
 func TestFaultOneMachine(t *testing.T) { runSeeds(t, "1..16", OneMachine) }
 
+// TestFaultOneReplica does the same in three shards with one replica each.
+func TestFaultOneReplica(t *testing.T) { runSeeds(t, "1..16", OneReplica) }
+
+// TestFaultOverload runs generated schedules in which nothing breaks, and clients offer more than fits.
+func TestFaultOverload(t *testing.T) { runSeeds(t, "1..12", Overload) }
+
 func runSeeds(t *testing.T, seeds, faults string) {
 	first, last := parseSeeds(t, seeds)
 	names, runner := parseFaults(t, faults), newRunner(t)
@@ -225,7 +231,7 @@ func parseFaults(t *testing.T, text string) (names []string) {
 		switch {
 		case word == "all":
 			names = Ingredients()
-		case word == AlwaysSafe || word == Small || word == OneMachine:
+		case word == AlwaysSafe || word == Small || word == OneMachine || word == OneReplica || word == Overload:
 			names = append(names, word)
 		case !slices.Contains(Ingredients(), name):
 			t.Fatalf("-faults %q: want all or some of %s", word, strings.Join(Ingredients(), ","))

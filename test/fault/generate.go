@@ -93,6 +93,12 @@ type generator struct {
 // Generate returns the schedule of a seed, made of the named ingredients.
 func Generate(seed uint64, names []string) Schedule {
 	g := &generator{Schedule: Schedule{Seed: seed}, rnd: rand.New(rand.NewPCG(seed, 0))}
+	if slices.Contains(names, Overload) {
+		return g.overload()
+	}
+	if slices.Contains(names, OneReplica) {
+		return g.oneReplica(slices.Contains(names, AlwaysSafe) || seed%2 == 0)
+	}
 	if slices.Contains(names, OneMachine) {
 		return g.oneMachine()
 	}

@@ -232,6 +232,9 @@ func (r *run) notePassedOrder(from *node, record slog.Record) {
 // noteFullSync catches the end of a full sync in a node's log, since the link may be down again at the
 // next sample.
 func (r *run) noteFullSync(p *process, record slog.Record) {
+	if strings.HasSuffix(record.Message, "REPLICA sync started") {
+		p.syncAttempts++
+	}
 	if strings.HasSuffix(record.Message, "sync: Finished with success") {
 		p.fullSyncAt, p.unsynced = r.now(), false
 	}
@@ -276,6 +279,9 @@ func (r *run) ordered(n *node) bool {
 
 // judgePromotion checks that a replica which has become a primary was allowed to.
 func (r *run) judgePromotion(n *node) {
+	if r.NoFaults {
+		r.fail(checkOverload, "%s was promoted", n)
+	}
 	i := slices.IndexFunc(r.groups[:], func(g *group) bool { return n.state.View.Mine.Has(g.slot) && g.owner != n })
 	if i < 0 || r.ordered(n) || r.safe && n.state.View.Myself().ConfigEpoch < r.groups[i].epoch { // its votes came too late to count
 		return

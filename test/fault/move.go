@@ -140,7 +140,7 @@ func (r *run) moveSlots(kind moveKind, source, target *node, first, last int) er
 	if err != nil {
 		return err
 	}
-	if !r.await(operatorPatience, func() bool {
+	if !r.await(r.patience(), func() bool {
 		return target.state.View != nil && target.state.View.Mine.Contains(&moving) && !source.owns(&moving)
 	}) {
 		return errors.New("the slots have not arrived")

@@ -66,22 +66,23 @@ type node struct {
 
 // process is one run of a server.
 type process struct {
-	server     *server.Server // nil until it is built
-	cfg        *config.Config
-	net        *memnet.Process
-	clock      *clock.Clock
-	release    func()        // ends a pause; nil if the process is not paused
-	cpuWait    time.Duration // see slowCPU
-	throttled  bool          // the goroutine of slowCPU runs
-	startedAt  time.Duration
-	pausedAt   time.Duration
-	resumedAt  time.Duration
-	changedAt  time.Duration // last CONFIG SET
-	opened     bool          // it has been seen to serve the data that it loaded
-	openedAt   time.Duration
-	wasPrimary bool          // it has been seen as a primary
-	fullSyncAt time.Duration // when its last full sync ended
-	unsynced   bool          // it has moved to another shard, and has none of its data yet
+	server       *server.Server // nil until it is built
+	cfg          *config.Config
+	net          *memnet.Process
+	clock        *clock.Clock
+	release      func()        // ends a pause; nil if the process is not paused
+	cpuWait      time.Duration // see slowCPU
+	throttled    bool          // the goroutine of slowCPU runs
+	startedAt    time.Duration
+	pausedAt     time.Duration
+	resumedAt    time.Duration
+	changedAt    time.Duration // last CONFIG SET
+	opened       bool          // it has been seen to serve the data that it loaded
+	openedAt     time.Duration
+	wasPrimary   bool          // it has been seen as a primary
+	fullSyncAt   time.Duration // when its last full sync ended
+	syncAttempts int           // how many links to a primary it has begun
+	unsynced     bool          // it has moved to another shard, and has none of its data yet
 	// successors has, for each group, the node that replaced it during a long pause, if all nodes knew that.
 	successors [groupCount]*node
 	refusals   map[string]*refusal
@@ -123,6 +124,9 @@ func (r *run) addNode(name string) *node {
 		}
 	}
 	n.host = r.net.AddHost(r.nextIP(n))
+	if r.bytesPerSecond > 0 {
+		n.host.Limit(r.bytesPerSecond)
+	}
 	n.resetTimes()
 	r.nodes = append(r.nodes, n)
 	return n

@@ -20,7 +20,11 @@ func (g *generator) oneMachine() Schedule {
 		"notify-keyspace-events E$", "appendonly yes", "appendfsync " + g.one("everysec", "everysec", "always")} {
 		g.config("all", line)
 	}
-	victim := g.one("n1", "n1", "n2")
+	return g.troubleMachine(g.one("n1", "n1", "n2"))
+}
+
+// troubleMachine adds the faults of one machine, whose shard has the primary n1 and the replica n2.
+func (g *generator) troubleMachine(victim string) Schedule {
 	g.step(g.upTo(time.Second), "backup", victim)
 	if g.rnd.IntN(3) == 0 { // the disk image then has another role
 		g.step(0, "failover n2")
@@ -93,38 +97,4 @@ func (g *generator) crashAfter(n, end string) {
 	}
 	g.step(down, "start-offline", n)
 	g.step(g.upTo(2*g.timeout), "repair")
-}
-
-// outageTimeouts is for how many node timeouts a run without excuses may acknowledge no write.
-const outageTimeouts = 3
-
-// watchWrites fails the run if no write is acknowledged for outageTimeouts. That time begins anew with
-// each further fault, and after a long command. Its writers are patient, so a slow reply counts too.
-func (r *run) watchWrites() {
-	g, limit := r.groups[0], outageTimeouts*r.longestTimeout()
-	for ; !r.stopping; time.Sleep(500 * time.Millisecond) {
-		if r.longCommands > 0 {
-			r.outageFrom = r.now()
-		}
-		if r.now()-r.outageFrom > limit {
-			r.fail(checkServes, "no write has been acknowledged since %s (%s)", seconds(r.outageFrom), r.describe())
-		}
-		go func() {
-			conn, err := r.connect(g.owner)
-			if err != nil {
-				return
-			}
-			defer conn.Close()
-			replies, err := conn.exchange(limit, probe(g))
-			if err == nil && firstError(replies) == "" {
-				r.outageFrom = r.now()
-			}
-		}()
-	}
-}
-
-// beginsFault reports whether a step is a new fault, and not the end or the sequel of one.
-func (s Step) beginsFault() bool {
-	return !slices.Contains([]string{"wait", "repair", "repair-disk", "resume", "start", "start-offline", "backup", "restore", "expect-primary"}, s.Verb) &&
-		!(s.Verb == "slow-cpu" && duration(s.Args[1]) == 0)
 }

@@ -21,6 +21,9 @@ func (r *run) enqueue(subject string, action func() error) {
 	do := func() {
 		if err := action(); err != nil {
 			r.note(subject, "the operator gives up: %v", err)
+			if r.NoFaults {
+				r.fail(checkOverload, "an operator's job at %s fails: %v", subject, err)
+			}
 		}
 		r.pending--
 		r.stepAt = r.now()
@@ -56,7 +59,7 @@ func (r *run) commands(n *node, pipeline ...[]string) ([]resp.Reply, error) {
 			return nil, err
 		}
 	}
-	replies, err := c.exchange(operatorPatience, pipeline...)
+	replies, err := c.exchange(r.patience(), pipeline...)
 	if err != nil || n.console != nil {
 		c.Close()
 	} else {
@@ -101,7 +104,7 @@ func (r *run) restartInTurn(n *node, args []string) error {
 	old := n.process
 	r.shutdown(n, args)
 	n.restart = true
-	if !r.await(operatorPatience, func() bool { return n.process != old && r.settled() }) {
+	if !r.await(r.patience(), func() bool { return n.process != old && r.settled() }) {
 		return errors.New("the cluster has not settled after the restart")
 	}
 	return nil
@@ -197,7 +200,7 @@ func (r *run) join(n *node) error {
 		}
 		n.member = true
 	}
-	if !r.await(operatorPatience, func() bool { return r.knownToAll(n) }) {
+	if !r.await(r.patience(), func() bool { return r.knownToAll(n) }) {
 		return errors.New("not all nodes know the new one")
 	}
 	return nil
@@ -221,7 +224,7 @@ func (r *run) replicate(n *node, args []string) error {
 // remove takes a node out of a settled cluster. If it is a primary, its slots and replicas go
 // to another shard first.
 func (r *run) remove(n *node, _ []string) error {
-	if !n.member || !r.await(operatorPatience, r.settled) {
+	if !n.member || !r.await(r.patience(), r.settled) {
 		return errors.New("the cluster has not settled")
 	}
 	defer r.changingLayout()()
@@ -245,7 +248,7 @@ func (r *run) remove(n *node, _ []string) error {
 			}
 		}
 	}
-	if !r.await(operatorPatience, r.settled) || !r.awaitVoters() || !n.state.View.Mine.Empty() || len(r.replicasOf(n)) > 0 {
+	if !r.await(r.patience(), r.settled) || !r.awaitVoters() || !n.state.View.Mine.Empty() || len(r.replicasOf(n)) > 0 {
 		return errors.New("the node is still in use")
 	}
 	if !n.replica() && slices.ContainsFunc(r.groups[:], func(g *group) bool { return g.move.open() && g.other == n }) {
@@ -271,14 +274,14 @@ func (r *run) replace(n *node, args []string) error {
 		return err
 	}
 	successor := r.node(args[0])
-	if !r.await(operatorPatience, func() bool { return successor.replica() && r.settled() }) {
+	if !r.await(r.patience(), func() bool { return successor.replica() && r.settled() }) {
 		return errors.New("the new node is not in sync")
 	}
 	if !n.replica() {
 		if err := r.failover(successor, ""); err != nil {
 			return err
 		}
-		if !r.await(operatorPatience, n.replica) {
+		if !r.await(r.patience(), n.replica) {
 			return errors.New("the new node has not taken over")
 		}
 	}

@@ -18,7 +18,7 @@ const proxyTimeout = 12 * time.Second
 // WithProxy gives the nodes of a generated schedule a proxy port.
 func WithProxy(s Schedule) Schedule {
 	g := &generator{Schedule: s}
-	g.config("all", "proxy-port 6380")
+	g.config("all", "proxy-port "+proxyPortText)
 	return g.Schedule
 }
 
@@ -113,7 +113,7 @@ func (c *client) pushThrough(at *node, conn *connection) bool {
 		w, problem := it.add, firstError(replies[i:i+1])
 		w.node, w.shard, w.answered = c.g.owner, c.g.owner.shard, c.now()
 		switch code, _, _ := strings.Cut(problem, " "); {
-		case code == "MOVED" || code == "ASK" || code == "TRYAGAIN":
+		case code == "MOVED" || code == "ASK" || code == "TRYAGAIN" || (code != "" && c.NoFaults):
 			c.fail(checkServes, "a client of the proxy port got %s", problem)
 		case code != "":
 			w.outcome = refused

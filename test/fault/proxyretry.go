@@ -10,7 +10,8 @@ import (
 // In a run without excuses, each proxy port also has clients that give up on it and go on elsewhere. What they have
 // left behind must have no effect once the windows of docs/reference/proxy.md are over.
 const (
-	writeWindow = 2*time.Second + 100*time.Millisecond
+	writeWindow = 5*time.Second + 100*time.Millisecond // the node timeout
+	busyWindow  = 15 * time.Second                     // proxy-timeout, which is added if the owner was busy
 	popWindow   = 3*time.Second + 100*time.Millisecond
 )
 
@@ -74,11 +75,16 @@ return redis.call('HGET', KEYS[1], 'late')`
 // advance takes an order to its next step, which no earlier attempt may undo.
 func (c *impatient) advance() {
 	c.step++
+	sent := c.now()
 	command := []string{"EVAL", advanceScript, "1", c.key("order:" + c.home.name), strconv.Itoa(c.step)}
 	reply, ok := c.atHome(c.rnd.IntN(2) == 0, command...)
 	if !ok {
 		reply, ok = c.anywhere(command...)
 		time.Sleep(writeWindow)
+		homeStalled := c.home.process != nil && (c.home.paused() || c.home.resumedAt >= sent)
+		if c.diskAt >= sent || (c.pauseAt >= sent && !homeStalled) {
+			time.Sleep(busyWindow)
+		}
 	}
 	if ok && !reply.Null {
 		c.fail(checkData, "write %s of a client of %s has run after a later one", reply.Text(), c.home)

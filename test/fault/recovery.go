@@ -49,6 +49,9 @@ func (r *run) recover() {
 		readAt := r.now()
 		data, register := r.readGroup(g)
 		r.audit(g, data, register, readAt)
+		if r.NoExcuses && r.safe && g.allowedLosses > 0 {
+			r.fail(checkLost, "group %d has lost %d acknowledged writes, although only one machine was faulty", g.index, g.allowedLosses)
+		}
 	}
 	if slices.Contains(r.Clients, "pubsub") {
 		r.checkBroadcast()
@@ -95,7 +98,7 @@ func (r *run) awaitService() {
 	problem := ""
 	serves := func() bool { r.supervise(); r.allowLonePrimaries(); problem = r.notServing(); return problem == "" }
 	for helps := 0; !r.await(bound, serves); helps++ {
-		if !r.NoExcuses && helps < len(r.Shards) && (r.helpCircle() || r.helpSafe() || r.help()) { // one shard may have kept another from recovering
+		if !r.needsNoHelp() && helps < len(r.Shards) && (r.helpCircle() || r.helpSafe() || r.help()) { // one shard may have kept another from recovering
 			r.helpedAt = r.now()
 			continue
 		}

@@ -39,7 +39,7 @@ func (r *run) checkRefusal(g *group, w *write, p *process, problem string) {
 		code = "CLUSTERDOWN"
 	}
 	lines, known := explanations[code]
-	if !known {
+	if !known || r.NoFaults {
 		r.fail(checkRefusal, "%s answered %v with an error that no fault explains: %s", n, w.command, problem)
 	}
 	if strings.HasPrefix(problem, "CLUSTERDOWN The cluster is down") {
@@ -105,6 +105,13 @@ func dismisses(n *node, problem string) bool {
 
 // checkSilence judges a request that got no reply.
 func (r *run) checkSilence(w *write, p *process, err error) {
+	if r.NoFaults {
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			r.fail(checkOverload, "%s closed the connection after %v", w.node, w.command)
+		}
+		return
+	}
+
 	const aftermath = 12 * time.Second // of a fault or an action; writes wait during a failover or a shutdown
 	if p == w.node.process && r.pending == 0 && max(r.stepAt, r.helpedAt) < w.sent-aftermath && r.calmSince(w.sent-aftermath) {
 		if r.grantCluster(w.node) {

@@ -102,9 +102,12 @@ type run struct {
 	cut      bool          // the network is partitioned
 	rotating bool          // a change of the cluster-secret has begun and not ended
 	lag      time.Duration
-	// outageFrom is when watchWrites last had a write acknowledged, or a fault began.
-	outageFrom time.Duration
+	// faultBeganAt is the time of the last step that began a fault.
+	faultBeganAt time.Duration
+	// lostLastMember says that the faulty machine has stopped while it was alone in its in-sync set.
+	lostLastMember bool
 	partialFaults
+	overloadState
 	history
 	safety
 	triggers
@@ -142,7 +145,7 @@ func Run(s Schedule, verbose bool, finish func(Result)) {
 	go r.monitor()
 	r.startClients()
 	if s.NoExcuses {
-		go r.watchWrites()
+		r.watchOutages()
 	}
 	for _, step := range s.Steps {
 		time.Sleep(step.At - r.now())
@@ -150,6 +153,9 @@ func Run(s Schedule, verbose bool, finish func(Result)) {
 	}
 	r.awaitTriggers()
 	time.Sleep(sampleEvery)
+	if s.NoFaults {
+		r.auditOverload()
+	}
 	r.recover()
 	r.end("", "")
 }

@@ -80,7 +80,7 @@ func Shrink(s Schedule, failure Result, run func(Schedule) Result) (Schedule, Re
 	for before := ""; before != s.String(); {
 		before = s.String()
 		minimize(s.Steps, func(steps []Step) bool { c := s; c.Steps = steps; return fails(c) })
-		if !s.NoExcuses { // its checks hold only with its settings
+		if !s.NoExcuses && !s.NoFaults { // its checks hold only with its settings
 			minimize(s.Config, func(config []Setting) bool { c := s; c.Config = config; return fails(c) })
 		}
 		minimize(s.Clients, func(clients []string) bool { c := s; c.Clients = clients; return fails(c) })

@@ -108,7 +108,7 @@ func (r *run) trackSafe() {
 func (r *run) judgeGap(n *node) {
 	r.note(n.name, "reports a gap")
 	r.lastGap[n.shard] = r.now()
-	if r.NoExcuses {
+	if r.needsNoHelp() {
 		r.fail(checkReport, "%s reports a gap", n)
 	}
 	if !r.unclean && !r.tookOver {
@@ -220,7 +220,7 @@ func (r *run) helpSafe() (helped bool) {
 		if len(asking) == 0 {
 			continue
 		}
-		if r.NoExcuses {
+		if r.needsNoHelp() {
 			r.fail(checkServes, "%s waits for an operator", asking[0])
 		}
 		if !r.unclean {

@@ -17,9 +17,13 @@ type Schedule struct {
 	Config    []Setting  // lines of the nodes' configuration files
 	Clients   []string   // names of workloads
 	Databases []int      // that clients use; none means database 0
-	// NoExcuses allows no loss, no gap and no help from the operator, and limits each outage
-	// (watchWrites). It needs safe writes.
+	// NoExcuses allows no loss of a safe write, no gap and no help from the operator, and limits each
+	// outage (watchOutages).
 	NoExcuses bool
+	// Faulty names the machine that all faults hit, if its shard has one replica (onereplica.go).
+	Faulty string
+	// NoFaults says that the steps only add load, which may do nothing but delay clients (overload.go).
+	NoFaults bool
 	// RecoverWithin bounds the time from the end of the faults until all slots are served.
 	// 0 means five node timeouts plus ten seconds.
 	RecoverWithin time.Duration
@@ -80,6 +84,12 @@ func (s Schedule) String() string {
 	if s.NoExcuses {
 		fmt.Fprintln(&b, "no-excuses")
 	}
+	if s.NoFaults {
+		fmt.Fprintln(&b, "no-faults")
+	}
+	if s.Faulty != "" {
+		fmt.Fprintln(&b, "faulty", s.Faulty)
+	}
 	for _, c := range s.Config {
 		fmt.Fprintln(&b, "config", c.Nodes, c.Name, c.Value)
 	}
@@ -131,6 +141,10 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		s.Voters = true
 	case keyword == "no-excuses" && len(args) == 0:
 		s.NoExcuses = true
+	case keyword == "no-faults" && len(args) == 0:
+		s.NoFaults = true
+	case keyword == "faulty" && len(args) == 1:
+		s.Faulty = args[0]
 	case keyword == "config" && len(args) > 2:
 		s.Config = append(s.Config, Setting{args[0], args[1], strings.Join(args[2:], " ")})
 	case keyword == "crossing" && len(args) > 3:
@@ -165,7 +179,7 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		}
 		s.Steps = append(s.Steps, step)
 	default:
-		return fmt.Errorf("want seed, shard, witness, voters, no-excuses, config, clients, databases, recover-within or at, with arguments")
+		return fmt.Errorf("want seed, shard, witness, voters, no-excuses, no-faults, faulty, config, clients, databases, recover-within or at, with arguments")
 	}
 	return err
 }

@@ -12,15 +12,16 @@ type takeoverRequest struct {
 	at   time.Duration
 }
 
-// noteHandOver catches that request in a primary's log. Of the faults here, only a failing disk
+// noteHandOver catches that request in a primary's log. Of the faults here, only a failing or hung disk
 // keeps a primary from serving, and with safe writes whatever stalls its stream. A long command does not.
 func (r *run) noteHandOver(primary *node, record slog.Record) {
 	if record.Message != "This primary cannot serve, and asks a replica to take over" {
 		return
 	}
 	stalled := r.safe && r.mayHaveStalled(primary)
-	if !primary.disk.hasFailed && !stalled {
-		r.fail(checkDeposed, "%s asks to be replaced, although its disk has never failed and nothing has stalled its stream", primary)
+	hung := primary.disk.slowest >= primary.timeout() && r.diskAt > r.now()-primary.timeout()
+	if !primary.disk.hasFailed && !hung && !stalled {
+		r.fail(checkDeposed, "%s asks to be replaced, although its disk has never failed or hung and nothing has stalled its stream", primary)
 	}
 	record.Attrs(func(a slog.Attr) bool {
 		for _, n := range r.nodes {

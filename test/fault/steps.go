@@ -48,6 +48,12 @@ func init() {
 		"slow-cpu":      {"NODES DURATION", each((*run).slowCPU)},
 		"long-command":  {"NODES DURATION", each((*run).longCommand)},
 
+		"rate":       {"KB", (*run).limitRates},
+		"writes":     {"NODES GROUP KB DURATION", each((*run).offerWrites)},
+		"value":      {"NODES GROUP KB", each((*run).offerValue)},
+		"messages":   {"NODES PORT COUNT KB", each((*run).offerMessages)},
+		"reconnects": {"NODES GROUP COUNT", each((*run).offerReconnects)},
+
 		"slow-disk":    {"NODES DURATION [aof]", each((*run).slowDisk)},
 		"hang-disk":    {"NODES [aof]", each(func(r *run, n *node, args []string) { r.slowDisk(n, append([]string{"1h"}, args...)) })},
 		"fail-disk":    {"NODES full|fsync|read-only", each(func(_ *run, n *node, args []string) { n.disk.setFailure(args[0]) })},
@@ -93,7 +99,7 @@ func (r *run) carryOut(step Step) {
 	verbs[step.Verb].do(r, step.Args)
 	r.noteFaults()
 	if step.beginsFault() {
-		r.outageFrom = r.now()
+		r.faultBeganAt = r.now()
 	}
 	if step.Verb != "wait" {
 		r.stepAt = r.now()

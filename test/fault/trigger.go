@@ -65,6 +65,7 @@ func (r *run) arm(args []string) {
 
 // tap sees what a process is about to send, in that process's goroutine.
 func (r *run) tap(from *memnet.Process, data []byte) {
+	r.countRequests(from, data)
 	m := r.lastMove
 	if m == nil || len(m.groups) == 0 {
 		return

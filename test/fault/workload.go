@@ -101,7 +101,7 @@ func (r *run) stayWith(n *node) {
 
 func (r *run) thinkTime() time.Duration {
 	d := time.Duration(r.rnd.IntN(250_000)) * time.Microsecond
-	if r.NoExcuses { // these runs are long, and all clients use one shard
+	if r.NoExcuses || r.NoFaults { // these runs are long
 		return 4 * d
 	}
 	return d

@@ -16,13 +16,16 @@ type conn struct {
 	peer  *conn
 	local netip.AddrPort
 
-	inbox      []segment   // what the peer has sent, in order
-	wake       *time.Timer // fires when a blocked Read has something to return
-	reading    bool
-	readBy     time.Time
-	writeBy    time.Time
-	closed     bool
-	unanswered bool // this end has sent data to a closed end, and has not been told yet
+	inbox       []segment   // what the peer has sent, in order
+	wake        *time.Timer // fires when a blocked Read has something to return
+	unsent      []byte      // the send buffer, on a limited uplink
+	unsentLimit int         // its size; 0: sendBuffer
+	writing     bool        // a Write waits for room in it
+	reading     bool
+	readBy      time.Time
+	writeBy     time.Time
+	closed      bool
+	unanswered  bool // this end has sent data to a closed end, and has not been told yet
 }
 
 // segment is data, or the end of the stream, on its way.
@@ -121,6 +124,8 @@ func (c *conn) Write(p []byte) (int, error) {
 	case c.peer.closed:
 		c.unanswered = true
 		c.resetIfReachable(0)
+	case c.limited():
+		return c.writeLimited(p)
 	case len(p) > 0:
 		c.peer.receive(segment{data: slices.Clone(p)}, 0)
 	}
@@ -192,6 +197,13 @@ func (c *conn) close() {
 			c.peer.inbox = c.peer.inbox[:i]
 		}
 	default:
+		c.endIfSent()
+	}
+}
+
+// endIfSent tells the peer of a closed connection that no more data follows.
+func (c *conn) endIfSent() {
+	if c.closed && len(c.unsent) == 0 {
 		c.peer.receive(segment{end: io.EOF}, 0)
 	}
 }

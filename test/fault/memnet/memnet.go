@@ -3,7 +3,7 @@
 // cut or slow in either direction.
 //
 // As in TCP, bytes arrive in order or not at all: what is sent across a cut arrives when the
-// cut is repaired. Send buffers have no limit, and there are no keepalive probes.
+// cut is repaired. Only hosts with a limited rate have send buffers (rate.go). There are no keepalive probes.
 //
 // Read memnet.go (hosts and processes), then conn.go. All methods may be called from any
 // goroutine.
@@ -115,6 +115,7 @@ type Host struct {
 	ip        netip.Addr
 	off       bool
 	unplugged bool
+	uplink    *uplink // nil: its rate has no limit
 	listeners map[uint16]*listener
 	lastPort  uint16
 }
