@@ -66,7 +66,8 @@ func (m *Machine) dataAge() model.Millis {
 func (m *Machine) failoverStep() {
 	s, now, manual := m.self, m.env.Now.Mono, m.manualReady()
 	p := s.Primary
-	if !s.IsReplica() || p == nil || (!p.IsFail() && !manual) ||
+	failed := p != nil && p.IsFail() && !m.safe.Candidate.PrimaryLeadsAgain(p)
+	if !s.IsReplica() || p == nil || (!failed && !manual) ||
 		((m.env.Cfg.ReplicaNoFailover || m.env.Cfg.ModuleNoFailover) && !manual) || (!m.env.Cfg.SlotlessFailover && p.SlotCount == 0 && (!m.env.Cfg.SafeWrites || m.safe.Shard.Idle()) && !(manual && m.env.Cfg.KeyCount() > 0)) {
 		m.stalled = ""
 		m.resetBackoff()

@@ -16,6 +16,13 @@ type Candidate struct {
 	best   bool // self's primary has said that self has the best copy
 
 	stoodAt model.Millis // when self first stood after its primary had failed
+	ledAt   model.Millis // when self's primary last asked for its lease
+}
+
+// PrimaryLeadsAgain reports whether the primary p has renewed its lease since it was marked as failed, and still
+// does. An election would be refused, hold up writes, and make the next attempt wait longer.
+func (cd *Candidate) PrimaryLeadsAgain(p *node) bool {
+	return cd.ledAt > p.FailTime && cd.env.Since(cd.ledAt) <= cd.env.Cfg.NodeTimeout/2 && p.Health == model.HealthKnown
 }
 
 // WhyIneligible returns why self must not stand for election, "" if it may.

@@ -76,6 +76,9 @@ func (vt *Voter) hearSet(l *link, sender *node, set *model.InSync, request []byt
 	if sender == vt.self.Primary && vt.shard.oldPrimary != (length == 0) {
 		vt.shard.oldPrimary, vt.out.ViewChanged = length == 0, true
 	}
+	if sender == vt.self.Primary && set.Settled {
+		vt.candidate.ledAt = vt.env.Now.Mono
+	}
 	if sender.IsPrimary() {
 		vt.nodes.TakeShard(sender, set.Shard) // no PING may have told its shard ID yet
 	}
