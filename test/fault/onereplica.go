@@ -41,12 +41,12 @@ func (r *run) watchOneReplica() {
 	go pair.watch()
 
 	irreplaceable := func() bool { return pair.alone && (r.lostLastMember || pair.cannotServe()) }
-	lacksReplica := func() bool { return r.safe && (irreplaceable() || !r.calmSince(r.now()-time.Second)) }
+	lacksReplica := func() bool { return r.safe && (irreplaceable() || pair.absent() || r.cut) }
 	read := []string{"GET", g.tag + "probe"}
 	go r.watchService(other, probe(other), outageTimeouts, irreplaceable)
 	go r.watchService(g, probe(g), outageTimeouts, lacksReplica)
 	go r.watchService(g, read, outageTimeouts, irreplaceable)
-	go r.watchService(g, read, 2, func() bool { return g.owner == faulty })
+	go r.watchService(g, read, 2, func() bool { return g.owner == faulty && !pair.onlyLinkIsBroken() })
 }
 
 // pairWatch follows the two nodes of the shard that has the faulty machine.
@@ -88,10 +88,23 @@ func (w *pairWatch) watch() {
 	}
 }
 
+// absent reports whether the faulty machine is down, silent for too long to stay a member, or has a hung disk.
+func (w *pairWatch) absent() bool {
+	const silence = 2 * time.Second
+	n := w.faulty
+	// The bus waits for two fsyncs when it saves nodes.conf.
+	return !n.up() || !n.opened || n.cpuWait >= silence || n.disk.delay >= n.timeout() || (!n.disk.onlyAOF && 2*n.disk.delay >= silence)
+}
+
 // cannotServe reports whether the faulty machine has more trouble than a broken link to its replica.
 func (w *pairWatch) cannotServe() bool {
-	n := w.faulty
-	return !n.running() || n.cpuWait > 0 || n.disk.faulty() || (w.cut && n.state.View != nil && !n.state.View.Safe.Leads)
+	view := w.faulty.state.View
+	return w.absent() || (w.cut && view != nil && !view.Safe.Leads)
+}
+
+// onlyLinkIsBroken reports whether the faulty machine has no trouble but a blocked replication port.
+func (w *pairWatch) onlyLinkIsBroken() bool {
+	return w.lastFault.Verb == "block-port" && w.lastFault.Args[1] == clientPortText && !w.cannotServe()
 }
 
 // needsNoHelp reports whether the cluster must recover without a gap and without an operator.

@@ -24,7 +24,7 @@ func (r *run) watchOutages() {
 func (r *run) watchService(g *group, command []string, timeouts time.Duration, excused func() bool) {
 	limit, from := timeouts*r.longestTimeout(), r.now()
 	for ; !r.stopping; time.Sleep(500 * time.Millisecond) {
-		from = max(from, r.faultBeganAt)
+		from = max(from, r.lastFault.At)
 		if r.longCommands > 0 || excused() {
 			from = r.now()
 		}

@@ -102,8 +102,8 @@ type run struct {
 	cut      bool          // the network is partitioned
 	rotating bool          // a change of the cluster-secret has begun and not ended
 	lag      time.Duration
-	// faultBeganAt is the time of the last step that began a fault.
-	faultBeganAt time.Duration
+	// lastFault is the last step that began a fault.
+	lastFault Step
 	// lostLastMember says that the faulty machine has stopped while it was alone in its in-sync set.
 	lostLastMember bool
 	partialFaults

@@ -99,7 +99,7 @@ func (r *run) carryOut(step Step) {
 	verbs[step.Verb].do(r, step.Args)
 	r.noteFaults()
 	if step.beginsFault() {
-		r.faultBeganAt = r.now()
+		r.lastFault = Step{r.now(), step.Verb, step.Args}
 	}
 	if step.Verb != "wait" {
 		r.stepAt = r.now()

@@ -42,6 +42,13 @@ func (b *Bus) HasAnsweringReplica() bool {
 	return false
 }
 
+// IsFit reports whether nothing is known against a replica as this node's successor.
+func (b *Bus) IsFit(nodeID string) bool {
+	id, _ := model.ParseID(nodeID)
+	n := b.view.Load().Node(id)
+	return n == nil || (!n.Flags.Has(model.FlagNoFailover) && !n.Health.Any(model.HealthCannotServe|model.HealthConfUnsaved))
+}
+
 // HandOver returns when a replica has taken over from this node, or at once if this is not a primary
 // with slots. If by names a replica, HandOver calls order to put the failover command into the
 // replication stream. Otherwise it connects to a replica that has reached offset in the stream with

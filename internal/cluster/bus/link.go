@@ -326,7 +326,7 @@ func (l *link) writeQueue() {
 	for taken := 0; ; {
 		l.mu.Lock()
 		l.resize(-min(taken, l.size)) // which is 0 after close
-		*buf, taken = l.outbox.take((*buf)[:0], l.peerJoins.Load())
+		*buf, taken = l.outbox.take((*buf)[:0], nextWriteSize(taken, time.Since(l.wroteAt)), l.peerJoins.Load())
 		more := taken > 0 && !l.closed
 		l.writing, l.wroteAt = more, time.Now()
 		l.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
+	"github.com/skeindb/skein/internal/command/pubsub"
 )
 
 // Random messages go through an outbox and a framer. All arrive whole and in the order of their queue,
@@ -36,7 +37,7 @@ func TestOutboxLetsPingsPass(t *testing.T) {
 				add(&box.urgent, &model.Message{Type: model.TypePing, Offset: uint64(i)})
 			}
 
-			write, taken := box.take(nil, peerJoins)
+			write, taken := box.take(nil, writeBytes<<rnd.IntN(3), peerJoins)
 			queued -= taken
 			for _, frame := range cutFrames(t, &framer, write) {
 				got[wire.TypeOf(frame)] = append(got[wire.TypeOf(frame)], frame)
@@ -88,15 +89,22 @@ func TestPublisherWaitsOnlyForALinkThatMoves(t *testing.T) {
 		began := time.Now()
 		l := &link{id: 1, bus: b, wroteAt: began}
 		b.links.add(l)
+		b.view.Store(&model.View{Nodes: []*model.NodeView{{ID: model.NodeID{1}}, {ID: model.NodeID{2}, Link: l.id}}})
 
 		l.resize(fullLink)
-		b.AwaitRoom(idlePublisher{})
+		b.AwaitRoom(idlePublisher{}, pubsub.AllNodes)
+		l.resize(1)
+		b.AwaitRoom(idlePublisher{}, pubsub.OwnShard)
 		if waited := time.Since(began); waited != 0 {
-			t.Errorf("waited %v for a link with room", waited)
+			t.Errorf("waited %v for a link with room, or for one to another shard", waited)
 		}
 
-		l.resize(1)
-		b.AwaitRoom(idlePublisher{})
+		flushed := b.Flush(began.Add(movingFor / 2))
+		if waited := time.Since(began); flushed || waited < movingFor/2 {
+			t.Errorf("Flush returned %v after %v, although the link is still sending", flushed, waited)
+		}
+
+		b.AwaitRoom(idlePublisher{}, pubsub.AllNodes)
 		if waited := time.Since(began); waited != movingFor {
 			t.Errorf("waited %v for a full link, want %v", waited, movingFor)
 		}

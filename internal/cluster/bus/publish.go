@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
+	"github.com/skeindb/skein/internal/command/pubsub"
 )
 
 // Publish sends a message of this node's clients to the other nodes: to all or, on a shard
@@ -19,7 +20,7 @@ func (b *Bus) Publish(shard bool, channel, message []byte) {
 	var full, light []byte
 	me := v.Myself()
 	for i, n := range v.Nodes {
-		if i == v.Me || n.Link == 0 || n.Flags.Any(model.FlagHandshake) || shard && !sameShard(v, me, n) {
+		if i == v.Me || n.Link == 0 || n.Flags.Any(model.FlagHandshake) || (shard && !sameShard(v, me, n)) {
 			continue
 		}
 		l := b.links.get(n.Link)
@@ -61,25 +62,44 @@ const (
 	roomPoll  = 5 * time.Millisecond
 )
 
-// AwaitRoom slows a client that has published to the rate of the slowest link, which bounds the queues.
-// It does not wait for a node that takes nothing, whose link is closed soon. With
+// AwaitRoom slows a client that has published to the rate of the slowest link that its messages take, which
+// bounds the queues. It does not wait for a node that takes nothing, whose link is closed soon. With
 // cluster-link-sendbuf-limit it does nothing. The caller holds no locks.
-func (b *Bus) AwaitRoom(client interface{ BeforeWait() }) {
-	for b.links.queued.Load() > fullLink && b.opt.Config.ClusterLinkSendbufLimit.Get() == 0 && b.links.anyFull() {
+func (b *Bus) AwaitRoom(client interface{ BeforeWait() }, reach pubsub.Reach) {
+	if b.links.queued.Load() <= fullLink || b.opt.Config.ClusterLinkSendbufLimit.Get() != 0 {
+		return
+	}
+	for b.hasBacklog(fullLink, reach) {
 		client.BeforeWait()
 		time.Sleep(roomPoll)
 	}
 }
 
-// anyFull reports whether an outbound link has a full queue that is still moving.
-func (t *linkTable) anyFull() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for id, l := range t.m {
+// Flush waits until the links that still move have sent their queues, and reports whether they did so
+// before the deadline.
+func (b *Bus) Flush(deadline time.Time) bool {
+	for b.hasBacklog(0, pubsub.AllNodes) {
+		if time.Now().After(deadline) {
+			return false
+		}
+		time.Sleep(roomPoll)
+	}
+	return true
+}
+
+// hasBacklog reports whether the link to a node within reach has more than limit bytes queued, and still moves.
+func (b *Bus) hasBacklog(limit int, reach pubsub.Reach) bool {
+	v := b.view.Load()
+	for _, n := range v.Nodes {
+		l := b.links.get(n.Link)
+		if l == nil || (reach != pubsub.AllNodes && !sameShard(v, v.Myself(), n)) {
+			continue
+		}
+
 		l.mu.Lock()
-		full := l.size > fullLink && time.Since(l.wroteAt) < movingFor
+		backlog := l.size > limit && time.Since(l.wroteAt) < movingFor
 		l.mu.Unlock()
-		if full && !id.Inbound() {
+		if backlog {
 			return true
 		}
 	}

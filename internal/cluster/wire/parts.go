@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 // A long message can travel in parts, so that other messages pass it. Each part is a light header of its
@@ -28,6 +29,10 @@ func (j *joiner) add(frame []byte) ([]byte, error) {
 		return frame, nil
 	}
 
+	if len(frame)-lightLen > cap(j.message)-len(j.message) {
+		announced, _ := FrameLen(j.message)
+		j.message = slices.Grow(j.message, max(min(announced-len(j.message), 7*len(j.message)), 0)) // in proportion to what has arrived
+	}
 	j.message = append(j.message, frame[lightLen:]...)
 	size, err := FrameLen(j.message)
 	switch {

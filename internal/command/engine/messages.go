@@ -54,6 +54,9 @@ func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 	e.Stats.PubSubMessages.Add(1)
 	s.touched |= command.PubSubFlag
 	m := pubsub.Message{Shard: shard, Channel: channel, Text: text, Forward: b.Forward != nil, Paced: !s.multi.running}
+	if m.Forward && s.special&specialPrimary == 0 {
+		s.published = max(s.published, m.Reach())
+	}
 	if s.era != 0 && (s.usedData() || s.multi.running) { // the message may tell of an unconfirmed write
 		m.Channel, m.Text = slices.Clone(channel), slices.Clone(text)
 		s.sendConfirmed(m)
@@ -79,10 +82,6 @@ func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 // awaitOtherNodes holds the replies of a batch until the other nodes have its messages and subscriptions. At an ordinary
 // port subscriptions wait briefly, so that the proxy ports count them, and messages wait only behind a long queue.
 func (s *Session) awaitOtherNodes() {
-	if await := s.e.PubSub.AwaitRoom; await != nil {
-		await(s)
-	}
-
 	c := s.e.PubSub.Cluster
 	if c == nil {
 		return

@@ -81,6 +81,7 @@ type Session struct {
 	special    uint32        // the special constants; 0 on the fast path
 	touched    command.Flags // union of the flags of the commands whose replies are in out
 	era        uint32        // with safe writes, the engine's era when those commands ran; else 0 (confirm.go)
+	published  pubsub.Reach  // of the messages that the batch has sent over the bus
 	closing    bool          // close the connection after sending the replies
 	discarded  bool          // the writes of the running command will be dropped (discard.go)
 	dirtied    bool          // the batch has changed data, whether or not the change log is on
@@ -498,6 +499,10 @@ func (s *Session) awaitReplies(repeats bool) {
 			s.out.Buf = append(s.out.Buf, NothingWritten...)
 		}
 		s.closing = true
+	}
+	if s.published != pubsub.ThisNode && s.e.PubSub.AwaitRoom != nil {
+		s.e.PubSub.AwaitRoom(s, s.published)
+		s.published = pubsub.ThisNode
 	}
 	if s.touched&command.PubSubFlag != 0 {
 		s.awaitOtherNodes()

@@ -21,8 +21,8 @@ type Broker struct {
 	Forward func(shard bool, channel, text []byte)
 	// Cluster is set together with Forward.
 	Cluster Cluster
-	// AwaitRoom slows a publisher while the links to other nodes are full. It may be nil.
-	AwaitRoom func(w interface{ BeforeWait() })
+	// AwaitRoom slows a publisher while the links that its messages take are full. It may be nil.
+	AwaitRoom func(w interface{ BeforeWait() }, reach Reach)
 	// Sent, when set, is told how many bytes a message on a shard channel has taken.
 	Sent func(channel []byte, bytes int)
 	// Publishing is held while a client's message is delivered and passed to replicas and other
@@ -263,4 +263,22 @@ func protocol(c Conn) int {
 		return 3
 	}
 	return 2
+}
+
+// Reach says which nodes get a message. Each value includes the smaller ones.
+type Reach uint8
+
+// The values of Reach.
+const (
+	ThisNode Reach = iota
+	OwnShard
+	AllNodes
+)
+
+// Reach returns which nodes get the message if it is forwarded.
+func (m *Message) Reach() Reach {
+	if m.Shard {
+		return OwnShard
+	}
+	return AllNodes
 }

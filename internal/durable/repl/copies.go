@@ -1,7 +1,6 @@
 package repl
 
 import (
-	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -91,18 +90,30 @@ func (r *Repl) InSync() (n, of int, lagging []Lag) {
 	return n, n + len(lagging), lagging
 }
 
-// HasSuccessor reports whether a replica that may be elected has everything.
-func (r *Repl) HasSuccessor() bool {
+// catchingUpFor is how long after its last acknowledgement a replica counts as slow, and not as hung.
+const catchingUpFor = 3 * time.Second
+
+// CanHandOver reports whether a fit replica that may be elected has everything. It returns false while another one
+// is still catching up from so far behind that it would need a full sync with that successor.
+func (r *Repl) CanHandOver(fit func(nodeID string) bool) (can bool) {
+	backlog := r.o.Settings().BacklogSize
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	needed, _ := r.neededLocked()
-	return slices.ContainsFunc(r.peers, func(p *peer) bool { return p.hasLocked(needed, inMemory) && r.mayLead(p.nodeID) })
+	needed, end := r.neededLocked()
+	for _, p := range r.peers {
+		streaming := p.isCopyLocked() && p.state == peerOnline && r.clock.Since(p.ackAt.Time()) < catchingUpFor
+		if streaming && end-p.ackOff.Load() > backlog/2 {
+			return false
+		}
+		can = can || (p.hasLocked(needed, inMemory) && r.mayLead(p.nodeID) && fit(p.nodeID))
+	}
+	return can
 }
 
 // Successor returns the node id of a replica that has everything and would obey an order
 // in the stream to take over. It returns "" if there is none, or if another replica would
-// not understand the order.
-func (r *Repl) Successor() (node string) {
+// not understand the order. It prefers one that is fit.
+func (r *Repl) Successor(fit func(nodeID string) bool) (node string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	needed, _ := r.neededLocked()
@@ -110,7 +121,7 @@ func (r *Repl) Successor() (node string) {
 		if p.isCopyLocked() && p.version < takesOrders {
 			return ""
 		}
-		if p.hasLocked(needed, inMemory) && p.nodeID != "" && r.mayLead(p.nodeID) {
+		if p.hasLocked(needed, inMemory) && p.nodeID != "" && r.mayLead(p.nodeID) && (node == "" || fit(p.nodeID)) {
 			node = p.nodeID
 		}
 	}

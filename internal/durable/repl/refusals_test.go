@@ -114,9 +114,10 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 		t.Errorf("with too few members, a write is answered: %v, and a read: %v", write, read)
 	}
 
-	member := n.repl.Successor()
+	anyone := func(string) bool { return true }
+	member := n.repl.Successor(anyone)
 	n.repl.SetSafe(insync.State{On: true, Leads: true})
-	if outsider := n.repl.Successor(); member != idA || outsider != "" {
+	if outsider := n.repl.Successor(anyone); member != idA || outsider != "" {
 		t.Errorf("the successor is %q while the replica is a member, and then %q", member, outsider)
 	}
 }

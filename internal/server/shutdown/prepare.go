@@ -61,8 +61,17 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 		return err
 	}
 	drain()
+	if how.Now || time.Until(deadline) < flushTime {
+		deadline = time.Now().Add(flushTime)
+	}
+	if c.o.Bus != nil && !c.o.Bus.Flush(deadline) {
+		c.o.Log.Warn("Published messages are still queued for other nodes, and may be lost in the shutdown")
+	}
 	return c.saveForExit(how)
 }
+
+// flushTime is the least that a shutdown allows for the messages that are queued on the bus.
+const flushTime = time.Second
 
 // awaitIndexes lets a primary that will hand over keep serving while its replicas build their search indexes. It waits
 // for only half of shutdown-timeout, because a supervisor may kill the process soon after the whole.
@@ -116,7 +125,7 @@ func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration, 
 	for told := false; ; told = true {
 		// A replica without a link matters only if no other can take this node's place.
 		switch in, of, _ := c.o.Repl.InSync(); {
-		case handsOver && c.o.Bus != nil && c.o.Bus.Leads() && c.o.Repl.HasSuccessor():
+		case handsOver && c.o.Bus != nil && c.o.Bus.Leads() && c.o.Repl.CanHandOver(c.o.Bus.IsFit):
 			return true
 		case in < of:
 		case in > 0 || c.o.Bus == nil || !c.o.Bus.Leads() || !c.o.Bus.HasAnsweringReplica():
@@ -146,7 +155,7 @@ func (c *Coordinator) leaveCluster(ctx context.Context, how admin.Shutdown, dead
 	}
 	if how.Failover {
 		id, offset := c.o.Repl.Place()
-		if err := c.o.Bus.HandOver(ctx, c.o.Repl.Successor(), c.o.Repl.Append, id, offset); err != nil {
+		if err := c.o.Bus.HandOver(ctx, c.o.Repl.Successor(c.o.Bus.IsFit), c.o.Repl.Append, id, offset); err != nil {
 			c.o.Log.Warn("No replica took over from this primary before the shutdown", "err", err)
 			if in, of, _ := c.o.Repl.InSync(); in < of && !how.Now { // any of them may be elected now
 				c.awaitReplicas(ctx, time.Until(deadline), false)

@@ -70,7 +70,7 @@ func (sl *Stall) applies() bool {
 func (sl *Stall) tick() {
 	sl.noteCutOff()
 	local, set := &sl.env.Local, sl.leader.lead.set
-	if local.DiskWait >= stallTime || sl.shard.CutOff() {
+	if sl.awaitsOwnDisk() || sl.shard.CutOff() {
 		sl.excusedAt = sl.env.Now.Mono
 	}
 
@@ -104,6 +104,13 @@ func (sl *Stall) tick() {
 			}
 		}
 	}
+}
+
+// awaitsOwnDisk reports whether one flush of self's has lasted for the whole stall, or hangs. Removing a
+// member would then let no client go on.
+func (sl *Stall) awaitsOwnDisk() bool {
+	local := &sl.env.Local
+	return local.DiskWait >= max(min(local.Unconfirmed-newsTime, sl.env.Cfg.NodeTimeout), stallTime)
 }
 
 // leaving returns the members of a set that are to be removed now.
@@ -141,7 +148,8 @@ func (sl *Stall) gone(id model.NodeID) bool {
 	if n == nil || n.IsFail() {
 		return true
 	}
-	if sl.shows(sl.sightings[witness{id, id}], memberGone) || n.Is(model.FlagNoFailover) && sl.OwnFault() {
+	givesUp := sl.shows(sl.sightings[witness{id, id}], memberGone) && !sl.awaitsOwnDisk()
+	if givesUp || (n.Is(model.FlagNoFailover) && sl.OwnFault()) {
 		return true
 	}
 	if sl.conditionOf(n, sl.self) != memberGone {
