@@ -20,14 +20,16 @@ func TestRevokedAccessStaysRevoked(t *testing.T) {
 		files fileKind
 		steps string
 	}{
-		"older edit":          {inConfig, "playbook delete password roll"},
-		"older environment":   {inEnvironment, "playbook password roll"},
-		"returning node":      {inConfig, "down disable unlist-running up"},
-		"rights and password": {inEnvironment, "restrict chart new"},
-		"template again":      {inACLFile, "save delete restrict password save render roll"},
-		"included users":      {inInclude, "save roll delete save roll"},
-		"edit while down":     {inConfig, "down disable edit"},
-		"second rotation":     {inEnvironment, "password update guide"},
+		"older edit":                  {inConfig, "playbook delete password roll"},
+		"older environment":           {inEnvironment, "playbook password roll"},
+		"returning node":              {inConfig, "down disable unlist-running up"},
+		"rights and password":         {inEnvironment, "restrict chart new"},
+		"template again":              {inACLFile, "save delete restrict password save render roll"},
+		"included users":              {inInclude, "save roll delete save roll"},
+		"edit while down":             {inConfig, "down disable edit"},
+		"environment after a restart": {inEnvironment, "password roll update password roll"},
+		"rights while down":           {inEnvironment, "down restrict environment"},
+		"second rotation":             {inEnvironment, "password update guide"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -95,6 +97,16 @@ func (o *operator) step(name string) {
 		o.addPassword()
 		o.template.password = o.password
 		o.deploy()
+		o.revokeOtherPasswords("default", o.password)
+	case "environment": // a new password without an overlap
+		o.password = o.fresh()
+		o.template.password = o.password
+		o.render(o.nodes...)
+		for _, n := range o.nodes {
+			o.start(n)
+			o.ask(n.Addr(), "DBSIZE") // waits until the node has caught up
+		}
+		o.awaitMeeting()
 		o.revokeOtherPasswords("default", o.password)
 	case "password":
 		o.setPassword(o.fresh())

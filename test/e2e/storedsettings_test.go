@@ -235,21 +235,55 @@ func TestStoredValueThatCannotBeSavedIsReported(t *testing.T) {
 	sayAt(t, n.Addr(), "CLUSTER DEFINITIONS PROBLEMS", "[]")
 }
 
-func TestStoredRulesOutlastAPasswordFromANodeThatMissedThem(t *testing.T) {
+// Goal: a change of the default user's rules and one of its passwords both last, if the node that makes the second has missed the first.
+func TestStoredRulesAndPasswordsFromNodesThatWereApart(t *testing.T) {
 	t.Parallel()
-	c := formWithFiles(t, 1)
-	a, b := c.Nodes[0], c.Nodes[1]
-	b.Kill()
-	sayAt(t, a.ProxyAddr(), "ACL SETUSER default -time", "OK")
-	a.Kill()
-	b.Start()
-	sayAt(t, b.Addr(), "CLUSTER DEFINITIONS SET setting requirepass p1", "OK")
-	crashAndStart(t, a)
+	for name, tt := range map[string]struct{ first, second string }{
+		"rules, then requirepass": {"ACL SETUSER default -time", "CLUSTER DEFINITIONS SET setting requirepass p1"},
+		"rules, then passwords":   {"ACL SETUSER default -time", "ACL SETUSER default resetpass >p1"},
+		"requirepass, then rules": {"CONFIG SET requirepass p1", "ACL SETUSER default -time"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := formWithFiles(t, 1, "--cluster-acl-sync", "yes")
+			a, b := c.Nodes[0], c.Nodes[1]
+			b.Kill()
+			sayAt(t, a.ProxyAddr(), tt.first, "OK")
+			a.Kill()
+			b.Start()
+			sayAt(t, b.Addr(), tt.second, "OK")
+			crashAndStart(t, a)
 
-	o := operator{t: t, nodes: c.Nodes, password: "p1", revoked: map[access]bool{
-		{user: "default", password: "p1"}:  false,
-		{user: "default", password: "any"}: true,
-		{user: "default", command: "TIME"}: true,
-	}}
-	proc.Wait(t, proc.Patience, "both changes on both nodes", o.fault)
+			o := operator{t: t, nodes: c.Nodes, password: "p1", revoked: map[access]bool{
+				{user: "default", password: "p1"}:  false,
+				{user: "default", password: "any"}: true,
+				{user: "default", command: "TIME"}: true,
+			}}
+			proc.Wait(t, proc.Patience, "both changes on both nodes", o.fault)
+		})
+	}
+}
+
+func TestStoredPasswordsBeatOlderLines(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct{ atPort, atProxy, afterRestart string }{
+		"a rotation is called off":  {"PING", "ACL SETUSER default <p2", "WRONGPASS"},
+		"both passwords are shared": {"CLUSTER DEFINITIONS SHARE passwords default", "PING", "OK"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := formWithFiles(t, 0).Nodes[0]
+			deployLines(t, n, "skein.conf", "requirepass p1")
+			crashAndStart(t, n)
+
+			deployLines(t, n, "skein.conf", "requirepass p2")
+			o := operator{t: t, password: "p1"}
+			o.must(n.Addr(), "ACL SETUSER default >p2")
+			o.must(n.Addr(), tt.atPort)
+			o.must(n.ProxyAddr(), tt.atProxy)
+
+			crashAndStart(t, n)
+			sayAt(t, n.Addr(), "AUTH p1", "OK", "AUTH p2", tt.afterRestart)
+		})
+	}
 }

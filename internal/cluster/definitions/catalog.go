@@ -6,7 +6,7 @@
 // client ports, because the bus may trust whoever connects. A node whose catalog is empty sends nothing.
 //
 // Read table.go, kind.go, catalog.go (the node's table, and the rule for joiners), change.go (changes made here),
-// configured.go (the rule for settings and users) with edit.go, written.go and history.go,
+// configured.go (the rule for settings and users) with edit.go, split.go, written.go and history.go,
 // replicated.go (libraries), exchange.go, survey.go (what is in force),
 // spread.go (when nodes exchange), save.go and file.go, then commands.go and operator.go. Package kinds has the kinds,
 // and package legacy the exchanges and files of releases up to 0.4.0.
@@ -64,11 +64,10 @@ type Catalog struct {
 	unfollowed map[key]bool    // entries that wait for cluster-acl-sync
 	taken      Entries         // until Start: see takenKind
 
-	updates      uint64 // counts the occasions on which the files may have changed
-	readings     map[*Kind]reading
-	splitAtStart map[*Kind]Value // what the files said about Kind.Split
-	history      history
-	hadHistory   bool // at the start
+	updates    uint64 // counts the occasions on which the files may have changed
+	readings   map[*Kind]reading
+	history    history
+	hadHistory bool // at the start
 
 	file          file
 	unwritten     Table // rows that the file lacks
@@ -88,17 +87,16 @@ const (
 // New returns a catalog with the table that the last process saved, merged with inherited.
 func New(o Options, inherited Table) *Catalog {
 	c := &Catalog{
-		o:            o,
-		kinds:        []*Kind{{Name: editedKind, Right: []string{"acl", "sync"}}},
-		wake:         make(chan struct{}, 1),
-		tried:        map[key]attempt{},
-		choices:      map[key]choice{},
-		unapplied:    map[key]attempt{},
-		unfollowed:   map[key]bool{},
-		readings:     map[*Kind]reading{},
-		splitAtStart: map[*Kind]Value{},
-		file:         file{files: o.Files},
-		unwritten:    Table{},
+		o:          o,
+		kinds:      []*Kind{{Name: editedKind, Right: []string{"acl", "sync"}}},
+		wake:       make(chan struct{}, 1),
+		tried:      map[key]attempt{},
+		choices:    map[key]choice{},
+		unapplied:  map[key]attempt{},
+		unfollowed: map[key]bool{},
+		readings:   map[*Kind]reading{},
+		file:       file{files: o.Files},
+		unwritten:  Table{},
 	}
 	c.contacts.byNode = map[model.NodeID]*contact{}
 	c.edits.byCommand = map[any][]key{}
@@ -202,7 +200,7 @@ func (c *Catalog) refresh() {
 			c.needsSnapshot = true
 		}
 		for at, ch := range c.choices {
-			ch.rules = 0 // it counted the entries of the former catalog
+			ch.versions = versions{} // they counted the entries of the former catalog
 			c.choices[at] = ch
 		}
 		c.unshared.drop()
@@ -242,7 +240,7 @@ func (c *Catalog) Forget(kind string) {
 func (c *Catalog) enter(t Table, votes Votes) {
 	news := Table{}
 	for at, e := range t.all() {
-		e = c.withKnownRules(at, e)
+		e = c.withMissedParts(at, e)
 		newer := c.entries.put(at, e)
 		if newer {
 			news.Put(at.kind, at.name, e)

@@ -2,8 +2,6 @@ package definitions
 
 import (
 	"maps"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -33,8 +31,7 @@ type edit struct {
 	kind   *Kind
 	name   string
 	origin Origin
-
-	onlyPasswords bool
+	parts  parts
 }
 
 // adoptedCount is the count of an entry that a replica has made. Every real change has a higher one.
@@ -45,7 +42,7 @@ func (c *Catalog) Changed(kind, name string, e Entry, origin Origin) {
 	k := c.changedKind(kind)
 	e.Count = c.nowMs()
 	c.edits.mu.Lock()
-	c.edits.pending = append(c.edits.pending, edit{e, k, name, origin, kind != k.Name})
+	c.edits.pending = append(c.edits.pending, edit{e, k, name, origin, k.partsOf(kind)})
 	c.edits.mu.Unlock()
 	if k.Replicated && origin != Replication {
 		c.MarkUnflushed()
@@ -55,14 +52,14 @@ func (c *Catalog) Changed(kind, name string, e Entry, origin Origin) {
 	}
 }
 
-// changedKind is Kind, but also knows Split.PasswordsKind.
+// changedKind is Kind, but also knows the kinds of a Split.
 func (c *Catalog) changedKind(name string) *Kind {
 	for _, k := range c.kinds {
-		if k.Split != nil && k.Split.PasswordsKind == name {
+		if k.partsOf(name) != 0 {
 			return k
 		}
 	}
-	return c.Kind(name)
+	return nil
 }
 
 func (c *Catalog) nowMs() uint64 { return uint64(max(c.o.Clock.Now().UnixMilli(), 0)) }
@@ -150,8 +147,8 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 	e = ch.Entry
 	e.Count = c.nextCount(at, e.Count)
 	e.Node = c.o.View().Myself().ID.String()
-	if ch.onlyPasswords && (proxied || c.synced) {
-		e.Node += rulesOf + strconv.FormatUint(old.rulesCount(), 10)
+	if proxied || c.synced {
+		e.Node += old.versions().marks(ch.parts)
 	}
 	if proxied || old.ForAll() {
 		e.Node += forAll
@@ -167,31 +164,11 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 	}
 	if k.Config != nil {
 		c.local.put(at, Entry{Count: ch.Count, Gone: ch.Gone})
-		c.changeHere(k, ch.name, ch.Entry, ch.onlyPasswords)
+		c.changeHere(k, ch.name, ch.Entry, ch.parts)
 		return e, false
 	}
 	undoesWrite := old.ForAll() && !k.Released(old) && e.Text != old.Text
 	return Entry{Count: e.Count, Node: e.Node}, undoesWrite
-}
-
-// withKnownRules returns e, unless it is a change of passwords from a node that had missed a change of the rules.
-// It then returns a later entry with both changes, which is the same on every node. The caller holds mu.
-func (c *Catalog) withKnownRules(at key, e Entry) Entry {
-	k := c.Kind(at.kind)
-	if k == nil || !k.splits(at.name) || !e.onlyPasswords() {
-		return e
-	}
-	old, _ := c.entries.get(at)
-	if old.compare(e) >= 0 || old.rulesCount() <= e.rulesCount() {
-		return e
-	}
-
-	node, _, _ := strings.Cut(e.Node, rulesOf)
-	node += rulesOf + strconv.FormatUint(old.rulesCount(), 10)
-	if e.ForAll() || old.ForAll() {
-		node += forAll
-	}
-	return Entry{Count: e.Count + 1, Node: node, Text: k.Split.WithPasswords(old.Value(), e.Value()).Text}
 }
 
 // nextCount returns the Count for a change made at atMs. The caller holds mu.

@@ -29,11 +29,11 @@ const (
 // choice is the result of the last action on a name.
 type choice struct {
 	Value
-	source source
-	atMs   uint64
-	entry  string // the id of the last entry that the node has taken
-	rules  uint64 // the Entry.rulesCount that it has taken
-	stored bool   // Value overrides the files, also after a restart
+	source   source
+	atMs     uint64
+	entry    string   // the id of the last entry that the node has taken
+	versions versions // the latest that it has taken
+	stored   bool     // Value overrides the files, also after a restart
 
 	lines      Lines  // on disk when the choice was made
 	unreadable bool   // the files could not be read then, so lines may be older
@@ -44,21 +44,24 @@ type choice struct {
 
 // Release 0.6.0 has the first four fields, and ignores the others.
 const (
-	choiceFormat = "%s %t %q %q %q %d %t %t"
+	choiceFormat = "%s %t %q %q %q %d %t %t %d"
 	fieldsIn060  = 4
+	leastFields  = 8 // of any later choice
 )
 
 func (ch choice) row() Entry {
-	fields := fmt.Sprintf(choiceFormat, ch.source, ch.stored, ch.entry, ch.lines060, ch.lines, ch.rules, ch.unreadable, ch.narrowed)
+	fields := fmt.Sprintf(choiceFormat, ch.source, ch.stored, ch.entry, ch.lines060, ch.lines,
+		ch.versions.rules, ch.unreadable, ch.narrowed, ch.versions.passwords)
 	return Entry{Count: ch.atMs, Node: fields, Text: ch.Text, Gone: ch.Gone}
 }
 
 func parseChoice(row Entry) (choice, bool) {
 	ch, lines := choice{Value: row.Value(), atMs: row.Count}, ""
-	n, err := fmt.Sscanf(row.Node, choiceFormat, &ch.source, &ch.stored, &ch.entry, &ch.lines060, &lines, &ch.rules, &ch.unreadable, &ch.narrowed)
+	n, _ := fmt.Sscanf(row.Node, choiceFormat, &ch.source, &ch.stored, &ch.entry, &ch.lines060, &lines,
+		&ch.versions.rules, &ch.unreadable, &ch.narrowed, &ch.versions.passwords)
 	ch.lines = parseLines(lines)
 	ch.from060 = n == fieldsIn060
-	return ch, err == nil || ch.from060
+	return ch, n >= leastFields || ch.from060
 }
 
 // reread looks at a kind's files, once in each update, and reports whether they could be read.
@@ -110,22 +113,11 @@ func (c *Catalog) choose(k *Kind, name string, ch choice, superseded parts) {
 
 // commanded is choose for the result of a command. One that concerns only the rules of a Split name does not
 // supersede an edit of its passwords, and the other way round.
-func (c *Catalog) commanded(k *Kind, name string, ch choice, onlyPasswords bool) {
+func (c *Catalog) commanded(k *Kind, name string, ch choice, superseded parts) {
 	at := key{k.Name, name}
 	last, chosen := c.choices[at]
 	if !chosen {
-		last = choice{Value: c.splitAtStart[k], lines: c.history.of(at).lines}
-	}
-
-	superseded := allParts
-	switch {
-	case !k.splits(name):
-	case onlyPasswords:
-		superseded = passwordParts
-	case k.same(k.Split.WithPasswords(ch.Value, last.Value), ch.Value):
-		superseded = mainPart
-	case k.same(k.Split.WithPasswords(last.Value, ch.Value), ch.Value):
-		superseded = passwordParts
+		last.lines = c.history.of(at).lines
 	}
 	ch.lines = last.lines
 	c.choose(k, name, ch, superseded)
@@ -147,25 +139,24 @@ func (c *Catalog) take(k *Kind, name string, e Entry, votes Votes) {
 		return
 	}
 	delete(c.unfollowed, at)
-	last, chosen := c.choices[at]
+	last := c.choices[at]
 	if last.entry == e.id() {
 		return
 	}
 
 	files := c.onDisk(k, name)
 	inForce, _ := k.tally(e, votes.on(at, e))
-	ch := choice{Value: inForce, source: fromCluster, atMs: e.Count, entry: e.id(), rules: max(last.rules, e.rulesCount()), stored: true}
+	ch := choice{Value: inForce, source: fromCluster, atMs: e.Count, entry: e.id(), versions: last.versions.merge(e.versions()), stored: true}
 	if !k.same(inForce, e.Value()) {
 		ch.source, ch.atMs = fromOthers, c.nowMs()
 	}
 
-	hasOwnRules := chosen || files.Lines[MainLines] != "" || c.history.sinceMs <= e.Count // a new node has none
-	onlyPasswords := k.splits(name) && e.onlyPasswords() && e.rulesCount() <= last.rules && hasOwnRules
-	if onlyPasswords {
-		if !chosen {
-			last.Value = k.Config.Current(name)
-		}
-		ch.Value = k.Split.WithPasswords(last.Value, inForce)
+	taken := allParts
+	if k.splits(name) && e.changedParts() != allParts {
+		ch.Value, taken = c.takeParts(k, e, inForce)
+	}
+	if taken&passwordParts == 0 && (last.source == fromNode || last.source == fromOthers) {
+		ch.source = last.source // that is still where its passwords come from
 	}
 
 	v, narrowed := c.againstOwnLines(k, name, e, ch.Value, votes)
@@ -177,7 +168,7 @@ func (c *Catalog) take(k *Kind, name string, e Entry, votes Votes) {
 		c.warnOfUnknownOrder(k, name, v)
 	}
 
-	c.commanded(k, name, ch, onlyPasswords)
+	c.commanded(k, name, ch, taken)
 	c.notePassword(k, name, ch.Value)
 	c.unapplied[at] = attempt{}
 }
@@ -233,7 +224,7 @@ func (c *Catalog) warnOfUnknownOrder(k *Kind, name string, v Value) {
 
 // changeHere records a change that is for this node alone. It replaces a stored value, and a password that was set
 // for the cluster. Otherwise it lasts until the node restarts, as in Redis.
-func (c *Catalog) changeHere(k *Kind, name string, e Entry, onlyPasswords bool) {
+func (c *Catalog) changeHere(k *Kind, name string, e Entry, changed parts) {
 	at := key{k.Name, name}
 	c.notePassword(k, name, e.Value())
 
@@ -247,7 +238,7 @@ func (c *Catalog) changeHere(k *Kind, name string, e Entry, onlyPasswords bool) 
 	}
 	ch.Value, ch.source, ch.atMs = e.Value(), fromNode, e.Count
 	ch.narrowed = false
-	c.commanded(k, name, ch, onlyPasswords)
+	c.commanded(k, name, ch, changed)
 	delete(c.unapplied, at)
 }
 
@@ -261,17 +252,18 @@ func (c *Catalog) resume(k *Kind, name string, ch choice) {
 		return
 	}
 	if ch.from060 {
-		ch.rules = e.rulesCount()
+		ch.versions = e.versions()
 	}
 
 	v, edited, withheld := c.afterOwnEdit(k, name, ch)
 	lineMissing := files.Lines.present() == 0
+	joinedSince := e.changedParts() != allParts && c.history.sinceMs > e.Count
 	switch {
 	case !ch.stored && e.isReset(), lineMissing && c.removedAtTwin(k, name):
 		v, withheld = files.Value, false
 	case !edited && !ch.stored && !(lineMissing && k.unprotects(name, v, files.Value)):
 		v = files.Value
-	case ch.source == fromNode, ch.source == fromOthers, ch.source == fromCluster && e.onlyPasswords():
+	case ch.source == fromNode, ch.source == fromOthers, ch.source == fromCluster && joinedSince:
 		v = k.endOverlap(name, v, files)
 	}
 
@@ -316,9 +308,6 @@ func (c *Catalog) removedAtTwin(k *Kind, name string) bool {
 // startKind applies the stored values of a kind, and logs them.
 func (c *Catalog) startKind(k *Kind) {
 	c.readings[k] = reading{update: c.updates} // the node has just read its files
-	if k.Split != nil {
-		c.splitAtStart[k] = c.onDisk(k, k.Split.Name).Value
-	}
 	for _, name := range union(k.Config.Names(), namesOf(k, c.history.seen), namesOf(k, c.choices)) {
 		at := key{k.Name, name}
 		found := sighting{lines: c.onDisk(k, name).Lines, atMs: c.nowMs(), edited: c.hadHistory}
@@ -329,6 +318,9 @@ func (c *Catalog) startKind(k *Kind) {
 			c.resume(k, name, ch)
 		}
 		c.history.started(at, found)
+		if ch := c.choices[at]; ch.stored {
+			c.notePassword(k, name, ch.Value)
+		}
 	}
 
 	for at, e := range c.Table(k.Name).all() {

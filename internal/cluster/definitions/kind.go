@@ -47,6 +47,7 @@ type Configured struct {
 type Split struct {
 	Name          string
 	PasswordsKind string // stands for the kind in a change that concerns only the passwords
+	RulesKind     string // likewise, for everything else
 
 	WithPasswords      func(v, from Value) Value
 	WithNewestPassword func(Value) Value

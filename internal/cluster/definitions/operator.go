@@ -20,7 +20,7 @@ import (
 //	PROBLEMS                  "unsaved" and an error, or "narrowed", kind and name
 //	COMPARE kind name text    "same", "differs", or "absent" if SET would replace nothing that someone has chosen
 //	SET kind name text        changes a definition on all nodes
-//	SHARE kind name           gives all nodes this node's setting or user, or with "passwords default" only those
+//	SHARE kind name           gives all nodes this node's setting or user, or with "passwords default" or "rules default" only those
 //	RESET kind name           gives a setting or a user back to the files: "OK" on all nodes, or "LOCAL" on this one
 func (cs Commands) serve(c *command.Ctx) error {
 	is := func(form string, args int) bool { return command.Word(c.Arg(2), form) && len(c.Argv) == 3+args }

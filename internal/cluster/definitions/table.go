@@ -20,31 +20,18 @@ import (
 // more than that of the entry which it replaces. So a change made with knowledge of another wins, whatever the clocks say.
 type Entry struct {
 	Count uint64
-	Node  string // where it was made, perhaps followed by rulesOf, and by forAll or toFiles
+	Node  string // where it was made, perhaps followed by the marks of split.go, and by forAll or toFiles
 	Gone  bool   // it was deleted, which must be remembered
 	Text  string
 }
 
 // These marks end Entry.Node, so that older releases pass them on.
 const (
-	rulesOf = "@" // and a Count: only the passwords of a Split name have changed since that entry
 	forAll  = "+"
 	toFiles = "-" // each node goes back to its own files; Text is what they said where the entry was made
 )
 
 func (e Entry) isReset() bool { return strings.HasSuffix(e.Node, toFiles) }
-
-func (e Entry) onlyPasswords() bool { return strings.Contains(e.Node, rulesOf) }
-
-// rulesCount returns the Count of the last entry up to e that has set more than passwords, or 0.
-func (e Entry) rulesCount() uint64 {
-	_, mark, marked := strings.Cut(e.Node, rulesOf)
-	if !marked {
-		return e.Count
-	}
-	count, _ := strconv.ParseUint(strings.TrimSuffix(mark, forAll), 10, 64)
-	return count
-}
 
 // Value returns what the entry sets.
 func (e Entry) Value() Value { return Value{e.Text, e.Gone} }

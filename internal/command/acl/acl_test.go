@@ -278,7 +278,7 @@ func TestRewrittenLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg, a := start()
-	if err := a.change(nil, "default", func(u *User) error { return u.apply(">secret", false) }); err != nil {
+	if err := a.change(nil, command.UserKind, "default", func(u *User) error { return u.apply(">secret", false) }); err != nil {
 		t.Fatal(err)
 	}
 	do(a, `ACL SETUSER bob ~"a" ~b' ~\x41 (~c"d +get)`)
@@ -299,7 +299,7 @@ func TestRewrittenLine(t *testing.T) {
 	if err := cfg.Set([]string{"requirepass", "new"}, true); err != nil {
 		t.Fatal(err)
 	}
-	if a.change(nil, "default", func(u *User) error { *u = *a.byRequirePass(); return nil }); cfg.Rewrite() != nil {
+	if a.change(nil, command.UserKind, "default", func(u *User) error { *u = *a.byRequirePass(); return nil }); cfg.Rewrite() != nil {
 		t.Fatal("CONFIG REWRITE failed")
 	}
 	if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), "user ") || !strings.Contains(string(text), `requirepass "new"`) {

@@ -58,6 +58,26 @@ func SplitPasswords(rules []string) (passwords, others []string) {
 	return passwords, others
 }
 
+// RulesKind is the counterpart of command.PasswordsKind: a change of the default user that leaves its passwords alone.
+const RulesKind = "rules"
+
+// kindOfChange returns the kind under which ACL SETUSER with these rules is reported.
+func kindOfChange(name string, rules []string) string {
+	resets := slices.ContainsFunc(rules, func(rule string) bool { return strings.EqualFold(rule, "reset") })
+	if name != defaultUser || len(rules) == 0 || resets {
+		return command.UserKind
+	}
+
+	passwords, others := SplitPasswords(rules)
+	switch {
+	case len(others) == 0:
+		return command.PasswordsKind
+	case len(passwords) == 0:
+		return RulesKind
+	}
+	return command.UserKind
+}
+
 // WithPasswords returns rules with the passwords of from. All three have the form of Lines.
 func WithPasswords(rules, from string) string {
 	passwords, _ := SplitPasswords(splitLine(from))

@@ -19,6 +19,7 @@ func users(n Node) *definitions.Kind {
 		Split: &definitions.Split{
 			Name:          defaultUser,
 			PasswordsKind: command.PasswordsKind,
+			RulesKind:     acl.RulesKind,
 			WithPasswords: func(v, from definitions.Value) definitions.Value {
 				return userValue(acl.WithPasswords(v.Text, from.Text))
 			},
