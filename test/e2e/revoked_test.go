@@ -29,6 +29,7 @@ func TestRevokedAccessStaysRevoked(t *testing.T) {
 		"edit while down":             {inConfig, "down disable edit"},
 		"environment after a restart": {inEnvironment, "password roll update password roll"},
 		"rights while down":           {inEnvironment, "down restrict environment"},
+		"password at ordinary ports":  {inConfig, "down password-by-call restrict up roll"},
 		"second rotation":             {inEnvironment, "password update guide"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,6 +109,13 @@ func (o *operator) step(name string) {
 		}
 		o.awaitMeeting()
 		o.revokeOtherPasswords("default", o.password)
+	case "password-by-call":
+		password := o.fresh()
+		for _, n := range o.running() {
+			o.must(n.Addr(), "CONFIG SET requirepass "+password)
+		}
+		o.password = password
+		o.revokeOtherPasswords("default", password)
 	case "password":
 		o.setPassword(o.fresh())
 	case "playbook": // it writes the files, and gives the running nodes the same values

@@ -148,7 +148,7 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 	e.Count = c.nextCount(at, e.Count)
 	e.Node = c.o.View().Myself().ID.String()
 	if proxied || c.synced {
-		e.Node += old.versions().marks(ch.parts)
+		e.Node += old.versions().marks(c.partsToSend(ch))
 	}
 	if proxied || old.ForAll() {
 		e.Node += forAll

@@ -82,6 +82,20 @@ func (k *Kind) partsOf(reported string) parts {
 	return 0
 }
 
+// partsToSend returns the parts that the entry for a change sets. The first entry of a Split name also has a password that
+// its twin was given at an ordinary port, because no choice records that it has replaced the one in the files.
+func (c *Catalog) partsToSend(ch edit) parts {
+	if !ch.kind.splits(ch.name) || c.Has(ch.kind.Name, ch.name) {
+		return ch.parts
+	}
+
+	twin, _ := ch.kind.Config.Twin(ch.name)
+	if _, setHere := c.local.get(key{twin.Kind, twin.Name}); setHere {
+		return ch.parts | passwordParts
+	}
+	return ch.parts
+}
+
 // with returns v with some parts of o.
 func (s *Split) with(v Value, p parts, o Value) Value {
 	rules, passwords := v, v
