@@ -271,7 +271,7 @@ func (t *tool) move(seed, from, to, slots string) error {
 	if from == "" || to == "" {
 		return errors.New("--from and --to are required")
 	}
-	p, err := t.look(seed)
+	p, err := t.lookBeforeMove(seed)
 	if err != nil {
 		return err
 	}

@@ -18,18 +18,29 @@ func (t *tool) look(seed string) (*health.Picture, error) { return t.inspect(see
 
 // inspect is look with a choice: events, which brief leaves out, tell why a replica is not elected.
 func (t *tool) inspect(seed string, brief bool) (*health.Picture, error) {
-	look := func(timeout time.Duration) *health.Picture {
-		w := health.New(health.Options{Seeds: []string{seed}, Dial: t.dial, Auth: func() (string, string) { return t.user, t.password },
-			Flags: client.Flags(t.user, t.tls), Brief: brief, Timeout: timeout})
-		defer w.Close()
-		return w.Look(context.WithoutCancel(t.ctx))
-	}
+	return clusterAt(seed, t.picture(seed, brief, 0))
+}
 
-	p := look(0)
-	for timeout := 4 * time.Second; timeout <= busyTime && t.ctx.Err() == nil && slices.ContainsFunc(p.Nodes, seemsBusy); timeout *= 2 {
-		p = look(timeout)
+// lookBeforeMove is look for a command that moves slots, which is when nodes are busy. It asks a silent seed or primary
+// once more. Other commands do not, because they are needed beside a node that hangs.
+func (t *tool) lookBeforeMove(seed string) (*health.Picture, error) {
+	p := t.picture(seed, true, 0)
+	if t.ctx.Err() == nil && slices.ContainsFunc(p.Nodes, seemsBusy) {
+		p = t.picture(seed, true, busyTime)
 	}
+	return clusterAt(seed, p)
+}
 
+// picture asks all nodes once. A timeout of 0 is the default.
+func (t *tool) picture(seed string, brief bool, timeout time.Duration) *health.Picture {
+	w := health.New(health.Options{Seeds: []string{seed}, Dial: t.dial, Auth: func() (string, string) { return t.user, t.password },
+		Flags: client.Flags(t.user, t.tls), Brief: brief, Timeout: timeout})
+	defer w.Close()
+	return w.Look(context.WithoutCancel(t.ctx))
+}
+
+// clusterAt returns p, or why it is not the picture of a cluster.
+func clusterAt(seed string, p *health.Picture) (*health.Picture, error) {
 	switch {
 	case p.Cluster:
 		return p, nil
@@ -41,13 +52,13 @@ func (t *tool) inspect(seed string, brief bool) (*health.Picture, error) {
 	return nil, errors.New(seed + " is not in cluster mode: start it with cluster-enabled yes")
 }
 
-// busyTime is the longest that inspect waits for one reply of a busy node.
-const busyTime = 16 * time.Second
+// busyTime is the longest that lookBeforeMove waits for one reply of a busy node.
+const busyTime = 8 * time.Second
 
-// seemsBusy reports whether a node has accepted a connection but not answered in time, while no other node suspects it.
+// seemsBusy reports whether a primary has accepted a connection but not answered in time, while no other node suspects it.
 func seemsBusy(n *health.Node) bool {
 	op, ok := errors.AsType[*net.OpError](n.Cause)
-	return ok && op.Op != "dial" && op.Timeout() && !n.Suspect && !n.Failed
+	return ok && op.Op != "dial" && op.Timeout() && !n.Replica && !n.Suspect && !n.Failed
 }
 
 // errNoSuchNode says that a name matches no member.

@@ -15,7 +15,7 @@ func (t *tool) rebalance(seed, by string) error {
 	if by != "slots" && metric != balance.Memory && metric != balance.Load {
 		return fmt.Errorf("--by %q: want slots, memory or load", by)
 	}
-	p, err := t.look(seed)
+	p, err := t.lookBeforeMove(seed)
 	if err != nil {
 		return err
 	}

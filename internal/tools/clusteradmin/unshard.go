@@ -122,7 +122,7 @@ func slotForDatabase(p *health.Picture, name string) (int, error) {
 
 // moveDatabase moves the slot of an unsharded database.
 func (t *tool) moveDatabase(seed string, db int, to string) error {
-	p, err := t.look(seed)
+	p, err := t.lookBeforeMove(seed)
 	if err != nil {
 		return err
 	}
