@@ -9,7 +9,7 @@
 // get at most half of what is free. The oldest one is closed when a new one or a client needs its place,
 // so a node or a scraper can still log in while others hold connections open.
 //
-// The ports also share the processors: clients' TLS handshakes get at most half (handshake.go, turns.go).
+// The ports also share the processors: clients' TLS handshakes get about half (handshake.go, turns.go).
 //
 // Any goroutine may call a Budget. A nil Budget has no limit, and so has its nil Ticket.
 package connlimit
@@ -48,13 +48,17 @@ type Budget struct {
 
 // New returns a budget without connections.
 func New(o Options) *Budget {
-	return &Budget{o: o, turns: turns{free: max(runtime.GOMAXPROCS(0)/2, 1)}}
+	processors := runtime.GOMAXPROCS(0)
+	return &Budget{o: o, turns: turns{free: max(processors/2, 1), maxExtra: max(4*processors, 16), runnable: runnableGoroutines}}
 }
 
 // Ticket is a connection's place in the budget.
 type Ticket struct {
 	b    *Budget
 	conn io.Closer
+
+	handshake Handshake
+	due       time.Time // the end of its timeout, if the server does not delay the handshake
 
 	// Guarded by b.mu.
 	in       *list.List // nil unless it is a stranger
@@ -93,7 +97,7 @@ func (b *Budget) EnterWithin(conn io.Closer, timeout time.Duration) *Ticket {
 	if b == nil {
 		return nil
 	}
-	t := &Ticket{b: b, conn: conn}
+	t := &Ticket{b: b, conn: conn, due: time.Now().Add(timeout)}
 	b.makeRoom(t, timeout)
 	return t
 }
@@ -187,9 +191,27 @@ func (t *Ticket) Leave() {
 	t.remove()
 }
 
+// Handshake returns the connection's TLS handshake. The time that it waits for the server extends the timeout.
+func (t *Ticket) Handshake() *Handshake {
+	if t == nil {
+		return new(Handshake)
+	}
+	return &t.handshake
+}
+
 func (t *Ticket) expire() {
+	delay, ongoing := t.handshake.Delay()
+	left := time.Until(t.due.Add(delay))
+	if ongoing {
+		left = time.Second // until the next check
+	}
+
 	t.b.mu.Lock()
 	late := t.in == &t.b.waiting
+	if late && left > 0 {
+		t.deadline.Reset(left)
+		late = false
+	}
 	if late {
 		t.remove()
 		t.b.closed++

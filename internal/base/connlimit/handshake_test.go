@@ -106,3 +106,44 @@ func TestNothingIsComputedForAClientThatHasLeft(t *testing.T) {
 		io.ReadAll(near)
 	}
 }
+
+func TestWaitForATurnDoesNotCountAgainstTheLogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 4 * time.Second
+		none := func() int { return 0 }
+		b := &Budget{o: Options{Limit: func() int { return 1024 }, Nodes: none, Clients: none}}
+		conn, _ := net.Pipe()
+		h := b.EnterWithin(conn, timeout).Handshake()
+		h.Conn, h.ctx, h.turns = conn, t.Context(), &b.turns
+
+		time.AfterFunc(time.Minute, b.turns.release)
+		h.awaitTurn(remoteLane)
+		h.endTurn()
+
+		for _, want := range []int64{0, 1} {
+			time.Sleep(timeout * 3 / 4)
+			if _, closed := b.Stats(); closed != want {
+				t.Errorf("%d connections are closed, want %d", closed, want)
+			}
+		}
+	})
+}
+
+func TestHandshakesKeepTheirShareOfABusyServer(t *testing.T) {
+	var others int
+	queue := &turns{free: 1, maxExtra: 8}
+	queue.runnable = func() int { return others + queue.active }
+	for range 100 {
+		queue.request(remoteLane)
+	}
+
+	for _, step := range []struct{ others, want int }{{0, 1}, {5, 6}, {1000, 9}, {0, 1}} {
+		others = step.others
+		for range 10 {
+			queue.release()
+		}
+		if queue.active != step.want {
+			t.Errorf("beside %d goroutines, %d handshakes compute, want %d", others, queue.active, step.want)
+		}
+	}
+}

@@ -103,7 +103,7 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn, 
 		ticket.Served()
 	}
 	if c.secure {
-		secured, err := new(connlimit.Handshake).Run(ctx, p.Budget, conn, p.TLS())
+		secured, err := ticket.Handshake().Run(ctx, p.Budget, conn, p.TLS())
 		if err != nil {
 			return
 		}
