@@ -495,7 +495,7 @@ func (x *exporter) stream() {
 		if !x.obey() {
 			return
 		}
-		if x.state() == FailoverGranted {
+		if x.tail == nil || x.state() == FailoverGranted { // a granted job may have ended since obey
 			if !x.outcome(wait) {
 				return
 			}
@@ -532,14 +532,18 @@ func (x *exporter) stream() {
 	}
 }
 
-// outcome waits a moment for news after the grant, when nothing is left to send and the
-// connection may break. It returns false if the node is stopping.
-func (x *exporter) outcome(wait *time.Timer) bool {
+// closeTail stops reading the log, once no further attempt can follow.
+func (x *exporter) closeTail() {
 	if x.tail != nil {
 		x.shared.Store(nil)
 		x.tail.Close()
 		x.tail = nil
 	}
+}
+
+// outcome waits a moment for news after the grant, when nothing is left to send and the
+// connection may break. It returns false if the node is stopping.
+func (x *exporter) outcome(wait *time.Timer) bool {
 	x.lookAtOwner()
 	x.m.mu.Lock()
 	urgent := x.x.frozen
@@ -570,6 +574,7 @@ func (x *exporter) obey() bool {
 		switch a.Kind {
 		case ActSend:
 			if a.Msg.Kind == MsgGranted {
+				x.closeTail()
 				x.m.o.Cluster.Leave(x.slots)
 			}
 			if x.channels != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
@@ -27,6 +28,8 @@ type importer struct {
 	flushes int64
 
 	redisReplicas []string // replicas that follow the job by Redis's notes
+
+	asking sync.Mutex // held during askForGrant, so that one attempt does not thaw the slots of the next
 
 	// Guarded by m.mu.
 	i         *Import
@@ -55,6 +58,7 @@ func (i *importer) step(ev Event) {
 	acts := i.i.Step(m.now(), ev)
 	waiting := i.i.Waiting
 	wait, short := i.i.ReplicaWait()
+	asks := i.i.next == MsgFailover && !i.safe && !i.i.foreign()
 	var over *Job
 	if len(acts) > 0 && i.i.State.Final() {
 		j := i.i.Job
@@ -100,7 +104,11 @@ func (i *importer) step(ev Event) {
 				for m.NoTake.Load() && m.ctx.Err() == nil && i.holdsGrant() {
 					time.Sleep(time.Millisecond)
 				}
-				i.step(Event{Kind: EvReplicated, Flag: have})
+				if asks {
+					i.askForGrant(have)
+				} else {
+					i.step(Event{Kind: EvReplicated, Flag: have})
+				}
 			})
 		case ActAwait:
 			m.spawn(i.await)
@@ -156,11 +164,40 @@ func (i *importer) holdsGrant() bool {
 	return i.i.State == FailoverGranted && !i.i.late(i.m.now())
 }
 
+// askForGrant lets the machine ask a Skein source for the slots, and keeps them frozen while a claim may follow.
+// Freezing waits for slow commands. Before the request that can cost an attempt, but after the grant it would fail the job.
+func (i *importer) askForGrant(replicated bool) {
+	i.asking.Lock()
+	defer i.asking.Unlock()
+
+	e := i.m.o.Engine
+	e.FreezeSlots(i.slots.set(), func() {})
+	defer e.ThawSlots(i.slots.set())
+
+	i.step(Event{Kind: EvReplicated, Flag: replicated})
+	for i.mayClaim() && i.m.ctx.Err() == nil {
+		time.Sleep(pollEvery)
+	}
+}
+
+// mayClaim reports whether the present attempt is claiming the slots, or can still do so.
+func (i *importer) mayClaim() bool {
+	i.m.mu.Lock()
+	defer i.m.mu.Unlock()
+	asked := i.i.State == FailoverRequested || i.i.State == FailoverGranted
+	return i.i.Taking() || (asked && !i.i.late(i.m.now()))
+}
+
 func (i *importer) take() {
 	i.m.mu.Lock()
-	until := i.i.TakeUntil()
+	until, foreign := i.i.TakeUntil(), i.i.foreign()
 	i.m.mu.Unlock()
-	i.m.take(&i.slots, i.source, i.flushes, until, i.step)
+
+	if foreign {
+		i.m.take(&i.slots, i.source, i.flushes, until, i.step)
+	} else { // askForGrant has frozen the slots
+		i.m.claim(&i.slots, i.source, i.flushes, until, i.step)
+	}
 }
 
 // take claims slots that from owned, unless the time until (Mono) has passed, and reports
@@ -169,10 +206,14 @@ func (i *importer) take() {
 // before the claim is made, so a command that flushes everything has to wait.
 func (m *Mover) take(slots *Slots, from string, flushes, until int64, tell func(Event)) {
 	e := m.o.Engine
-	flushed := false
-	e.FreezeSlots(slots.set(), func() { flushed = e.Flushes() != flushes })
+	e.FreezeSlots(slots.set(), func() {})
 	defer e.ThawSlots(slots.set())
-	if flushed {
+	m.claim(slots, from, flushes, until, tell)
+}
+
+// claim is take for slots that are frozen already.
+func (m *Mover) claim(slots *Slots, from string, flushes, until int64, tell func(Event)) {
+	if m.o.Engine.Flushes() != flushes {
 		tell(Event{Kind: EvRefused, Text: errFlushed})
 		return
 	}

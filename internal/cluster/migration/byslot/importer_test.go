@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/testkit/labtest"
 )
@@ -46,12 +45,10 @@ func TestImportWaitsForReplicas(t *testing.T) {
 		{name: "the node stops", close: true},
 	} {
 		var log bytes.Buffer
-		env := &command.Env{}
-		env.SetLimits(command.DefaultLimits())
 		waits := make(chan time.Duration, 2)
 		conn := &heldConn{}
 		m := New(Options{
-			Engine: engine.New(engine.Options{Env: env}), Log: slog.New(slog.NewTextHandler(&log, nil)),
+			Engine: newScene(t).n.E, Log: slog.New(slog.NewTextHandler(&log, nil)),
 			Settings: func() Settings { return Settings{Silence: time.Minute, NodeTimeout: time.Minute, LogLen: 1} },
 			SyncFile: func(context.Context) error { return nil },
 			Repl: fakeRepl{await: func(ctx context.Context, limit time.Duration) bool {

@@ -1,8 +1,12 @@
 package byslot
 
 import (
+	"context"
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // A turn is an event at a time, and the actions that must follow.
@@ -116,5 +120,95 @@ func TestBrakeLetsASlowTargetCatchUp(t *testing.T) {
 	}, variants{
 		{"a slow target", func(*scene) { hangs = false }, "caught up"},
 		{"a target that hangs", func(*scene) { hangs = true }, "writers ran"},
+	})
+}
+
+// idleTail is a log without changes.
+type idleTail struct{ gapped }
+
+func (idleTail) Close() {}
+
+// The exporter's goroutine can see the state failover-granted before it has carried out ActGive.
+func TestSourceKeepsItsPlaceInTheLogUntilTheSlotsAreGiven(t *testing.T) {
+	play(t, func(s *scene, change func()) string {
+		s.settings.Safe = true
+		x := s.export(FailoverPaused)
+		x.tail, x.x.drained, x.x.targetRetries = idleTail{}, true, true
+		change()
+
+		x.step(msg(MsgFailover))
+		x.outcome(time.NewTimer(time.Hour))
+		x.obey()
+		return fmt.Sprint(x.state(), ", reads the log: ", x.tail != nil)
+	}, variants{
+		{"the voters agree", (*scene).unchanged, "failover-granted, reads the log: false"},
+		{"they are late", func(s *scene) { s.pending = "no majority" }, "replicating, reads the log: true"},
+	})
+}
+
+func TestSafeTargetWaitsForASlowDisk(t *testing.T) {
+	syncTakes := func(d time.Duration) func(*scene) {
+		return func(s *scene) {
+			s.m.o.SyncFile = func(ctx context.Context) error {
+				select {
+				case <-ctx.Done():
+				case <-time.After(d):
+				}
+				return ctx.Err()
+			}
+		}
+	}
+
+	play(t, func(s *scene, change func()) string {
+		s.settings.Safe = true
+		i := s.receive(FailoverRequested)
+		i.i.taking = true
+		change()
+
+		i.takeGiven()
+		return string(i.conn.(*heldConn).out)
+	}, variants{
+		{"a slow disk", syncTakes(3 * time.Second), "REQUEST-FAILOVER"},
+		{"a disk that hangs", syncTakes(time.Hour), "cannot sync"},
+	})
+}
+
+// A grant is valid only briefly, so the target waits for running commands before it asks, and not afterwards.
+func TestSlowCommandAtTheTargetDoesNotUseUpTheGrant(t *testing.T) {
+	s := newScene(t)
+	i := s.receive(WaitingForPaused)
+	i.i.lim.Replicas, i.i.lim.GrantTTL = 0, time.Hour.Milliseconds()
+	await := func(want State) {
+		t.Helper()
+		for began := time.Now(); i.state() != want; time.Sleep(pollEvery) {
+			if time.Since(began) > 10*time.Second {
+				t.Fatalf("the state is %v, want %v", i.state(), want)
+			}
+		}
+	}
+
+	i.step(msg(MsgPaused))
+	await(FailoverRequested)
+
+	s.n.E.Store.LockUndeclared()
+	defer s.n.E.Store.UnlockUndeclared()
+	i.step(msg(MsgGranted))
+	await(Success)
+}
+
+func TestTargetHoldsFlushesOnlyWhileItMayGetTheSlots(t *testing.T) {
+	play(t, func(s *scene, change func()) string {
+		i := s.receive(WaitingForPaused)
+		i.i.lim.Replicas = 0
+		i.step(msg(MsgPaused))
+		time.Sleep(time.Second)
+
+		change()
+		time.Sleep(2 * pollEvery)
+		return fmt.Sprint("held: ", s.n.E.Gate(engine.GateFrozen))
+	}, variants{
+		{"it has asked", (*scene).unchanged, "held: true"},
+		{"the source has resumed writes", func(s *scene) { s.m.imports[0].step(msg(MsgResumed)) }, "held: false"},
+		{"the source is silent", func(*scene) { time.Sleep(2 * time.Second) }, "held: false"},
 	})
 }

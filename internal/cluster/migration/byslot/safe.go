@@ -80,7 +80,7 @@ func (i *importer) request() (withdrawn bool) {
 		i.step(Event{Kind: EvRefused, Text: errFlushed})
 		return false
 	}
-	if err := m.syncFile(time.Duration(m.limits().Pause) * time.Millisecond); err != nil {
+	if err := m.syncFile(m.o.Settings().Silence / 2); err != nil { // the source ends a long pause by itself
 		i.step(Event{Kind: EvRefused, Text: err.Error()})
 		return false
 	}
@@ -115,6 +115,7 @@ func (x *exporter) give() {
 		pending, err := cl.Give(x.name, x.slots, x.target())
 		switch {
 		case err == nil && pending == "", errors.Is(err, ErrUnsure):
+			x.closeTail()
 			x.step(Event{Kind: EvGiven, Flag: true})
 			return
 		case err != nil:
