@@ -70,7 +70,7 @@ func (s *Session) declinePaused() bool {
 		return false
 	case s.e.PausedFor("shutdown"):
 		s.declineWith("CLUSTERDOWN its node is shutting down")
-	case s.e.PausedFor("client"):
+	case s.e.PausedFor("client"), s.waitsForDB():
 		s.declineWith(CodePaused)
 	default:
 		return false

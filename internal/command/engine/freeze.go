@@ -61,7 +61,7 @@ func (s *Session) Detach(fn func()) (primary bool) {
 			break // it may never end: the server is being shut down
 		}
 		s.held.unlock(e.Store)
-		e.waitPause(s, nil)
+		e.waitPause(s, nil, false)
 		s.held.lock(e.Store)
 	}
 	f.mu.Lock()
@@ -94,7 +94,7 @@ func (s *Session) Yield(fn func()) (primary bool) {
 			return true
 		}
 		s.held.unlock(e.Store)
-		e.waitPause(s, nil)
+		e.waitPause(s, nil, false)
 	}
 }
 

@@ -202,10 +202,7 @@ func (s *Session) gate(spec *command.Spec, queue bool) (refuse string, wait bool
 		return "", true
 	}
 	if g&pauseGates != 0 && !s.multi.running {
-		may := write || f&command.MayReplicate != 0 || spec.Flags&command.WritesCache != 0
-		if spec == s.e.exec {
-			may = s.multi.writes
-		}
+		may := s.mayLog(spec)
 		if g&GatePauseAll != 0 && spec.Flags&command.AllowPaused == 0 && !logsInNode(spec, s.ctx.Argv) || may && (g&GatePauseWrite != 0 || s.inPausedDB(spec)) {
 			return "", true
 		}

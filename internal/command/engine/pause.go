@@ -175,14 +175,16 @@ type hangupConn interface {
 // false if the session is to end. The command of a client that has closed during a pause is
 // dropped: that client has given up on it, and may well send it again.
 func (s *Session) sitOutPause() bool {
+	forDB := s.waitsForDB()
 	return s.pauseBatch(func() {
 		s.BeforeWait()
 		conn, ok := s.conn.(hangupConn)
 		if !ok || !s.e.Gate(pauseGates) || s.special&specialPrimary != 0 {
-			s.e.waitPause(s, nil)
+			s.e.waitPause(s, nil, forDB)
 			return
 		}
-		if s.e.waitPause(s, conn.Hangup()); conn.Gone() {
+		s.e.waitPause(s, conn.Hangup(), forDB)
+		if conn.Gone() {
 			s.closing, s.tally.idle = true, true
 		}
 	})
@@ -190,8 +192,8 @@ func (s *Session) sitOutPause() bool {
 
 // waitPause waits, without locks, until the pause changes or ends, or hangup is closed. If only
 // frozen slots hold commands back, it waits for the next thaw.
-func (e *Engine) waitPause(s *Session, hangup <-chan struct{}) {
-	if e.gates.Load()&(GatePauseAll|GatePauseWrite|GateFrozen) == GateFrozen {
+func (e *Engine) waitPause(s *Session, hangup <-chan struct{}, forDB bool) {
+	if !forDB && e.gates.Load()&(GatePauseAll|GatePauseWrite|GateCatchUp|GateFrozen) == GateFrozen {
 		e.freezes.waitThaw(s)
 		return
 	}

@@ -1,6 +1,11 @@
 package engine
 
-import "github.com/skeindb/skein/internal/command"
+import (
+	"maps"
+	"slices"
+
+	"github.com/skeindb/skein/internal/command"
+)
 
 // PauseDB holds back the writes of the clients that have selected a database, so that it can be copied into
 // another one. Keys still expire. It never shortens a pause. It returns when the running writes have ended,
@@ -32,4 +37,22 @@ func (s *Session) inPausedDB(spec *command.Spec) (paused bool) {
 	}
 	s.eachQueued(func(_ queued, db int) { paused = paused || p.dbs[db] != 0 })
 	return paused
+}
+
+// waitsForDB reports whether the pause of a database stops the planned command.
+func (s *Session) waitsForDB() bool { return s.mayLog(s.ctx.Spec) && s.inPausedDB(s.ctx.Spec) }
+
+// mayLog reports whether the planned command may append to the change log.
+func (s *Session) mayLog(spec *command.Spec) bool {
+	if spec == s.e.exec {
+		return s.multi.writes
+	}
+	return spec.CallFlags(s.ctx.Program)&(command.Write|command.MayReplicate|command.WritesCache) != 0
+}
+
+// PausedDBs returns the databases whose writes are paused, in ascending order.
+func (e *Engine) PausedDBs() []int {
+	e.pause.mu.Lock()
+	defer e.pause.mu.Unlock()
+	return slices.Sorted(maps.Keys(e.pause.dbs))
 }

@@ -3,6 +3,7 @@ package observe
 import (
 	"runtime"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/compat"
@@ -179,9 +180,24 @@ func (ob *Observer) clients(s *stats.Set) {
 	if reason == "none" && ob.o.SlotsPaused != nil && ob.o.SlotsPaused() {
 		reason, what = "slot_migration_in_progress", "write"
 	}
+	if dbs := ob.o.Engine.PausedDBs(); len(dbs) > 0 {
+		s.Text("paused_databases", joinNumbers(dbs))
+		if reason == "none" {
+			reason = "database_pause"
+		}
+	}
 	s.Text("paused_reason", reason)
 	s.Text("paused_actions", what)
 	s.Gauge("paused_timeout_milliseconds", stats.Millis(left.Milliseconds()), "Time until the pause ends.")
+}
+
+// joinNumbers returns a list such as "0,3".
+func joinNumbers(numbers []int) string {
+	texts := make([]string, len(numbers))
+	for i, n := range numbers {
+		texts[i] = strconv.Itoa(n)
+	}
+	return strings.Join(texts, ",")
 }
 
 func (ob *Observer) memory(s *stats.Set) {
