@@ -102,9 +102,9 @@ func (w *pairWatch) cannotServe() bool {
 	return w.absent() || (w.cut && view != nil && !view.Safe.Leads)
 }
 
-// onlyLinkIsBroken reports whether the faulty machine has no trouble but a blocked replication port.
+// onlyLinkIsBroken reports whether the faulty machine is a primary with no trouble but a blocked replication port.
 func (w *pairWatch) onlyLinkIsBroken() bool {
-	return w.lastFault.Verb == "block-port" && w.lastFault.Args[1] == clientPortText && !w.cannotServe()
+	return w.lastFault.Verb == "block-port" && w.lastFault.Args[1] == clientPortText && !w.faulty.replica() && !w.cannotServe()
 }
 
 // needsNoHelp reports whether the cluster must recover without a gap and without an operator.
