@@ -139,7 +139,7 @@ const layers = `
 	migration/bykey: command engine rdb resp stats client
 	migration/byslot: hashslot command config engine rdb resp stats store yield client
 	nodelogin: acl model command config engine resp client
-	bus: rawio protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
+	bus: pubsub rawio protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
 	peers: acl command client config engine model nodelogin resp progress
 	fanout: bus model command config engine peers resp route
 	definitions: clock command config engine model peers
@@ -258,6 +258,7 @@ const modules = `
 	clock: golang.org/x/sys/unix
 	netio: golang.org/x/sys/unix
 	progress: golang.org/x/sys/unix
+	bus: golang.org/x/sys/unix
 	alarm: golang.org/x/sys/unix
 	terminal: golang.org/x/term
 	cmdline: github.com/spf13/cobra github.com/spf13/pflag

@@ -20,6 +20,7 @@ jobs:
           - race fuzz sim-nightly
           - fault-smoke fault handover aof-kill package-test
           - fault-small fault-one-machine mutants kernel
+          - fault-one-replica fault-overload
           - upstream
     container:
       image: golang:1.26-bookworm

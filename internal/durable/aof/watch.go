@@ -43,7 +43,7 @@ func (a *AOF) WatchDisk(limit time.Duration) (waited time.Duration, hung bool) {
 	switch {
 	case changed && hung:
 		a.free.Broadcast()
-		a.o.Log.Warn("A flush of the append-only file hangs, so this node reports a disk error. Check the disk", "waited", waited.Round(time.Millisecond))
+		a.o.Log.Warn("A flush of the append-only file hangs, so this node reports a disk error. Check the disk", "waitedMs", waited.Milliseconds())
 	case changed:
 		a.o.Log.Warn("The flush of the append-only file no longer hangs")
 	}
