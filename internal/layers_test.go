@@ -17,7 +17,7 @@ import (
 const layerFolders = `
 	base: rawio resp reasons client replclient bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem compress ds store rdb
-	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag recompress tunables clientcmd function acl admin observe
+	command: pubsub tracking watch monitor route hotkeys clientinfo gate engine expire evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
 	search: search/*
 	durable: role insync changelog snapshot persist aof aside repl ack
@@ -109,29 +109,31 @@ const layers = `
 	route: command clock store
 	hotkeys: command
 	clientinfo:
-	engine: clientinfo command compat glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
+	gate: command hashslot
+	engine: clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
 
 	# what surrounds the engine: each of these knows it, and none knows another
-	defrag: config engine stats store yield
-	recompress: compress engine stats store yield
-	evict: command engine resp store
+	defrag: config engine gate stats store yield
+	recompress: compress engine gate stats store yield
+	expire: command engine store
+	evict: command engine gate resp store
 	tunables: command config
-	clientcmd: clientinfo command engine tracking
+	clientcmd: clientinfo command engine gate tracking
 	netio: connlimit engine clock stats uring alarm rawio progress
 	acl: command config engine glob clock
-	admin: command compat compress config engine glob rdb store
+	admin: command compat compress config engine gate glob rdb store
 	observe: resp command compat config engine hotkeys journal mem stats store
-	function: command compat engine glob lua lualib rdb resp stats store
+	function: command compat engine gate glob lua lualib rdb resp stats store
 
 	# The packages below internal/search share one rule, and may import each other.
-	search/*: bitvec command config ds engine glob hashslot mem rdb resp route stats store types/* yield
+	search/*: bitvec command config ds engine gate glob hashslot mem rdb resp route stats store types/* yield
 
 	# files and replicas: the change log and snapshots lie below their three users
-	changelog: command engine rdb resp
-	snapshot: changelog engine rdb store
-	persist: command config disk engine rdb snapshot stats store
-	aof: changelog command config disk engine clock persist rdb resp snapshot stats store
-	repl: client replclient changelog command engine insync clock rdb resp role snapshot stats store
+	changelog: command engine gate rdb resp
+	snapshot: changelog engine gate rdb store
+	persist: command config disk engine gate rdb snapshot stats store
+	aof: changelog command config disk engine gate clock persist rdb resp snapshot stats store
+	repl: client replclient changelog command engine gate insync clock rdb resp role snapshot stats store
 	aside: aof changelog config disk clock rdb snapshot stats store
 	ack: aof engine repl
 
@@ -139,7 +141,7 @@ const layers = `
 	migration/bykey: command engine rdb resp stats client
 	migration/byslot: hashslot command config engine rdb resp stats store yield client
 	nodelogin: acl model command config engine resp client
-	bus: pubsub rawio protocol model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
+	bus: pubsub rawio protocol model command config connlimit disk engine gate hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
 	peers: acl command client config engine model nodelogin resp progress
 	fanout: bus model command config engine peers resp route
 	definitions: clock command config engine model peers
@@ -147,11 +149,11 @@ const layers = `
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
 	courier: clock command engine glob model pubsub resp peers
 	proxy/lease:
-	proxy: rawio proxy/lease courier client clientinfo tracking acl clock command config engine hashslot model nodelogin peers pubsub resp store progress
-	commands: bus model command config engine insync journal peers nodesconf resp route stats store
+	proxy: rawio proxy/lease courier client clientinfo tracking acl clock command config engine gate hashslot model nodelogin peers pubsub resp store progress
+	commands: bus model command config engine gate insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
-	definitions/kinds: acl command config definitions definitions/legacy engine function model search/* unshard
-	ondisk: ack aof bus changelog model config disk engine clock
+	definitions/kinds: acl command config definitions definitions/legacy engine gate function model search/* unshard
+	ondisk: ack aof bus changelog model config disk engine gate clock
 
 	# users of servers, from outside
 	terminal:
@@ -170,7 +172,7 @@ const layers = `
 	indexcopy: client resp search/*
 	archive: hashslot resp
 	s3store: archive progress
-	dataset: search/* compress glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
+	dataset: search/* compress glob hashslot resp mem store rdb command engine gate clientcmd config tunables types aof archive client
 	transfer: saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
 	importer: libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
@@ -183,13 +185,13 @@ const layers = `
 	network: config rawio netio tlsconf
 	web: client resp acl model config connlimit dashboard health network nodelogin observe peers
 	process: config connlimit logfmt netio
-	memlimit: command config engine evict mem clock netio stats store yield
+	memlimit: command config engine gate evict mem clock netio stats store yield
 	confcheck: search/* acl clientcmd command config engine types
 	dataload: aof aside changelog model config ondisk engine persist rdb repl
-	shutdown: admin aof bus config ondisk engine function persist repl stats store
+	shutdown: admin aof bus config ondisk engine gate function persist repl stats store
 
 	# the composition root
-	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock rawio netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine gate expire evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock rawio netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:
@@ -225,6 +227,7 @@ const outside = `
 	command: net os time
 	types/*: net os time
 	search/*: net os
+	gate: net os time
 	engine: os
 	acl: net os
 	admin: net os

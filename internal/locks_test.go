@@ -13,12 +13,12 @@ import (
 )
 
 // A handler cannot know which locks its transaction or script holds, so it must ask the session
-// (command/locks.go). Method: outside the engine, no function that has a command.Ctx may call a lock
+// (command/locks.go). Method: outside the engine and active expiry, no function that has a command.Ctx may call a lock
 // method of the store, and in the packages that consist of handlers no function at all.
 func TestHandlersLeaveLocksToTheSession(t *testing.T) {
 	storeLock := regexp.MustCompile(`(^st|Store|Store\(\))\.(Try)?(Lock|Unlock)\w*$|\.((Try)?Lock|Unlock)(Global|Set|Undeclared|Unless|OrSkip)\w*$`)
 	onlyHandlers := regexp.MustCompile(`^(types/|command/[^/]+\.go$|command/(admin|clientcmd|observe|acl|pubsub)/)`)
-	exempt := regexp.MustCompile(`^(command/engine/|types/module/moduletest/)|_test\.go$`)
+	exempt := regexp.MustCompile(`^(command/(engine|expire)/|types/module/moduletest/)|_test\.go$`)
 	handlers, files := 0, token.NewFileSet()
 	err := filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
 		if path = filepath.ToSlash(path); err != nil || !strings.HasSuffix(path, ".go") || exempt.MatchString(path) {

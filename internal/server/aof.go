@@ -5,7 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/aof"
 )
 
@@ -31,7 +31,7 @@ func (s *Server) newAOF() {
 	})
 	c.OnChanges(func([]config.Change) error { s.aof.Refresh(); return nil }, "appendfsync", "no-appendfsync-on-rewrite", "aof-timestamp-enabled")
 	c.OnChanges(func([]config.Change) error {
-		if s.engine.Gate(engine.GateLoading) {
+		if s.engine.Gates.Closed(gate.Loading) {
 			s.aofLater.Store(true)
 			return nil
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/server/shutdown"
 )
@@ -86,7 +87,7 @@ func (s *Server) BusSettled() bool { return s.bus == nil || s.bus.Settle() }
 // HasData reports whether the node has loaded its data and, as a replica, got that of its
 // primary, whose stream it follows.
 func (s *Server) HasData() bool {
-	if s.engine.Gate(engine.GateLoading | engine.GateRecovery) {
+	if s.engine.Gates.Closed(gate.Loading | gate.Recovery) {
 		return false
 	}
 	v, st := s.bus.InForce(), s.repl.Status()
@@ -111,8 +112,8 @@ type State struct {
 func (s *Server) State() State {
 	durable, logging := s.aof.Durable()
 	v := s.bus.View()
-	return State{View: v, Loading: s.engine.Gate(engine.GateLoading|engine.GateRecovery|engine.GateCatchUp) || v.Recovery.Active, Repl: s.repl.Status(),
-		Unapplied: s.engine.Stats.Unexpected.Load(), AOFCurrent: logging && durable >= 0 && !s.engine.Gate(engine.GateMisconf)}
+	return State{View: v, Loading: s.engine.Gates.Closed(gate.Loading|gate.Recovery) || s.engine.Gates.Paused(gate.Definitions) || v.Recovery.Active, Repl: s.repl.Status(),
+		Unapplied: s.engine.Stats.Unexpected.Load(), AOFCurrent: logging && durable >= 0 && !s.engine.Gates.Closed(gate.Misconf)}
 }
 
 // SlotKeys returns how many keys of a slot the node stores, and whether it hides them from clients,

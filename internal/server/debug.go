@@ -6,6 +6,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/server/process"
 )
 
@@ -62,7 +63,7 @@ func (s *Server) freezeBus() (thaw func()) {
 // loaded runs fn, which reloads the data set, while a replica takes nothing from its primary.
 // It fails at once if data is being loaded already.
 func (s *Server) loaded(fn func() error) error {
-	if s.engine.Gate(engine.GateLoading) {
+	if s.engine.Gates.Closed(gate.Loading) {
 		return engine.ErrLoadRunning
 	}
 	return s.repl.Suspend(fn)

@@ -16,7 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/definitions/legacy"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/unshard"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/server/netio"
 )
 
@@ -53,16 +53,18 @@ func (s *Server) startCatalog() {
 		Functions: &s.functions, Search: s.search, View: s.bus.View, Configured: s.configured})
 	s.catalog.Start()
 	s.beganOpen = !s.acl.Required()
-	s.engine.SetGate(engine.GateCatchUp, len(s.bus.View().Nodes) > 1 && (len(s.catalog.Table()) > 0 || s.catalog.Damaged() || c.ClusterACLSync.Get() || s.hasProxyPort()))
+	if len(s.bus.View().Nodes) > 1 && (len(s.catalog.Table()) > 0 || s.catalog.Damaged() || c.ClusterACLSync.Get() || s.hasProxyPort()) {
+		s.engine.BeginPause(gate.Definitions, gate.Forever, false)
+	}
 }
 
 func (s *Server) runCatalog(ctx context.Context) {
-	if s.engine.Gate(engine.GateCatchUp) {
+	if s.engine.Gates.Paused(gate.Definitions) {
 		s.catalog.CatchUp(ctx)
 		if s.beganOpen && s.acl.Required() {
 			s.closeEarlyClients()
 		}
-		s.engine.CaughtUp()
+		s.engine.Gates.Resume(gate.Definitions)
 	}
 	s.catalog.Run(ctx)
 	s.catalog.Compact()

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // A restarted primary may have less than its replicas. A new file would hide that at its next start.
@@ -17,7 +17,7 @@ func TestRecoveringNodeSavesNothingAtShutdown(t *testing.T) {
 		dir, port := t.TempDir(), freePort(t)
 		t.Run(fmt.Sprintf("%+v", tt), func(t *testing.T) { // its end stops the node
 			s := startNode(t, "cluster-enabled", "no", "dir", dir, "port", port, "save", "3600 1")
-			if s.engine.SetGate(engine.GateRecovery, tt.recovering); tt.byCommand {
+			if s.engine.Gates.Set(gate.Recovery, tt.recovering); tt.byCommand {
 				c, err := net.Dial("tcp", "127.0.0.1:"+port)
 				if err != nil {
 					t.Fatal(err)

@@ -48,7 +48,9 @@ import (
 	"github.com/skeindb/skein/internal/command/defrag"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/evict"
+	"github.com/skeindb/skein/internal/command/expire"
 	"github.com/skeindb/skein/internal/command/function"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/command/recompress"
 	"github.com/skeindb/skein/internal/command/tunables"
@@ -350,7 +352,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.wg.Go(func() { s.search.Catalog.Run(ctx) })
 	// Clients that connect early must not write before the data is loaded.
 	if s.bus != nil {
-		s.engine.SetGate(engine.GateRecovery, true)
+		s.engine.Gates.Set(gate.Recovery, true)
 		s.changes.BeginRecovery()
 		s.startCatalog()
 	}
@@ -420,9 +422,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	go s.cron(ctx)
 	go s.watchScripts(ctx)
 	if !s.env.simulated() {
-		s.wg.Go(func() {
-			s.engine.WatchLocks(ctx, func() time.Duration { return time.Duration(s.Config.StuckLockThreshold.Get()) * time.Millisecond })
-		})
+		s.wg.Go(func() { s.watchLocks(ctx) })
 	}
 	if !s.env.Guest {
 		s.wg.Go(func() { s.memory.ReleaseGarbage(ctx) })
@@ -523,6 +523,7 @@ func (s *Server) cron(ctx context.Context) {
 	t := s.env.Clock.NewAlignedTicker(cronEvery)
 	defer t.Stop()
 	events := s.observer.Recorder()
+	expirer := expire.New(s.engine)
 	for n := 1; ; n++ {
 		select {
 		case <-ctx.Done():
@@ -530,21 +531,23 @@ func (s *Server) cron(ctx context.Context) {
 		case <-t.C:
 		case done := <-s.timers:
 			s.engine.SyncClock()
+			expirer.Awaited()
 			s.engine.PauseTick()
 			s.evict.Tick()
 			if s.cmdEnv.Limits().ActiveExpire {
-				s.engine.ExpireCycle(func() bool { return false })
+				expirer.Cycle(func() bool { return false })
 			}
 			close(done)
 			continue
 		}
 		tick := time.Now()
 		s.engine.SyncClock()
+		expirer.Awaited()
 		s.engine.PauseTick()
 		s.engine.Tracking.Tick()
 		s.functions.Tick()
 		s.saver.Tick()
-		if s.aofLater.Load() && !s.engine.Gate(engine.GateLoading) {
+		if s.aofLater.Load() && !s.engine.Gates.Closed(gate.Loading) {
 			s.switchAOFLater()
 		}
 		s.durability.Tick()
@@ -567,14 +570,14 @@ func (s *Server) cron(ctx context.Context) {
 			began := time.Now()
 			// A quarter of the time, plus a fiftieth for each step of effort.
 			until := began.Add(cronEvery * time.Duration(23+2*s.Config.ActiveExpireEffort.Get()) / 100)
-			s.engine.ExpireCycle(func() bool { return time.Now().After(until) })
+			expirer.Cycle(func() bool { return time.Now().After(until) })
 			events.Event("expire-cycle", time.Since(began))
 		}
 		s.engine.Stats.CronNanos.Add(int64(time.Since(tick)))
 	}
 }
 
-// watchScripts closes GateBusy while a script has run for too long. It is not part of the
+// watchScripts closes gate.Busy while a script has run for too long. It is not part of the
 // cron, which may itself be waiting for a key of that script.
 func (s *Server) watchScripts(ctx context.Context) {
 	defer s.wg.Done()
@@ -587,10 +590,10 @@ func (s *Server) watchScripts(ctx context.Context) {
 		case <-t.C:
 		}
 		busy := s.engine.ScriptBusy()
-		if busy && !s.engine.Gate(engine.GateBusy) {
+		if busy && !s.engine.Gates.Closed(gate.Busy) {
 			s.Log.Warn(fmt.Sprintf("Slow script detected: still in execution after %d milliseconds. SCRIPT KILL or FUNCTION KILL ends it, unless it has written.", s.Config.BusyReplyThreshold.Get()))
 		}
-		s.engine.SetGate(engine.GateBusy, busy)
+		s.engine.Gates.Set(gate.Busy, busy)
 	}
 }
 

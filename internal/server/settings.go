@@ -6,6 +6,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/tunables"
 	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/server/process"
@@ -64,7 +65,7 @@ func (s *Server) followConfig() {
 		}, "cluster-databases")
 	}
 	follow(func() error {
-		s.engine.SetGate(engine.GateImport, c.ImportMode.Get())
+		s.engine.Gates.Set(gate.Import, c.ImportMode.Get())
 		return nil
 	}, "import-mode")
 	follow(s.memory.ApplyMaxMemory)

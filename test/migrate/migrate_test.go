@@ -535,7 +535,7 @@ func TestKeysUnderWay(t *testing.T) {
 	if got := n.effects(t); !slices.Contains(got, "DEL {k}1") || slices.Index(got, "DEL {k}1") > slices.Index(got, "SETNX {k}1 new") {
 		t.Errorf("effects %q: want DEL {k}1 before SETNX {k}1", got)
 	}
-	if n.e.Gate(engine.GateFrozen) {
+	if n.e.Gates.Load().SlotsPaused() {
 		t.Error("slots are still frozen")
 	}
 }

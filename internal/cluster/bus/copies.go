@@ -126,7 +126,7 @@ func (b *Bus) clearOpen(v *model.View) {
 			c.slots = map[uint16]bool{}
 		}
 		c.slots[m.Slot] = false
-		b.opt.Engine.HoldSlots(oneSlot(m.Slot))
+		b.opt.Engine.PauseSlotWrites(oneSlot(m.Slot))
 		b.wg.Add(1)
 		go b.clearHeld(m.Slot)
 	}
@@ -144,7 +144,7 @@ func (b *Bus) clearHeld(slot uint16) {
 			c.slots[slot] = false
 		} else {
 			delete(c.slots, slot)
-			b.opt.Engine.ThawSlots(oneSlot(slot))
+			b.opt.Engine.ResumeSlots(oneSlot(slot))
 		}
 		c.mu.Unlock()
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/cluster/protocol"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // eventQueue limits what waits for the driver. When it is full link readers block, and TCP
@@ -257,7 +257,7 @@ func (b *Bus) local() model.Local {
 	up, age := b.opt.Repl.Link()
 	l := model.Local{FollowID: followed, Unsynced: !b.opt.Repl.Complete(), ReplOffset: uint64(max(b.opt.Repl.Offset(), 0)), PrimaryLinkUp: up, PrimaryLinkAge: -1}
 	l.MissedWrites = b.opt.Repl.MissedWrites()
-	l.Position, l.Loading = b.opt.Repl.Position(), b.opt.Engine.Gate(engine.GateLoading|engine.GateAsyncLoading)
+	l.Position, l.Loading = b.opt.Repl.Position(), b.opt.Engine.Gates.Closed(gate.Loading|gate.AsyncLoading)
 	l.CatchingUp, l.Stopping = b.opt.Repl.CatchingUp(), b.opt.Repl.Stopping()
 	l.Loading = l.Loading || l.CatchingUp // its position is not final
 	if age >= 0 {
@@ -292,13 +292,13 @@ const longestHang model.Millis = 1 << 40
 // trouble returns why the engine cannot serve.
 func (b *Bus) trouble() (h model.Health) {
 	eng := b.opt.Engine
-	if eng.Gate(engine.GateMisconf) {
+	if eng.Gates.Closed(gate.Misconf) {
 		h |= model.HealthDiskError
 	}
-	if eng.Gate(engine.GateBusy) {
+	if eng.Gates.Closed(gate.Busy) {
 		h |= model.HealthBusyScript
 	}
-	if eng.Gate(engine.GateStuck) {
+	if eng.Gates.Closed(gate.Stuck) {
 		h |= model.HealthStuckLock
 	}
 	return h

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // writePause is the pause of writes for a manual failover. Done is reported once no write
@@ -33,7 +34,7 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 	abandons := func() bool { return e.Abandon && b.trouble().Any(model.HealthBlocked) }
 	b.wg.Go(func() {
 		for patience := pausePatience; ; patience *= 2 {
-			if !p.during(e.ID, func() { eng.BeginPause(failoverPause, eng.Now()+int64(e.Until-b.now().Mono), e.All) }) {
+			if !p.during(e.ID, func() { eng.BeginPause(gate.Failover, eng.Now()+int64(e.Until-b.now().Mono), e.All) }) {
 				return
 			}
 			quiet := eng.Running()
@@ -51,7 +52,7 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 					b.post(model.Done{ID: e.ID})
 					return
 				}
-				p.during(e.ID, func() { eng.Unpause(failoverPause) })
+				p.during(e.ID, func() { eng.Gates.Resume(gate.Failover) })
 			case <-b.quit:
 				return
 			}
@@ -90,13 +91,10 @@ func (b *Bus) resumeWrites(e model.ResumeWrites) {
 	}
 	if e.ID >= b.pause.id {
 		b.pause.id = 0
-		b.opt.Engine.Unpause(failoverPause)
+		b.opt.Engine.Gates.Resume(gate.Failover)
 	}
 	b.pause.mu.Unlock()
 }
-
-// failoverPause is the purpose given for the engine's pause.
-const failoverPause = "failover"
 
 // during calls f if the pause with this id is still in force, and keeps it in force until f
 // returns. It reports whether f was called.

@@ -15,7 +15,7 @@ func TestPauseWritesBesideSlowCommand(t *testing.T) {
 	for _, resumed := range []bool{false, true} {
 		n := servingNode(t)
 		n.e.Store.Lock(slot)
-		paused := func() bool { w, _ := n.e.Paused(); return w }
+		paused := func() bool { return n.e.Gates.Load().LogPaused() }
 		n.apply.put(applyItem{task: model.PauseWrites{ID: 1, Until: n.now().Mono + 100_000}})
 		done := make(chan struct{})
 		n.apply.put(applyItem{done: done})

@@ -9,7 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // The driver's part in the recovery of a restarted primary (package recovery): it keeps
@@ -40,7 +40,7 @@ func (b *Bus) endRecovery(v *model.View) {
 func (b *Bus) openData(v *model.View) {
 	if rc := &b.recovery; rc.begun && !rc.open && !v.Recovery.Loading {
 		rc.open = true
-		b.opt.Engine.SetGate(engine.GateRecovery, false)
+		b.opt.Engine.Gates.Set(gate.Recovery, false)
 		close(rc.usable)
 	}
 }

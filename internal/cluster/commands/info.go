@@ -8,7 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/insync"
 )
 
@@ -68,7 +68,7 @@ func (cl *Cluster) collectClusterInfo(s *stats.Set) {
 			state = "waiting"
 		}
 		s.Text("cluster_safe_writes", state)
-		if safe.Holds() && safe.Leads && cl.opt.Engine.Gate(engine.GateMinReplicas) {
+		if safe.Holds() && safe.Leads && cl.opt.Engine.Gates.Closed(gate.MinReplicas) {
 			s.Text("cluster_safe_reason", insync.ReadOnlyReason)
 		}
 		s.Gauge("cluster_safe_members", stats.Int(len(safe.Must)), "Size of the in-sync set.")

@@ -132,7 +132,7 @@ func (r *router) route(q *route.Query) string {
 		return ""
 	}
 	if moving && (!draining || q.Asking) && q.CrossDB {
-		return errTryAgain // the other database's keys may have gone already
+		return keysMoving(q, errTryAgain) // the other database's keys may have gone already
 	}
 	existing, missing := 0, 0
 	if moving && !q.Shard {
@@ -140,25 +140,25 @@ func (r *router) route(q *route.Query) string {
 	}
 	if target != nil && missing > 0 {
 		if existing > 0 {
-			return errTryAgain
+			return keysMoving(q, errTryAgain)
 		}
-		return r.redirect("ASK", slot, target, q, set)
+		return keysMoving(q, r.redirect("ASK", slot, target, q, set))
 	}
 	if other != nil && missing > 0 && !q.Asking || draining && missing > 0 && q.Asking {
 		if other == nil {
 			other = owner
 		}
 		if existing > 0 {
-			return errTryAgain
+			return keysMoving(q, errTryAgain)
 		}
-		return r.redirect("ASK", slot, other, q, set)
+		return keysMoving(q, r.redirect("ASK", slot, other, q, set))
 	}
 	if draining && q.Asking {
 		return ""
 	}
 	if importing && q.Asking && (isPrimary || !q.Write) {
 		if q.Multi && missing > 0 {
-			return errTryAgain
+			return keysMoving(q, errTryAgain)
 		}
 		if q.Write {
 			r.cl.bus.KeepSlots()
@@ -169,7 +169,7 @@ func (r *router) route(q *route.Query) string {
 		return ""
 	}
 	if owner == me && !q.Shard && v.Safe.Given(slot) {
-		if r.cl.opt.Engine.SlotShut(q.Slot) {
+		if r.cl.opt.Engine.Gates.SlotReadsPaused(q.Slot) {
 			return route.Later
 		}
 		return errGiven
@@ -187,6 +187,12 @@ func (r *router) route(q *route.Query) string {
 	// does not understand MOVED, and asks again only when it connects.
 	q.HangUp = plain && r.cl.demoted.Load()
 	return r.redirect("MOVED", slot, owner, q, set)
+}
+
+// keysMoving marks a reply as caused by a migration, and returns it.
+func keysMoving(q *route.Query, reply string) string {
+	q.Moving = true
+	return reply
 }
 
 // inShard reports whether a slot belongs to this node's shard.

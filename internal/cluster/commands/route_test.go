@@ -119,6 +119,9 @@ func TestRoute(t *testing.T) {
 			if got := r.Route(&tt.q); got != tt.want {
 				t.Errorf("Route(%+v) = %q, want %q", tt.q, got, tt.want)
 			}
+			if want := strings.HasPrefix(tt.want, "ASK ") || tt.want == tryAgain; tt.q.Moving != want {
+				t.Errorf("%s: Moving is %v", tt.name, tt.q.Moving)
+			}
 			if moving := v.Open.Has(int(tt.q.Slot)); asked > 0 && !moving {
 				t.Errorf("keys were counted %d times though the slot does not move", asked)
 			}
@@ -164,6 +167,9 @@ func TestRouteOfDividedSlots(t *testing.T) {
 		r := &router{cl: &Cluster{bus: new(bus.Bus), opt: Options{Config: configWith(redirectSettings{})}}, v: v}
 		if got := r.Route(&tt.q); got != tt.want {
 			t.Errorf("%s: Route = %q, want %q", tt.name, got, tt.want)
+		}
+		if want := strings.HasPrefix(tt.want, "ASK ") || tt.want == tryAgain; tt.q.Moving != want {
+			t.Errorf("%s: Moving is %v", tt.name, tt.q.Moving)
 		}
 	}
 }

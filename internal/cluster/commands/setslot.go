@@ -109,7 +109,7 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 		cl.applySetSlot(c, cmd)
 		return
 	}
-	if cl.opt.Engine.Gate(engine.GatePauseWrite | engine.GatePauseAll) {
+	if cl.opt.Engine.Gates.Load().LogPaused() {
 		c.Error(errNoReplicas) // the offset must not change: one of them is taking over
 		return
 	}
@@ -142,7 +142,7 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 // so it closes the connection without a reply.
 func (cl *Cluster) withdrawSetSlot(s *engine.Session, cmd model.SetSlot) {
 	v := cl.bus.Newest()
-	if v.Myself().Flags.Has(model.FlagReplica) || cl.opt.Engine.PausedFor("failover", "shutdown") {
+	if v.Myself().Flags.Has(model.FlagReplica) || cl.opt.Engine.Gates.Load().OffsetFixed() {
 		s.Kill()
 		return
 	}
@@ -175,7 +175,7 @@ func mayFollowSetSlot(v *model.View) bool {
 func (cl *Cluster) setSlotForAbsent(c *command.Ctx, cmd model.SetSlot, opens bool) {
 	// The offset must not change while it is compared with a replica's.
 	recovering := cl.bus.View().Recovery.Active
-	if recovering && opens || cl.opt.Engine.Gate(engine.GatePauseWrite|engine.GatePauseAll) {
+	if recovering && opens || cl.opt.Engine.Gates.Load().LogPaused() {
 		c.Error(errNoReplicas)
 		return
 	}

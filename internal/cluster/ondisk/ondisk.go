@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/ack"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -111,7 +112,7 @@ func (t *Tracker) stopAwaitingDisk() bool {
 // aofFailing reports whether this primary has writes that it cannot put on its disk.
 func (t *Tracker) aofFailing() bool {
 	durable, _ := t.o.Ack.AOF.Durable()
-	return t.o.Engine.Gate(engine.GateMisconf) && !t.o.Ack.Repl.IsReplica() && durable < t.o.Changes.LastWrite()
+	return t.o.Engine.Gates.Closed(gate.Misconf) && !t.o.Ack.Repl.IsReplica() && durable < t.o.Changes.LastWrite()
 }
 
 // Tick tells the cluster what is new about the files. It does not wait for that.
@@ -166,7 +167,7 @@ func (t *Tracker) RecordCleanShutdown() {
 	if t.o.Ack.Repl.IsReplica() {
 		_, offset = t.o.Changes.LastChange()
 	}
-	if !t.o.Engine.Gate(engine.GateRecovery) && t.o.Changes.Position().State == changelog.Known {
+	if !t.o.Engine.Gates.Closed(gate.Recovery) && t.o.Changes.Position().State == changelog.Known {
 		t.offset.Store(offset)
 	}
 	t.complete.Store(true)

@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clientinfo"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // CLIENT LIST, KILL and UNBLOCK cover the proxy clients of all nodes, and the other clients of this one. Each
@@ -115,18 +116,19 @@ func (c *Client) pauseClients(r request) reply {
 
 // pausedHere reports whether CLIENT PAUSE holds a command back. It then waits on this node, and not on a link.
 func (c *Client) pausedHere(r request) bool {
-	if !c.p.o.Engine.PausedFor("client") {
+	g := c.p.o.Engine.Gates.Load()
+	if !g.ForwardingPaused() {
 		return false
 	}
-	writes := func(r request) bool {
+
+	stopped := func(r request) bool {
 		flags := r.spec.Flags
 		if r.spec.Program != nil {
 			flags = r.spec.CallFlags(r.spec.Program(r.argv))
 		}
-		return flags&(command.Write|command.MayReplicate|command.WritesCache) != 0
+		return g.Stops(gate.AccessOf(flags))
 	}
-	_, all := c.p.o.Engine.Paused()
-	return all && r.spec.Flags&command.AllowPaused == 0 || writes(r) || r.spec.Proxy == command.CommitsMulti && slices.ContainsFunc(c.tx.queue, writes)
+	return stopped(r) || (r.spec.Proxy == command.CommitsMulti && slices.ContainsFunc(c.tx.queue, stopped))
 }
 
 // sitOutPause is pause without a limit, because proxy-timeout does not apply to CLIENT PAUSE.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // A forwarded command has its effect on another node, which outlives this one. So before a node stops or leaves
@@ -22,7 +23,7 @@ const (
 func (p *Proxy) Drain() (resume func()) {
 	p.draining.Add(1)
 	found, limit := false, drainTime
-	if p.o.Engine.PausedFor("shutdown") {
+	if p.o.Engine.Gates.Paused(gate.Shutdown) {
 		limit = pausedTime
 	}
 	for end, left := time.Now().Add(limit), true; left && time.Now().Before(end); {

@@ -372,7 +372,7 @@ func (o *owner) serve(c *command.Ctx) {
 		c.Error(o.lacksRight(c.Argv[3:]))
 	case is("slots", 0):
 		o.slots(c)
-	case is("paused", 0) && e.PausedFor("client"):
+	case is("paused", 0) && e.Gates.Load().ForwardingPaused():
 		c.Int(1)
 	case is("paused", 0):
 		c.Int(0)

@@ -21,7 +21,7 @@ type forwarded struct {
 
 // pipeline runs the pipeline from an index on, and returns the index after it.
 func (c *Client) pipeline(b engine.Batch, from int) int {
-	if c.tx.open || c.p.o.Engine.PausedFor("client") {
+	if c.tx.open || c.p.o.Engine.Gates.Load().ForwardingPaused() {
 		return from
 	}
 	end := c.plan(b, from)

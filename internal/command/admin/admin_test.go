@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
@@ -231,7 +232,7 @@ func TestSleepFreezesTheNode(t *testing.T) {
 	n := newNode(t, func(o *Options) {
 		o.Debug = o.Engine.DebugSubcommands(func() func() {
 			frozen = time.Now()
-			if !o.Engine.Gate(engine.GateStall) {
+			if !o.Engine.Gates.Closed(gate.Asleep) {
 				t.Error("commands run while the node is frozen")
 			}
 			return func() { thawed = time.Now() }
@@ -243,7 +244,7 @@ func TestSleepFreezesTheNode(t *testing.T) {
 	if d := thawed.Sub(frozen); d < 50*time.Millisecond {
 		t.Errorf("frozen for %v, want 50 ms", d)
 	}
-	if n.e.Gate(engine.GateStall) {
+	if n.e.Gates.Closed(gate.Asleep) {
 		t.Error("the stall never ended")
 	}
 	n.e.Store.LockGlobal() // hangs if a lock was kept

@@ -4,6 +4,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 func (a *admin) configGet(c *command.Ctx) {
@@ -29,7 +30,7 @@ func (a *admin) configSet(c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
-	if a.Engine.Gate(engine.GateLoading) {
+	if a.Engine.Gates.Closed(gate.Loading) {
 		for i := 0; i < len(args); i += 2 {
 			if d := a.Config.Directive(args[i]); d != nil && d.Has(config.NotLoading) {
 				c.Error(engine.ErrLoading)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -14,7 +15,7 @@ import (
 // Existing keys stay. Nothing is propagated, and keys are put into the slots of their names
 // whoever owns those.
 func (a *admin) populate(c *command.Ctx) {
-	if a.Engine.Gate(engine.GateLoading | engine.GateAsyncLoading | engine.GateOtherData) { // the file may have the same keys
+	if a.Engine.Gates.Closed(gate.Loading | gate.AsyncLoading | gate.OtherData) { // the file may have the same keys
 		c.Error(engine.ErrLoading)
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clientinfo"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/tracking"
 )
 
@@ -129,7 +130,7 @@ func clientCapa(c *command.Ctx) {
 
 func clientImportSource(c *command.Ctx) {
 	s := engine.SessionOf(c)
-	if !s.Engine().Gate(engine.GateImport) && !command.Word(c.Arg(2), "off") {
+	if !s.Engine().Gates.Closed(gate.Import) && !command.Word(c.Arg(2), "off") {
 		c.Error("ERR Server is not in import mode")
 		return
 	}

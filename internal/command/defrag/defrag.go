@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -60,7 +61,7 @@ func (d *Defragmenter) Wake() {
 }
 
 func (d *Defragmenter) allowed() bool {
-	return d.config.ActiveDefrag.Get() && !d.engine.Gate(engine.GateLoading)
+	return d.config.ActiveDefrag.Get() && !d.engine.Gates.Closed(gate.Loading)
 }
 
 // effort returns the percentage of a processor that the present holes are worth, or 0.

@@ -3,9 +3,9 @@ package engine
 import (
 	"strings"
 
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/route"
 )
 
 // A transaction or a script keeps the terms and the rights that it was admitted with until it ends; only its
@@ -13,200 +13,308 @@ import (
 // (Script.catchUp). If it has seen keys by then, expiry still goes by the old time, and only new TTLs count
 // from the new one (Ctx.TTLStart).
 
+// verdict is the outcome of one attempt to admit a command.
+type verdict uint8
+
+const (
+	admitted        verdict = iota // no check so far objects
+	dropped                        // it does not run, and needs no further reply
+	refused                        // with admission.text
+	refusedVerbatim                // the same, but EXEC gets that text too instead of EXECABORT
+	keysMoving                     // refusedVerbatim, because some of its keys may be on another node
+	needsLocks                     // it has taken the wrong ones
+	needsRights                    // users or functions have changed since it was planned
+	needsMemory
+	asleep // DEBUG SLEEP
+	paused // as admission.wait says
+)
+
+// admission is the state of admit for one command.
+type admission struct {
+	queue   bool // the command is only added to a transaction
+	waited  bool // since the clock was read
+	alone   bool // it must not run beside a script on undeclared keys
+	evicted bool // since its last wait
+	pinned  bool // some database is or was unsharded
+
+	settled *route.View // no script uses an older view than this
+	text    string
+	wait    gate.Wait
+}
+
+func (a *admission) refuse(text string) verdict {
+	a.text = text
+	return refused
+}
+
+func (a *admission) refuseVerbatim(text string) verdict {
+	a.text = text
+	return refusedVerbatim
+}
+
+func (a *admission) waitFor(w gate.Wait) verdict {
+	a.wait = w
+	return paused
+}
+
+func (a *admission) waitIf(w gate.Wait, waits bool) verdict {
+	if !waits {
+		return admitted
+	}
+	return a.waitFor(w)
+}
+
 // admit decides whether the planned command may run. It does so for every command that can
 // wait: one on its own, one that a transaction queues, and EXEC, which stands for its whole
 // queue. (Parked commands are checked by retry, under another command's locks, and a
 // script's calls by Script.run, under the script's.)
 //
-// It takes the locks first, so that nothing it finds can change before the command has run.
-// Everything that the command goes by is decided here, after its last wait: the time, the
-// database, and whether the user's rights and the script's properties are still those that it
-// was planned with. Then admit checks where the keys are, since clients must learn that a slot
-// has moved even from a node that would refuse them, and then the gates. A command that has to
-// wait does so without locks, and is then checked from the start.
+// It takes the locks first, so that nothing it finds can change before the command has run. A command
+// that has to wait does so without locks, and is then checked from the start.
 //
-// If ok is true, the command holds its locks and runs under s.terms. Otherwise it has
+// If the result is true, the command holds its locks and runs under s.terms. Otherwise it has
 // been answered, or the session must end. A command that is only queued takes just the locks of its
-// own keys. again says that the command has waited since the clock was read.
-func (s *Session) admit(spec *command.Spec, queue, again bool) (ok bool) {
-	c, e, l := &s.ctx, s.e, &s.held
-	patient := spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
-	plain := len(c.Keys) == 1 && locksOnlyKeys(spec) && plainCommand(spec)
-	s.deferral.allowed = plain && !queue
-	alone := false          // the command must not run beside a script on undeclared keys
-	var settled *route.View // no script uses an older view than this
-	for evicted := false; ; again = true {
-		if e.scripts.Load() != 0 && !patient && s.toldBusy(spec) {
-			s.refuse(spec, errBusy)
-			return false
+// own keys. waited says that the command has waited since the clock was read.
+func (s *Session) admit(spec *command.Spec, queue, waited bool) bool {
+	a := admission{queue: queue, waited: waited}
+	for {
+		v := s.lockAndReadTerms(spec, &a)
+		if v == admitted {
+			v = s.judge(spec, &a)
 		}
-		pins := e.Store.PinChanges()
-		if pins != 0 {
-			s.placeKeys(spec, queue)
-		}
-		waited := false
-		if plain && e.Store.TryLockFor(s.ownDeferred(), c.Keys[0].Slot) { // the usual case of lockFor
-			l.kind, l.slot, l.global = heldSlot, c.Keys[0].Slot, false
-		} else {
-			s.flushDeferred()
-			if waited, ok = s.lockFor(spec, queue, patient, alone); !ok {
-				s.refuse(spec, errBusy)
-				return false
-			}
-		}
-		if !queue && (spec.Flags&command.Linked != 0 || l.scripts != nil || spec == e.exec) && e.Env.MayLink(e.Store) {
-			widened, ok := s.lockLinks(spec, patient)
-			if !ok {
-				l.unlock(e.Store)
-				s.refuse(spec, errBusy)
-				return false
-			}
-			waited = waited || widened
-		}
-		if !queue && e.interest.Load()&interestBlock != 0 && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec) {
-			giveUp := e.busy
-			if patient {
-				giveUp = nil
-			}
-			widened, ok := e.waiters.widen(e.Store, l, giveUp)
-			if !ok {
-				l.unlock(e.Store)
-				s.refuse(spec, errBusy)
-				return false
-			}
-			waited = waited || widened
-		}
-		if e.Store.PinChanges() != pins {
-			l.unlock(e.Store)
-			continue
-		}
-		if e.rules.Load() != s.login.rules {
-			l.unlock(e.Store)
-			if !s.checkRights(spec, s.sent(spec)) {
-				return false
-			}
-			if spec == e.exec {
-				s.planExec()
-			}
-			continue
-		}
-		if waited || again {
-			now := max(s.lap(), s.began)
-			c.Now, s.terms.leaseOver = e.nowAt(now), e.Lease.Lapsed(now)
-		}
-		if at := e.scriptTime.Load(); at != 0 && at < c.Now && !queue && !patient && s.overtakesScript(spec, at) {
-			l.unlock(e.Store)
-			alone, plain, s.deferral.allowed = true, false, false
-			continue
-		}
-		if queue {
-			c.DB = e.Store.DB(int(s.multi.db))
-		} else {
-			c.DB = s.db()
-		}
-		v := s.terms.view
-		if t := &s.terms; t.era != e.era.Load() || v != e.view.Load() || t.gates != e.gates.Load() || t.gates&GateMisconf != 0 ||
-			!e.Env.HasLimits(t.limits) || pins != 0 {
-			e.readTerms(t) // usually those of the last command still hold
-			v = t.view
-		}
-		if v.Cluster {
-			if s.terms.fixed = l.scripts != nil || spec == e.exec; s.terms.fixed {
-				s.terms.fixShape(s.dispatch.Load())
-			}
-		}
-		c.Global = l.global
-		if s.kill.Load() && s.special&(specialPrimary|specialImport) != specialPrimary { // commands that the primary sent count as done
-			l.unlock(e.Store)
-			s.tally.idle = true
-			return false
-		}
-		if s.fence() != nil && !queue && s.declineLate(spec) {
-			l.unlock(e.Store)
-			return false
-		}
-		if v.Safe && s.special&specialPrimary == 0 {
-			if s.terms.leaseOver && s.awaitsSuccessor(spec, queue) {
-				l.unlock(e.Store)
-				if s.declinePaused() || !s.sitOutPause() {
-					return false
-				}
-				evicted = false
-				continue
-			}
-			s.noteEra()
-			if len(c.Keys) == 0 && !queue {
-				if text := s.refuseKeyless(spec); text != "" {
-					l.unlock(e.Store)
-					if spec == e.exec {
-						s.discardMulti()
-					}
-					s.reject(spec, text)
-					return false
-				}
-			}
-		}
-		if v.Cluster && (len(c.Keys) > 0 || pins != 0 || v.Replica) && s.special&specialPrimary == 0 {
-			if text := s.route(spec, c.Keys); text != "" {
-				l.unlock(e.Store)
-				if strings.HasPrefix(text, "ASK ") || strings.HasPrefix(text, "TRYAGAIN ") {
-					if v != settled && e.scripts.Load() != 0 {
-						// A script that began before the slot was opened may yet create the key here.
-						if settled = v; e.awaitUndeclared(e.busy) {
-							continue
-						}
-						text = errBusy
-					}
-					s.touched |= command.ReadOnly // its reply reveals that keys are gone, so it waits like a read
-				}
-				if text == route.Later {
-					if !s.sitOutPause() {
-						return false
-					}
-					evicted = false
-					continue
-				}
-				if spec == e.exec {
-					s.discardMulti()
-				}
-				s.reject(spec, text)
-				return false
-			}
-		}
-		g := s.terms.gates
-		// GateReadOnly alone means nothing: it is a setting of replicas.
-		if g&^GateReadOnly == 0 && s.special == 0 {
+		if v == admitted {
 			return true
 		}
-		if g&GateStall != 0 {
-			l.unlock(e.Store)
-			e.waitStall()
-			evicted = false
-			continue
-		}
-		if g&GateCheckOOM != 0 && g&GateReplica == 0 && !evicted && (s.mayGrow(spec) || g&GateOOM != 0 && (queue || spec == e.exec)) && !s.hasRoom(g) {
-			// The check may evict, which takes other slots' locks.
-			l.unlock(e.Store)
-			s.evict()
-			evicted = true
-			continue // another node may own the slot by now
-		}
-		text, wait := s.gate(spec, queue)
-		switch {
-		case wait:
-			l.unlock(e.Store)
-			if s.declinePaused() || !s.sitOutPause() {
-				return false
-			}
-			evicted = false
-		case text != "":
-			l.unlock(e.Store)
-			s.refuse(spec, text)
+
+		s.held.unlock(s.e.Store)
+		again := s.follow(v, spec, &a)
+		if !again {
 			return false
-		default:
+		}
+		a.waited = true
+	}
+}
+
+// follow acts on a verdict, without locks, and reports whether the command is to be checked again.
+func (s *Session) follow(v verdict, spec *command.Spec, a *admission) (again bool) {
+	switch v {
+	case dropped:
+		s.tally.idle = true
+	case refused:
+		s.refuse(spec, a.text)
+	case keysMoving:
+		again = s.awaitOlderScripts(a)
+		if again {
 			return true
+		}
+		s.touched |= command.ReadOnly // the reply reveals that keys are gone, so it waits like a read
+		fallthrough
+	case refusedVerbatim:
+		if spec == s.e.exec {
+			s.discardMulti()
+		}
+		s.reject(spec, a.text)
+
+	case needsLocks:
+		return true
+	case needsRights:
+		allowed := s.checkRights(spec, s.sent(spec))
+		if allowed && spec == s.e.exec {
+			s.planExec()
+		}
+		return allowed
+	case needsMemory:
+		s.evict()
+		a.evicted = true
+		return true
+	case asleep:
+		s.e.waitStall()
+		a.evicted = false
+		return true
+	case paused:
+		a.evicted = false
+		declined := s.declinePaused(a.wait.Link)
+		return !declined && s.sitOutPause(a.wait)
+	}
+	return false
+}
+
+// awaitOlderScripts waits for a script that began before the slot started to move, and may yet create the
+// missing key here. It reports whether the command must be routed again.
+func (s *Session) awaitOlderScripts(a *admission) bool {
+	if s.terms.view == a.settled || s.e.scripts.Load() == 0 {
+		return false
+	}
+
+	a.settled = s.terms.view
+	ended := s.e.awaitUndeclared(s.e.busy)
+	if !ended {
+		a.text = errBusy
+	}
+	return ended
+}
+
+// lockAndReadTerms takes the locks of the planned command, and then reads all that it goes by: the time,
+// the database and the terms. Whatever the verdict, s.held says which locks it has.
+func (s *Session) lockAndReadTerms(spec *command.Spec, a *admission) verdict {
+	c, e, l, t := &s.ctx, s.e, &s.held, &s.terms
+	if e.scripts.Load() != 0 && !s.patient(spec) && s.toldBusy(spec) {
+		l.kind = heldNone
+		return a.refuse(errBusy)
+	}
+	pins := e.Store.PinChanges()
+	if pins != 0 {
+		a.pinned = true
+		s.placeKeys(spec, a.queue)
+	}
+
+	plain := len(c.Keys) == 1 && locksOnlyKeys(spec) && plainCommand(spec) && !a.alone
+	s.deferral.allowed = plain && !a.queue
+	locked := plain && e.Store.TryLockFor(s.ownDeferred(), c.Keys[0].Slot)
+	if locked { // the usual case of lockFor
+		l.kind, l.slot, l.global = heldSlot, c.Keys[0].Slot, false
+	}
+	if !locked || spec.Flags&command.Linked != 0 || e.interest.Load()&interestBlock != 0 {
+		locked = s.takeLocks(spec, a, locked)
+	}
+	switch {
+	case !locked:
+		return a.refuse(errBusy)
+	case e.Store.PinChanges() != pins:
+		return needsLocks
+	case e.rules.Load() != s.login.rules:
+		return needsRights
+	}
+
+	if a.waited {
+		now := max(s.lap(), s.began)
+		c.Now, t.leaseOver = e.nowAt(now), e.Lease.Lapsed(now)
+	}
+	if at := e.scriptTime.Load(); at != 0 && at < c.Now && !a.queue && !s.patient(spec) && s.overtakesScript(spec, at) {
+		a.alone = true
+		return needsLocks
+	}
+
+	c.Global = l.global
+	if a.queue {
+		c.DB = e.Store.DB(int(s.multi.db))
+	} else {
+		c.DB = s.db()
+	}
+	if t.era != e.era.Load() || t.view != e.view.Load() || t.gates != e.Gates.Load() || t.gates&gate.Misconf != 0 ||
+		!e.Env.HasLimits(t.limits) || pins != 0 {
+		e.readTerms(t) // usually those of the last command still hold
+	}
+	if t.view.Cluster {
+		t.fixed = l.scripts != nil || spec == e.exec
+		if t.fixed {
+			t.fixShape(s.dispatch.Load())
 		}
 	}
+	return admitted
+}
+
+// takeLocks takes the command's own locks unless it has them, and adds those of linked keys and of the
+// blocked clients that it may serve. It returns false if it has given up because of a slow script.
+func (s *Session) takeLocks(spec *command.Spec, a *admission, hasOwn bool) bool {
+	e, l, patient := s.e, &s.held, s.patient(spec)
+	ok, waited := true, false
+	if !hasOwn {
+		s.flushDeferred()
+		waited, ok = s.lockFor(spec, a.queue, patient, a.alone)
+		a.waited = a.waited || waited
+	}
+	if !ok || a.queue {
+		return ok
+	}
+
+	if (spec.Flags&command.Linked != 0 || l.scripts != nil || spec == e.exec) && e.Env.MayLink(e.Store) {
+		waited, ok = s.lockLinks(spec, patient)
+		a.waited = a.waited || waited
+	}
+
+	if ok && e.interest.Load()&interestBlock != 0 && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec) {
+		giveUp := e.busy
+		if patient {
+			giveUp = nil
+		}
+		waited, ok = e.waiters.widen(e.Store, l, giveUp)
+		a.waited = a.waited || waited
+	}
+	return ok
+}
+
+// patient reports whether the command waits for a slow script instead of failing with BUSY.
+func (s *Session) patient(spec *command.Spec) bool {
+	return spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
+}
+
+// judge checks a command that has its locks and its terms. The route comes before the gates, because
+// clients must learn that a slot has moved even from a node that would refuse them.
+func (s *Session) judge(spec *command.Spec, a *admission) verdict {
+	if s.kill.Load() && !s.replaysLog() { // commands that the primary sent count as done
+		return dropped
+	}
+	if s.fence() != nil && !a.queue && s.isLate(spec) {
+		s.declineWith(errLate)
+		return dropped
+	}
+
+	view := s.terms.view
+	if view.Safe && s.special&specialPrimary == 0 {
+		v := s.checkSafeWrites(spec, a)
+		if v != admitted {
+			return v
+		}
+	}
+	if view.Cluster && (len(s.ctx.Keys) > 0 || a.pinned || view.Replica) && s.special&specialPrimary == 0 {
+		text, moving := s.route(spec, s.ctx.Keys)
+		switch {
+		case text == "":
+		case text == route.Later:
+			return a.waitFor(s.e.Gates.WaitForOwner())
+		case moving:
+			a.text = text
+			return keysMoving
+		default:
+			return a.refuseVerbatim(text)
+		}
+	}
+
+	switch g := s.terms.gates; {
+	case g&^gate.ReadOnly == 0 && s.special == 0: // ReadOnly alone is only a setting
+		return admitted
+	case g&gate.Asleep != 0:
+		return asleep
+	case g&(gate.CheckOOM|gate.Replica) == gate.CheckOOM && !a.evicted:
+		grows := s.mayGrow(spec) || (g&gate.OOM != 0 && (a.queue || spec == s.e.exec))
+		if grows && !s.hasRoom(g) {
+			return needsMemory // eviction takes the locks of other slots
+		}
+	}
+	return s.checkGates(spec, a)
+}
+
+// judgeParked is judge for a blocked command whose turn has come.
+func (s *Session) judgeParked(p *parked, a *admission) verdict {
+	text := ""
+	s.fixRights()
+	if s.limited() {
+		text = s.lacks(p.spec, p.argv)
+	}
+	if text == "" && s.terms.view.Cluster {
+		text, _ = s.route(p.spec, s.ctx.Keys)
+	}
+
+	switch {
+	case text == route.Later:
+		return a.waitFor(s.e.Gates.WaitForOwner())
+	case text != "":
+		return a.refuse(text)
+	case s.terms.gates == 0:
+		return admitted
+	}
+	return s.checkGates(p.spec, a)
 }
 
 // sent returns the arguments of the planned command as the client sent them.
@@ -230,9 +338,7 @@ func (s *Session) refuse(spec *command.Spec, text string) {
 	}
 	if spec == s.e.exec && spec != nil {
 		s.discardMulti()
-		if !strings.HasPrefix(text, "REDIRECT ") { // which the client follows, as MOVED
-			text = "EXECABORT Transaction discarded because of: " + strings.TrimPrefix(text, "ERR ")
-		}
+		text = "EXECABORT Transaction discarded because of: " + strings.TrimPrefix(text, "ERR ")
 	}
 	s.reject(spec, text)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -42,8 +43,8 @@ func (s *Session) after() {
 	if c.LogOn && s.logEffects() {
 		s.deferral.marked = true
 	}
-	if len(c.Changes) != 0 && c.Expire == command.ExpireDelete && s.terms.gates&GateReplica != 0 {
-		e.localKeys.add(c.Changes)
+	if len(c.Changes) != 0 && c.Expire == command.ExpireDelete && s.terms.gates&gate.Replica != 0 {
+		e.LocalKeys.add(c.Changes)
 	}
 	if in := e.interest.Load(); in != 0 && len(c.Changes) != 0 {
 		if in&interestIndex != 0 {
@@ -74,7 +75,7 @@ func (s *Session) Commit() (end int64) {
 // ExpireMet deletes the expired key that o is on, for a command that takes slot locks itself
 // and holds the key's. Such a command may have begun before the node became a replica.
 func (s *Session) ExpireMet(o *store.Obj) {
-	if s.e.View().Replica || s.e.Gate(GatePauseWrite|GatePauseAll) || !o.Expired(s.e.expiryTime(s.ctx.Now)) {
+	if s.e.View().Replica || s.e.Gates.Load().LogPaused() || !o.Expired(s.e.ExpiryTime(s.ctx.Now)) {
 		return
 	}
 	slot := o.Slot()

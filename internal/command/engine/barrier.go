@@ -12,7 +12,7 @@ import (
 // Deleting the keys of a slot that the node does not own is exempt from a pause, because it runs in
 // the goroutine that also ends a failover's pause.
 
-// The write barrier tells a pause, a failover, a shutdown or a slot freeze when the writes
+// The write barrier tells whoever begins a pause when the writes
 // that began before it have ended. Every writer takes one of three things before it checks
 // the gates, and keeps it until its effects are in the log:
 //
@@ -99,7 +99,7 @@ func (e *Engine) ScriptBusy() bool { return e.Watchdog != nil && e.Watchdog.Slow
 
 // excludesScripts reports whether the planned command needs the lock for undeclared keys.
 // Scripts that use such keys do. So do commands that must not start while such a script is
-// halfway: one that freezes its slots, one that subscribes or sets the role, and a transaction that takes the global
+// halfway: one that pauses its slots, one that subscribes or sets the role, and a transaction that takes the global
 // lock, since it may contain CLIENT PAUSE.
 func (s *Session) excludesScripts(spec *command.Spec) bool {
 	if spec.Program != nil {
@@ -115,12 +115,6 @@ func (s *Session) staysInSlot(spec *command.Spec) bool {
 	return v.Cluster && v.Held != nil && s.held.kind == heldSlot && s.special&specialPrimary == 0 &&
 		spec.Program != nil && !p.AnySlot && (p.OneSlot || s.e.Env.Limits().ScriptsOneSlot) &&
 		slices.ContainsFunc(v.Held[:], func(word uint64) bool { return word != ^uint64(0) })
-}
-
-// MayDelete reports whether the gates let the node delete a key of its own accord, by expiry
-// or eviction. The caller holds the key's slot lock.
-func (e *Engine) MayDelete() bool {
-	return !e.Gate(GateLoading | GatePauseWrite | GatePauseAll | GateImport)
 }
 
 // keylessWriters counts running commands that may append to the log but take no lock. They

@@ -372,25 +372,13 @@ func (s *Session) retry(p *parked, l *held, t *terms) bool {
 	if t.view.Safe {
 		s.noteEra()
 	}
-	text, wait := "", false
-	if s.fixRights(); s.limited() {
-		text = s.lacks(p.spec, p.argv)
-	}
-	if text == "" && t.view.Cluster {
-		if text = s.route(p.spec, c.Keys); text == route.Later {
-			text, wait = "", true
-			e.freezes.deferred.Store(true)
-		}
-	}
-	if text == "" && !wait && t.gates != 0 {
-		text, wait = s.gate(p.spec, false)
-	}
-	switch {
-	case text != "":
+	var a admission
+	switch s.judgeParked(p, &a) {
+	case refused, refusedVerbatim:
 		p.refused, s.era = true, 0
-		s.refuse(p.spec, text)
+		s.refuse(p.spec, a.text)
 		s.tally.idle = false
-	case wait:
+	case paused:
 		c.Blocked = &command.Block{} // checked again after the pause
 	default:
 		if s.carryOut(); c.TooLong {
@@ -414,7 +402,7 @@ func (s *Session) retry(p *parked, l *held, t *terms) bool {
 	}
 	s.foldTally()
 	p.spent += time.Duration(e.nanos() - began)
-	if c.Blocked == nil && c.Failed && text == "" { // refuse has counted its own errors
+	if c.Blocked == nil && c.Failed && a.text == "" { // refuse has counted its own errors
 		s.lane().countError(c.ErrorText)
 		s.lane().command(p.spec).failed.Add(1)
 	}
@@ -454,7 +442,7 @@ func (s *Session) recheck() {
 	text := ""
 	for i, k := range c.Keys { // the only shard lets a command wait for keys in several slots
 		if (i == 0 || k.Slot != c.Keys[0].Slot) && (text == "" || text == route.Later) {
-			text = s.route(p.spec, c.Keys[i:i+1])
+			text, _ = s.route(p.spec, c.Keys[i:i+1])
 		}
 	}
 	s.flags &^= flagAsking

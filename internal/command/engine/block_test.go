@@ -355,7 +355,7 @@ func TestExpiredKeyWakesNobody(t *testing.T) {
 		t.Errorf("%d entries in the log after SWAPDB, want its own", log.n)
 	}
 	l.Clock.Move(time.Second)
-	l.PauseTick()
+	l.expirer.Awaited()
 	if log.n != 2 {
 		t.Errorf("%d entries after the tick, want the deletion too", log.n)
 	}

@@ -110,13 +110,7 @@ func (e *Engine) KillAll() {
 	for _, s := range e.Clients() {
 		s.Kill()
 	}
-	e.pause.mu.Lock()
-	close(e.pause.wake)
-	e.pause.wake = make(chan struct{})
-	e.pause.mu.Unlock()
-	e.freezes.mu.Lock()
-	e.freezes.wakeAll()
-	e.freezes.mu.Unlock()
+	e.Gates.WakeAll()
 }
 
 // begin marks the session as running commands, and reports whether it may run them. rest removes the

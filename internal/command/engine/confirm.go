@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"sync"
 
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/route"
 )
 
 // With safe writes (View.Safe) nothing leaves the node that could reveal a write before that
@@ -18,7 +18,7 @@ import (
 // its unconfirmed writes have survived: it became a replica, lost its last slot, or replaces
 // its data. Whatever still waits from an earlier era is dropped.
 
-// errUnconfirmed is the reply of a replica to reads without keys while GateUnconfirmed is closed.
+// errUnconfirmed is the reply of a replica to reads without keys while gate.Unconfirmed is closed.
 const errUnconfirmed = "MASTERDOWN This replica has writes that its primary has not confirmed, and the link is down (cluster-safe-writes)"
 
 // adviceNoReplicas is appended to errNoReplicas when safe writes are on.
@@ -42,11 +42,23 @@ func dataFlags(spec *command.Spec, replica bool) command.Flags {
 	return spec.Flags & (command.ReadOnly | command.Write)
 }
 
-// awaitsSuccessor reports whether a pause holds a command back at a primary without a lease. In a planned
-// failover the lease ends before the successor is known, and clients must get a redirection and not an error.
-func (s *Session) awaitsSuccessor(spec *command.Spec, queue bool) bool {
-	_, wait := s.gate(spec, queue)
-	return wait && s.terms.gates&GatePauseAll != 0
+// checkSafeWrites is the part of admission that applies only with safe writes.
+func (s *Session) checkSafeWrites(spec *command.Spec, a *admission) verdict {
+	// In a planned failover the lease ends before the successor is known. Clients must get a redirection, not an error.
+	if s.terms.leaseOver && s.terms.gates.AllPaused() {
+		v := s.checkGates(spec, a)
+		if v == paused {
+			return v
+		}
+	}
+
+	s.noteEra()
+	if len(s.ctx.Keys) == 0 && !a.queue {
+		if text := s.refuseKeyless(spec); text != "" {
+			return a.refuseVerbatim(text)
+		}
+	}
+	return admitted
 }
 
 // refuseKeyless returns the error for a command without keys that would use data which this
@@ -61,7 +73,7 @@ func (s *Session) refuseKeyless(spec *command.Spec) string {
 		script = s.multi.scripts
 	}
 	switch {
-	case v.Replica && flags == command.ReadOnly && s.terms.gates&GateUnconfirmed != 0:
+	case v.Replica && flags == command.ReadOnly && s.terms.gates&gate.Unconfirmed != 0:
 		return errUnconfirmed
 	case !v.Replica && (flags != 0 || script) && (s.terms.leaseOver || v.Refusal != ""):
 		return cmp.Or(v.Refusal, route.ErrClusterDown)

@@ -5,11 +5,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/skeindb/skein/internal/command/clientcmd"
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/types"
 )
 
@@ -134,12 +134,12 @@ func TestPausedCommandsWaitWithoutALease(t *testing.T) {
 		c, v := l.dial(), ownAll()
 		v.Safe = true
 		l.SetView(v)
-		l.BeginPause("failover", l.Now()+600_000, true)
+		l.BeginPause(gate.Failover, l.Now()+600_000, true)
 		l.Lease.Drop()
 		c.send(command)
-		l.awaitCall("(*Engine).waitPause")
+		l.awaitCall("(*Session).await(")
 		l.Lease.Renew(l.Lease.In(600_000))
-		l.Unpause("failover")
+		l.Gates.Resume(gate.Failover)
 		c.want(want)
 	}
 }
@@ -163,7 +163,7 @@ func TestKeylessCommandsNeedALeader(t *testing.T) {
 	}
 
 	l.SetView(&route.View{Safe: true, Replica: true})
-	l.SetGate(engine.GateUnconfirmed, true)
+	l.Gates.Set(gate.Unconfirmed, true)
 	if got := c.do("keys *"); !strings.HasPrefix(got, "-MASTERDOWN") {
 		t.Errorf("KEYS at a replica with unconfirmed writes = %q", got)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/evict"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -35,7 +36,7 @@ func TestEvictionFollowsEachDatabasesPolicy(t *testing.T) {
 	}
 	set := evict.Settings{Limit: 1, Samples: 5, Own: map[int]evict.Policy{1: {Order: evict.LRU}, 2: {Order: evict.TTL, Volatile: true}, 3: {Order: evict.LFU}}}
 	v := &evict.Evictor{Engine: l.Engine, Used: l.Store.Heap.Used, Settings: func() evict.Settings { return set }}
-	if v.Run(); !l.Gate(engine.GateOOM) {
+	if v.Run(); !l.Gates.Closed(gate.OOM) {
 		t.Error("writes are not refused")
 	}
 	for db, want := range []int{100, 0, 50, 0} {
@@ -96,14 +97,14 @@ func TestNoExpiryEventAfterAHandOver(t *testing.T) {
 	l.SetNotify(flags)
 	listener.do("SUBSCRIBE __keyevent@0__:expired")
 	c.do("SET a 1 PX 1")
-	l.FreezeSlots(slots, func() {})
+	l.PauseSlotWritesAndWait(slots, func() {})
 	l.until("the key to expire", func() bool { return strings.HasPrefix(c.do("GET a"), "$-1") })
-	l.ExpireCycle(func() bool { return false })
+	l.expirer.Cycle(func() bool { return false })
 	c.is("DBSIZE", ":1")
 	l.SetView(&route.View{Gone: func(uint16) bool { return true }})
-	l.ThawSlots(slots)
+	l.ResumeSlots(slots)
 	l.until("the deletion", func() bool {
-		l.ExpireCycle(func() bool { return false })
+		l.expirer.Cycle(func() bool { return false })
 		return l.Store.DB(0).Empty()
 	})
 	listener.is("PING", "*2 $4 pong $0 ")

@@ -70,7 +70,7 @@ func (s *Session) mayBeReplaced() bool {
 }
 
 // abandoned reports whether a hand-over has stopped waiting for the command (KillRunningClients).
-func (s *Session) abandoned() bool { return s.kill.Load() && s.e.PausedFor("failover") }
+func (s *Session) abandoned() bool { return s.kill.Load() && s.e.Gates.Load().RoleUndecided() }
 
 // servesAgain reports whether the node is sure again that it is a primary.
 func (s *Session) servesAgain() bool {

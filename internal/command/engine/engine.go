@@ -4,7 +4,7 @@
 // WATCH, blocked clients, subscribers and client-side caches. Transactions, blocking commands and the
 // calls of scripts are here too, because they decide which locks are held.
 //
-// Features with state of their own are packages below this one: pubsub, tracking, watch, monitor,
+// Features with state of their own are packages below this one: gate, pubsub, tracking, watch, monitor,
 // route and hotkeys. The engine has one value of each, and a session one handle. Packages above it
 // add commands: clientcmd, acl, function, admin, observe and the value types.
 //
@@ -32,16 +32,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/hotkeys"
 	"github.com/skeindb/skein/internal/command/monitor"
 	"github.com/skeindb/skein/internal/command/pubsub"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/command/tracking"
 	"github.com/skeindb/skein/internal/command/watch"
-
-	"github.com/skeindb/skein/internal/base/clock"
-	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -84,7 +84,6 @@ type Engine struct {
 	bigReplies replyPool // reply buffers that are too big for a session to keep
 
 	view     atomic.Pointer[route.View] // the node's role and the owners of the slots
-	gates    atomic.Uint32              // states in which commands are refused (gates.go)
 	interest atomic.Uint32              // the features that must be told about changed keys (after.go)
 	notify   atomic.Uint32              // the keyspace events that are published (notify.go)
 	logOn    atomic.Bool                // something reads the change log, so changes are appended
@@ -95,19 +94,20 @@ type Engine struct {
 	// AnyInScripts lets scripts call commands that are forbidden there. DEBUG sets it, for tests.
 	AnyInScripts atomic.Bool
 
-	Costs       atomic.Pointer[hotkeys.Costs]          // nil unless HOTKEYS START is in effect
-	volume      atomic.Pointer[volume]                 // the size thresholds of COMMANDLOG
-	redirect    atomic.Pointer[string]                 // the reply that sends clients to the primary, nil if there is none
-	misconf     [MisconfSources]atomic.Pointer[string] // the MISCONF error of each source, nil if it has none
-	clientLimit atomic.Int64                           // maxmemory-clients in bytes, 0 for none; see LimitClients
-	slotStats   slotStats                              // counters of CLUSTER SLOT-STATS
-	monitors    monitor.Feed                           // sessions that have sent MONITOR
+	Costs       atomic.Pointer[hotkeys.Costs] // nil unless HOTKEYS START is in effect
+	volume      atomic.Pointer[volume]        // the size thresholds of COMMANDLOG
+	redirect    atomic.Pointer[string]        // the reply that sends clients to the primary, nil if there is none
+	clientLimit atomic.Int64                  // maxmemory-clients in bytes, 0 for none; see LimitClients
+	slotStats   slotStats                     // counters of CLUSTER SLOT-STATS
+	monitors    monitor.Feed                  // sessions that have sent MONITOR
 
 	Lease     route.Lease
 	start     time.Time    // when the engine was made; nanos counts from here
 	fastClock bool         // Now is computed from nanos and wallBase
 	wallBase  atomic.Int64 // Unix nanoseconds of start, by the present setting of the wall clock
 	gauge     clock.Gauge  // calibrates the stopwatches of sessions
+
+	Gates gate.Table // last in this group, because only its first word seldom changes
 
 	// Every command reads these, and some commands write them.
 
@@ -135,20 +135,17 @@ type Engine struct {
 	flushes      atomic.Int64 // calls of FlushLocked
 	flushAlls    atomic.Int64 // calls of FLUSHALL
 	primaryLinks atomic.Int64 // sessions that apply a primary's stream
-	expireAt     expirePlace  // where the next cycle of active expiry continues
 	outbox       outbox       // messages that wait until safe writes are confirmed
 	uncrowd      atomic.Int64 // time in nanos before which clientLimit is not checked again
 	uncrowding   sync.Mutex   // held while clients are evicted, so that each is logged and counted once
 
 	clients   clients        // all sessions
 	lastID    atomic.Int64   // the newest client ID
-	pause     pauseState     // CLIENT PAUSE, and the pauses of failovers and shutdowns
-	freezes   freezes        // slots whose writes are held back, as during a migration
 	keyless   keylessWriters // running writes that hold no slot lock (barrier.go)
 	plain     plainWaits     // commands that wait for a lock and cannot give up
-	stall     sync.Mutex     // held while GateStall is set
+	stall     sync.Mutex     // held while gate.Asleep is set
 	lost      route.Lost     // when this node lost each slot
-	localKeys localKeys      // keys that clients have written on a writable replica
+	LocalKeys LocalKeys      // keys that clients have written on a writable replica
 	Trims     TrimStats
 }
 
@@ -197,7 +194,7 @@ func (e *Engine) SyncClock() {
 func (s *Session) evict() {
 	e := s.e
 	s.ceiling = 0
-	if e.Evictor != nil && e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 {
+	if e.Evictor != nil && !e.Gates.Load().LogPaused() {
 		// Only a part of the free memory counts, because buffers and fragmentation grow too.
 		before, room := e.Store.Heap.Booked(), e.Evictor.Run()
 		if room > 0 {
@@ -207,14 +204,14 @@ func (s *Session) evict() {
 }
 
 // hasRoom reports whether an earlier check in this batch still shows that memory is under its limit.
-func (s *Session) hasRoom(gates uint32) bool {
-	return gates&GateOOM == 0 && s.e.Store.Heap.Booked() < s.ceiling
+func (s *Session) hasRoom(gates gate.Set) bool {
+	return gates&gate.OOM == 0 && s.e.Store.Heap.Booked() < s.ceiling
 }
 
 // EvictLater evicts keys, if necessary, before the running command's reply is sent. It is for commands
 // that may have changed maxmemory or the eviction policy.
 func (s *Session) EvictLater() {
-	if !s.e.Gate(GateLoading | GateReplica) {
+	if !s.e.Gates.Closed(gate.Loading | gate.Replica) {
 		s.multi.later = append(s.multi.later, s.evict)
 	}
 }
@@ -324,7 +321,7 @@ func New(o Options) *Engine {
 		e.SyncClock()
 	}
 	e.view.Store(&route.View{})
-	e.busy = func() bool { return e.Gate(GateBusy) && (e.Watchdog == nil || e.Watchdog.SlowScript(false)) }
+	e.busy = func() bool { return e.Gates.Closed(gate.Busy) && (e.Watchdog == nil || e.Watchdog.SlowScript(false)) }
 	e.Env.Busy = e.busy
 	e.era.Store(1)
 	if o.Asleep == nil {
@@ -340,7 +337,7 @@ func New(o Options) *Engine {
 			st[hashslot.Slot(channel)].Out.Add(int64(bytes))
 		}
 	}
-	e.pause.init()
+	e.Gates.OnResume = func() { e.waiters.signalDB(nil, -1, false) }
 	e.plain.left.L = &e.plain.mu
 	return e
 }

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/evict"
-
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/evict"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -37,7 +37,7 @@ func TestEvictionKeepsTheLimit(t *testing.T) {
 			e, s := benchEngine(t, 0)
 			v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings { return tt.set }}
 			e.Evictor = v
-			e.SetGate(engine.GateCheckOOM, true)
+			e.Gates.Set(gate.CheckOOM, true)
 			val := make([]byte, 1000)
 			for i := range 5000 {
 				args := [][]byte{[]byte("SET"), fmt.Appendf(nil, "k%d", i), val}
@@ -49,7 +49,7 @@ func TestEvictionKeepsTheLimit(t *testing.T) {
 			if used := e.Store.Heap.Used(); used > limit+64<<10 {
 				t.Errorf("%d bytes are used, the limit is %d", used, limit)
 			}
-			if got := e.Gate(engine.GateOOM); got != tt.oom {
+			if got := e.Gates.Closed(gate.OOM); got != tt.oom {
 				t.Errorf("writes are refused: %v, want %v", got, tt.oom)
 			}
 			if n := e.Stats.Evicted(); (n == 0) != tt.oom {
@@ -77,8 +77,8 @@ func TestEvictionBudget(t *testing.T) {
 	if n := e.Stats.Evicted(); n < 1 || n > 16 {
 		t.Errorf("%d keys were evicted", n)
 	}
-	if _, now := e.Stats.OverLimit(); now <= 0 || e.Gate(engine.GateOOM) {
-		t.Errorf("over the limit for %v, writes refused: %v", now, e.Gate(engine.GateOOM))
+	if _, now := e.Stats.OverLimit(); now <= 0 || e.Gates.Closed(gate.OOM) {
+		t.Errorf("over the limit for %v, writes refused: %v", now, e.Gates.Closed(gate.OOM))
 	}
 	for end := time.Now().Add(patience); e.Store.Heap.Used() > limit; v.Tick() {
 		if time.Now().After(end) {
@@ -117,8 +117,8 @@ func TestEvictionEndsSnapshot(t *testing.T) {
 	s.Feed(resp.AppendCommand(nil, []byte("SET"), []byte("k"), []byte("v")))
 	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings { return evict.Settings{Limit: limit} }}
 	v.Run()
-	if used := e.Store.Heap.Used(); used > limit || e.Gate(engine.GateOOM) {
-		t.Errorf("%d bytes are used, the limit is %d; writes refused: %v", used, limit, e.Gate(engine.GateOOM))
+	if used := e.Store.Heap.Used(); used > limit || e.Gates.Closed(gate.OOM) {
+		t.Errorf("%d bytes are used, the limit is %d; writes refused: %v", used, limit, e.Gates.Closed(gate.OOM))
 	}
 	if err := snap.Walk(func() error { return nil }); !errors.Is(err, store.ErrSnapshotAborted) {
 		t.Errorf("the walk ended with %v, want %v", err, store.ErrSnapshotAborted)
@@ -213,7 +213,7 @@ func TestReplyBeyondTheLimitEnds(t *testing.T) {
 // A run that must not delete keys at the moment deletes none, and leaves no refusal behind.
 func TestEvictionStopsWithoutRefusing(t *testing.T) {
 	for name, interrupt := range map[string]func(*engine.Engine){
-		"a pause":    func(e *engine.Engine) { e.SetGate(engine.GatePauseWrite, true) },
+		"a pause":    func(e *engine.Engine) { e.BeginPause(gate.ClientPause, gate.Forever, false) },
 		"a demotion": func(e *engine.Engine) { e.SetView(&route.View{Replica: true}) },
 	} {
 		e, s := benchEngine(t, 0)
@@ -222,8 +222,8 @@ func TestEvictionStopsWithoutRefusing(t *testing.T) {
 			interrupt(e)
 			return evict.Settings{Limit: 1, Order: evict.LRU, Samples: 5}
 		}}
-		if v.Tick(); e.Stats.Evicted() != 0 || e.Gate(engine.GateOOM) {
-			t.Errorf("%s: %d keys were evicted, writes are refused: %v", name, e.Stats.Evicted(), e.Gate(engine.GateOOM))
+		if v.Tick(); e.Stats.Evicted() != 0 || e.Gates.Closed(gate.OOM) {
+			t.Errorf("%s: %d keys were evicted, writes are refused: %v", name, e.Stats.Evicted(), e.Gates.Closed(gate.OOM))
 		}
 	}
 }
@@ -236,7 +236,7 @@ func TestTransactionSeesFreedMemory(t *testing.T) {
 	v := &evict.Evictor{Engine: l.Engine, Used: l.Store.Heap.Used, Settings: func() evict.Settings { return evict.Settings{Limit: 50_000} }}
 	c.hangUp()
 	l.Evictor = v
-	l.SetGate(engine.GateCheckOOM, true)
+	l.Gates.Set(gate.CheckOOM, true)
 	v.Tick()
 	c = l.dial()
 	c.send("DEL big", "MULTI", "GET big", "EXEC")

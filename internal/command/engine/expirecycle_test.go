@@ -24,6 +24,6 @@ func TestExpireCycleInPieces(t *testing.T) {
 		if cycles > n {
 			t.Fatalf("%d keys are left after %d short cycles", l.Store.DB(0).Keys()-n, cycles)
 		}
-		l.ExpireCycle(func() bool { return true })
+		l.expirer.Cycle(func() bool { return true })
 	}
 }

@@ -24,14 +24,11 @@ func (s *Session) fence() Fence {
 // CodeLate declines a command for which Fence.Late is true.
 const CodeLate = "LATE"
 
-// declineLate declines a late command that may write, and reports whether it has. It follows the command's last wait.
-func (s *Session) declineLate(spec *command.Spec) bool {
-	if spec.Flags&command.ReadOnly != 0 || !s.dispatch.Load().trying || !s.fence().Late() {
-		return false
-	}
-	s.declineWith(CodeLate + " its node could not begin it in time")
-	s.tally.idle = true
-	return true
+const errLate = CodeLate + " its node could not begin it in time"
+
+// isLate reports whether a command that may write has missed its time limit. Ask after the command's last wait.
+func (s *Session) isLate(spec *command.Spec) bool {
+	return spec.Flags&command.ReadOnly == 0 && s.dispatch.Load().trying && s.fence().Late()
 }
 
 // ServeReturned has the blocked commands served that were passed over while their Fence was Absent. It may wait for locks.

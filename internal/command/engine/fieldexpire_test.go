@@ -37,7 +37,7 @@ func TestFieldsExpireInTheSweep(t *testing.T) {
 	never := func() bool { return false }
 	for deadline := time.Now().Add(testlimit.Patience); ; {
 		l.SyncClock()
-		l.ExpireCycle(never)
+		l.expirer.Cycle(never)
 		if c.do("EXISTS {x}gone") == ":0\r\n" && c.do("HLEN {x}big") == ":1\r\n" {
 			break
 		}

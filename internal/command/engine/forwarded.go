@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/tracking"
 )
 
@@ -64,13 +65,13 @@ func (s *Session) declineWith(text string) {
 
 // declinePaused declines a command that would hold up a shared link for a whole pause, and reports whether it has.
 // It also declines searches, because proxy-timeout limits their private links too.
-func (s *Session) declinePaused() bool {
+func (s *Session) declinePaused(action gate.LinkAction) bool {
 	switch d := s.dispatch.Load(); {
 	case d == nil || !d.retried || !d.NoBlock && !s.ctx.Spec.FansOut() || !d.trying:
 		return false
-	case s.e.PausedFor("shutdown"):
+	case action == gate.LinkDeclinesDown:
 		s.declineWith("CLUSTERDOWN its node is shutting down")
-	case s.e.PausedFor("client"), s.waitsForDB():
+	case action == gate.LinkDeclinesPaused:
 		s.declineWith(CodePaused)
 	default:
 		return false

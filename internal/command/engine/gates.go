@@ -1,102 +1,12 @@
 package engine
 
-import "github.com/skeindb/skein/internal/command"
-
-// Gates are conditions of the whole server under which some commands are refused or wait.
-// They are bits of one word, so that while all is well a command pays for one load only.
-const (
-	GateLoading     = 1 << iota // a data set is being loaded
-	GateReplica                 // this node is a replica
-	GateReadOnly                // ... and refuses writes (replica-read-only)
-	GateStale                   // ... and its link is down, with replica-serve-stale-data no
-	GateOOM                     // memory is over maxmemory and cannot be freed
-	GateMisconf                 // the last save failed, or the AOF cannot be written
-	GateMinReplicas             // fewer good replicas than min-replicas-to-write
-	GatePauseWrite              // CLIENT PAUSE, failover
-	GatePauseAll
-	GateCheckOOM // maxmemory is set: check memory before commands that may use more
-	GateStall    // DEBUG SLEEP: nothing runs
-	GateFrozen   // writes to some slots wait (freeze.go)
-	// GateRecovery: this node has restarted, and a replica may have newer data
-	// (package recovery). It refuses the same commands as GateLoading, except for CLUSTER
-	// FAILOVER, with which an operator can end the wait.
-	GateRecovery
-	// GateBusy: a script has been running for longer than busy-reply-threshold. Commands
-	// that want its keys get a BUSY error.
-	GateBusy
-	// GateImport: another server's data is being brought here, and only the client that
-	// brings it decides what has expired (import-mode).
-	GateImport
-	// GateAsyncLoading: a snapshot arrives while the old data is served. It refuses the commands
-	// that are marked NoAsyncLoading.
-	GateAsyncLoading
-	// GateOtherData: a snapshot of another history arrives. It refuses the same commands as
-	// GateLoading, but the old data is whole, and is served again if the snapshot fails.
-	GateOtherData
-	// GateUnconfirmed: with safe writes, this replica has writes that may still be lost, and no
-	// link on which its primary could confirm them. It refuses reads without keys.
-	GateUnconfirmed
-	// GateStuck: a lock has been held for far too long (stuck.go). It refuses only PING.
-	GateStuck
-	// GateCatchUp: this node has restarted, and is fetching the definitions that it has missed. Commands on
-	// data wait for CaughtUp.
-	GateCatchUp
-	// GatePauseDB: the writes to some databases wait (pausedb.go).
-	GatePauseDB
+import (
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
-// SetGate opens or closes a gate. If running commands must not miss the change, the caller
-// holds the global lock.
-func (e *Engine) SetGate(gate uint32, closed bool) {
-	if closed {
-		e.gates.Or(gate)
-	} else {
-		e.gates.And(^gate)
-	}
-}
-
-// Gate reports whether any of the given gates is closed.
-func (e *Engine) Gate(gates uint32) bool { return e.gates.Load()&gates != 0 }
-
-// The sources that may report that the data set cannot be kept on disk. The first of them
-// with an error gives the reply.
-const (
-	MisconfRDB = iota
-	MisconfAOF
-	MisconfLoad
-	MisconfSources
-)
-
-// SetMisconf closes the gate for writes after a persistence error of one source; text is
-// the reply. An empty text means that this source is well again; the gate opens once all
-// are.
-func (e *Engine) SetMisconf(source int, text string) {
-	if text != "" {
-		e.misconf[source].Store(&text)
-	} else {
-		e.misconf[source].Store(nil)
-	}
-	// With concurrent calls, the one that checks last leaves the gate in the right state.
-	for closed := e.misconfText() != nil; ; {
-		e.SetGate(GateMisconf, closed)
-		if now := e.misconfText() != nil; now == closed {
-			return
-		} else {
-			closed = now
-		}
-	}
-}
-
-// misconfText returns the reply to writes while the data set cannot be kept, nil when it
-// can.
-func (e *Engine) misconfText() *string {
-	for i := range e.misconf {
-		if p := e.misconf[i].Load(); p != nil {
-			return p
-		}
-	}
-	return nil
-}
+// This file chooses the reply to a command that a gate refuses. Commands, imports and scripts check the
+// gates in different orders and with different texts. Clients see both, so the functions stay apart.
 
 // Error replies, without the leading dash (documented texts).
 const (
@@ -132,86 +42,164 @@ func (s *Session) gateSession(spec *command.Spec) string {
 	return ""
 }
 
-// gate decides whether the command may run now: it returns "" to run it, an error reply to
-// refuse it, or wait to try again once the pause is over. It runs under the command's slot
-// locks, after the check for redirects. queue is set for a command that goes into a
-// transaction, whose queue uses memory whatever the command.
-func (s *Session) gate(spec *command.Spec, queue bool) (refuse string, wait bool) {
+// checkGates judges the planned command by the gates and pauses of its terms. It runs under the
+// command's slot locks, after the check for redirects.
+func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 	g, f := s.terms.gates, spec.CallFlags(s.ctx.Program)
-	write := f&command.Write != 0
 	if spec == s.e.exec {
-		write = s.multi.flags&command.Write != 0
-		f |= s.multi.flags & command.DenyOOM
+		f |= s.multi.flags & (command.Write | command.DenyOOM)
 		f &^= s.multi.lacking & (command.Stale | command.Loading)
 	}
-	if s.tellsStuck(g, spec) {
-		return errStuck, false
+	write, replica := f&command.Write != 0, g&gate.Replica != 0
+	postponed := g.PostponesReadOnly() && !s.multi.running
+
+	switch {
+	case s.tellsStuck(g, spec):
+		return a.refuse(errStuck)
+	case s.special&specialImport != 0:
+		return s.gateImport(spec, a)
+	case s.special&specialPrimary != 0:
+		return admitted
 	}
-	if s.special&specialImport != 0 {
-		return s.gateImport(spec)
-	}
-	if s.special&specialPrimary != 0 {
-		return "", false
-	}
-	if g&GateReplica != 0 && s.flags&FlagRedirect != 0 {
-		read := f&command.ReadOnly != 0 || spec == s.e.exec && s.multi.flags&command.ReadOnly != 0
-		if write || read && s.flags&FlagReadOnly == 0 {
+
+	if replica && s.flags&FlagRedirect != 0 {
+		read := f&command.ReadOnly != 0 || (spec == s.e.exec && s.multi.flags&command.ReadOnly != 0)
+		if write || (read && s.flags&FlagReadOnly == 0) {
 			if to := s.e.redirect.Load(); to != nil {
-				return *to, false
+				return a.refuseVerbatim(*to)
 			}
-			if g&GatePauseWrite != 0 && !s.multi.running && s.e.PausedFor("failover") {
-				return "", true // until it is clear who the primary is
+			if postponed {
+				return a.waitFor(s.e.Gates.WaitForRole())
 			}
 		}
 	}
-	if g&GateOOM != 0 && (f&command.DenyOOM != 0 || queue) {
-		return errOOM, false
+
+	switch {
+	case g&gate.OOM != 0 && (f&command.DenyOOM != 0 || a.queue): // a queue uses memory, whatever the command
+		return a.refuse(errOOM)
+	case g&gate.Misconf != 0 && !replica && (write || spec.Flags&command.HealthCheck != 0):
+		return a.refuse(*s.terms.misconf)
+	case g&gate.MinReplicas != 0 && !replica && write:
+		if s.era != 0 {
+			return a.refuse(errNoReplicas + adviceNoReplicas)
+		}
+		return a.refuse(errNoReplicas)
+	case write && s.terms.readOnly():
+		if postponed {
+			return a.waitFor(s.e.Gates.WaitForRole())
+		}
+		return a.refuse(errReadOnly)
+	case s.subscriber.Any() && s.out.Proto == 2 && spec.Flags&command.AllowSubscribed == 0:
+		return a.refuse(errSubContext1 + spec.Full + errSubContext2)
+	case g&gate.Stale != 0 && f&command.Stale == 0:
+		return a.refuse(errMasterDown)
+	case g&(gate.Loading|gate.OtherData) != 0 && f&command.Loading == 0, g&gate.AsyncLoading != 0 && f&command.NoAsyncLoading != 0:
+		return a.refuse(ErrLoading)
+	case g&gate.Recovery != 0 && f&command.Loading == 0 && spec.Flags&command.AllowRecovery == 0:
+		return a.refuse(errRecovery)
+	case g.AnyPause() && !s.multi.running:
+		return a.waitIf(s.checkPauses(spec, f))
 	}
-	if write || spec.Flags&command.HealthCheck != 0 {
-		if g&GateMisconf != 0 && g&GateReplica == 0 {
-			return *s.terms.misconf, false
+	return admitted
+}
+
+// gateImport does the work of checkGates for an import session.
+func (s *Session) gateImport(spec *command.Spec, a *admission) verdict {
+	g := s.terms.gates
+	f, functions := spec.Flags, s.special&specialFunctions != 0 && spec.Flags&command.RestoresFunctions != 0
+	switch {
+	case f&(command.SyncsSlots|command.SelectsDB) != 0:
+		return admitted
+	case !functions && (f&(command.Write|command.ReplicatedRead|command.WritesCache) == 0 || len(s.ctx.Keys) == 0):
+		return a.refuse(errImportWhat)
+	case g&gate.Replica != 0:
+		return a.refuse(errReadOnly)
+	case g&gate.Loading != 0:
+		return a.refuse(ErrLoading)
+	case g&gate.OOM != 0 && f&command.DenyOOM != 0:
+		return a.refuse(errOOM)
+	case g&gate.Misconf != 0:
+		return a.refuse(*s.terms.misconf)
+	}
+	for _, k := range s.ctx.Keys {
+		if !s.e.Store.SlotArriving(k.Slot) {
+			return a.refuse(errNotImporting)
 		}
 	}
-	if write {
-		if g&GateMinReplicas != 0 && g&GateReplica == 0 {
-			if s.era != 0 {
-				return errNoReplicas + adviceNoReplicas, false
+	return a.waitIf(s.e.Gates.Check(g, &gate.Request{Access: gate.Writes}))
+}
+
+// Prepare returns the error that forbids a script to begin, "" if there is none. write: the
+// script declares that it may write, as functions do, and scripts whose first line gives
+// flags.
+func (r *Script) Prepare(write bool) string {
+	s, t := r.s, &r.s.terms
+	g := t.gates
+	if g&^gate.ReadOnly == 0 || s.special&specialPrimary != 0 {
+		return ""
+	}
+	switch {
+	case g&gate.Stale != 0 && !r.AllowStale:
+		return errMasterDown
+	case write && t.readOnly():
+		return "READONLY Can not run script with write flag on readonly replica."
+	case write && t.unsafeToWrite() != "":
+		return t.unsafeToWrite()
+	case write && g&gate.OOM != 0 && !r.AllowOOM:
+		return "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
+	}
+	return ""
+}
+
+// refusal returns the error if the state of the server, the user's rights or the script's
+// flags forbid a call.
+func (r *Script) refusal(spec *command.Spec) string {
+	s, t := r.s, &r.s.terms
+	if s.limited() {
+		if text := s.lacks(spec, s.ctx.Argv); text != "" {
+			switch text {
+			case errLackKey:
+				return "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments"
+			case errLackDatabase:
+				return "ERR ACL failure in script: No permissions to access database"
+			case errLackChannel:
+				return "ERR The user executing the script can't publish to the channel mentioned in the command"
 			}
-			return errNoReplicas, false
-		}
-		if s.terms.readOnly() {
-			if g&GatePauseWrite != 0 && !s.multi.running && s.e.PausedFor("failover") {
-				return "", true // the failover's target may still refuse, which makes this node the primary again
-			}
-			return errReadOnly, false
+			return "ERR The user executing the script can't run this command or subcommand"
 		}
 	}
-	if s.subscriber.Any() && s.out.Proto == 2 && spec.Flags&command.AllowSubscribed == 0 {
-		return errSubContext1 + spec.Full + errSubContext2, false
+	write := spec.Flags&command.Write != 0
+	if spec.Flags&(command.Write|command.MayReplicate) != 0 && r.ReadOnly {
+		return errScriptWrite
 	}
-	if g&GateStale != 0 && f&command.Stale == 0 {
-		return errMasterDown, false
+	g := t.gates
+	if g&^gate.ReadOnly == 0 || s.special&specialPrimary != 0 {
+		return ""
 	}
-	if g&(GateLoading|GateOtherData) != 0 && f&command.Loading == 0 || g&GateAsyncLoading != 0 && f&command.NoAsyncLoading != 0 {
-		return ErrLoading, false
+	switch {
+	case g&gate.Stale != 0 && spec.Flags&command.Stale == 0:
+		return errScriptStale
+	case g&(gate.Loading|gate.OtherData) != 0 && spec.Flags&command.Loading == 0:
+		return ErrLoading
+	case write && t.readOnly():
+		return errReadOnly
+	case write && r.effectsFull():
+		return command.ErrNoRoom
+	case r.Wrote(): // a script or transaction that has begun to write may finish
+	case write && t.unsafeToWrite() != "":
+		return t.unsafeToWrite()
+	case g&gate.OOM != 0 && spec.Flags&command.DenyOOM != 0 && !r.AllowOOM:
+		return errOOM
 	}
-	if g&GateRecovery != 0 && f&command.Loading == 0 && spec.Flags&command.AllowRecovery == 0 {
-		return errRecovery, false
-	}
-	if g&GateCatchUp != 0 && f&command.Loading == 0 && (write || f&(command.ReadOnly|command.MayReplicate) != 0 || s.ctx.Program != nil) && !s.multi.running {
-		return "", true
-	}
-	if g&pauseGates != 0 && !s.multi.running {
-		may := s.mayLog(spec)
-		if g&GatePauseAll != 0 && spec.Flags&command.AllowPaused == 0 && !logsInNode(spec, s.ctx.Argv) || may && (g&GatePauseWrite != 0 || s.inPausedDB(spec)) {
-			return "", true
-		}
-	}
-	if g&GateFrozen != 0 && !s.multi.running && s.frozen(spec) {
-		if s.ctx.Retry {
-			s.e.freezes.deferred.Store(true)
-		}
-		return "", true
-	}
-	return "", false
+	return ""
+}
+
+// errStuck is the reply to PING while gate.Stuck is closed. Clients that have not logged in get it too,
+// because liveness probes do not log in.
+const errStuck = "STUCK A lock has been held for longer than stuck-lock-threshold, so some commands get no reply. See the server's log."
+
+// tellsStuck reports whether a command gets errStuck. A slow script has its own reply, BUSY, which
+// says how to end it.
+func (s *Session) tellsStuck(gates gate.Set, spec *command.Spec) bool {
+	return gates&gate.Stuck != 0 && spec.Flags&command.HealthCheck != 0 && s.special&specialPrimary == 0 && !s.e.ScriptBusy()
 }

@@ -3,9 +3,9 @@ package engine_test
 import (
 	"testing"
 
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/route"
 )
 
 // Each gate refuses what it is for, with the documented text, in MULTI too, and
@@ -14,23 +14,23 @@ func TestGates(t *testing.T) {
 	l := newLab(t)
 	c := l.dial()
 	c.is("SET k v", "+OK")
-	set := func(gate uint32, closed bool) { // that of the role follows the view
-		if gate&engine.GateReplica != 0 {
+	set := func(g gate.Set, closed bool) { // that of the role follows the view
+		if g&gate.Replica != 0 {
 			l.SetView(&route.View{Replica: closed})
 		}
-		l.SetGate(gate&^engine.GateReplica, closed)
+		l.Gates.Set(g&^gate.Replica, closed)
 	}
 	for _, tt := range []struct {
 		name          string
-		gate          uint32
+		gate          gate.Set
 		write, refuse string
 		reads         bool
 	}{
-		{"memory is used up", engine.GateOOM, "SET k w", "OOM command not allowed when used memory > 'maxmemory'.", true},
-		{"too few replicas", engine.GateMinReplicas, "SET k w", "NOREPLICAS Not enough good replicas to write.", true},
-		{"a replica is read-only", engine.GateReplica | engine.GateReadOnly, "DEL k", "READONLY You can't write against a read only replica.", true},
-		{"the link is down", engine.GateReplica | engine.GateStale, "DEL k", "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.", false},
-		{"data is being loaded", engine.GateLoading, "DEL k", "LOADING Redis is loading the dataset in memory", false},
+		{"memory is used up", gate.OOM, "SET k w", "OOM command not allowed when used memory > 'maxmemory'.", true},
+		{"too few replicas", gate.MinReplicas, "SET k w", "NOREPLICAS Not enough good replicas to write.", true},
+		{"a replica is read-only", gate.Replica | gate.ReadOnly, "DEL k", "READONLY You can't write against a read only replica.", true},
+		{"the link is down", gate.Replica | gate.Stale, "DEL k", "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.", false},
+		{"data is being loaded", gate.Loading, "DEL k", "LOADING Redis is loading the dataset in memory", false},
 	} {
 		set(tt.gate, true)
 		if got := c.do(tt.write); got != "-"+tt.refuse+"\r\n" {
@@ -57,14 +57,14 @@ func TestGates(t *testing.T) {
 		c.is("RESET", "+RESET")
 		c.is("GET k", "$1 v")
 	}
-	l.SetMisconf(engine.MisconfRDB, engine.ErrMisconfBGSave)
+	l.Gates.SetMisconf(gate.MisconfRDB, engine.ErrMisconfBGSave)
 	if got := c.do("SET k w"); got != "-"+engine.ErrMisconfBGSave+"\r\n" {
 		t.Errorf("SET: %q", got)
 	}
 	if got := c.do("PING"); got != "-"+engine.ErrMisconfBGSave+"\r\n" {
 		t.Errorf("PING: %q", got)
 	}
-	l.SetMisconf(engine.MisconfRDB, "")
+	l.Gates.SetMisconf(gate.MisconfRDB, "")
 	c.is("PING", "+PONG")
 }
 

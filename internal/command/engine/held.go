@@ -66,7 +66,7 @@ const anchorSlot = store.Slots - 1
 // takes only those of the command's keys. If alone is set, it also takes the lock for undeclared keys.
 // It reports whether it had to wait. Unless the command is patient, it fails when a script that may
 // hold one of the locks runs for too long. Scripts are counted before they take their first slot lock,
-// so that none is missed.
+// so that none is missed. The caller unlocks, also after a failure.
 func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waited, ok bool) {
 	e, l := s.e, &s.held
 	st := e.Store
@@ -116,7 +116,6 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 					st.Stream.Unlock()
 				}
 				l.kind = heldNone
-				l.unlock(st)
 				return true, false
 			}
 		}
@@ -133,7 +132,6 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 	}
 	if !l.lockUnless(st, giveUp) {
 		l.kind = heldNone
-		l.unlock(st)
 		return true, false
 	}
 	return true, true

@@ -38,14 +38,14 @@ type Acknowledger interface {
 
 // Evictor enforces maxmemory; evict.Evictor implements it.
 type Evictor interface {
-	// Run evicts keys until memory is under the limit, and sets or clears GateOOM. It returns how
+	// Run evicts keys until memory is under the limit, and sets or clears gate.OOM. It returns how
 	// many more bytes the data may take. It is called without locks.
 	Run() (room int64)
 }
 
 // Watchdog knows how long scripts have been running; function.Watchdog implements it.
 type Watchdog interface {
-	// SlowScript reports whether a script has run for longer than busy-reply-threshold. GateBusy
+	// SlowScript reports whether a script has run for longer than busy-reply-threshold. gate.Busy
 	// says the same, up to one tick of the cron later. With keyless, only scripts that declare no
 	// keys count.
 	SlowScript(keyless bool) bool

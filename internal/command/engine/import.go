@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // An import session brings the keys of slots that this node does not own yet (package
@@ -96,32 +95,6 @@ func (s *Session) RanAt() int64 { return s.shown.active.Load() }
 // IsImport reports whether this is an import session. Any goroutine may call it.
 func (s *Session) IsImport() bool { return s.shown.state.Load()>>16&specialImport != 0 }
 
-// gateImport does the work of gate for an import session.
-func (s *Session) gateImport(spec *command.Spec) (refuse string, wait bool) {
-	g := s.terms.gates
-	f, functions := spec.Flags, s.special&specialFunctions != 0 && spec.Flags&command.RestoresFunctions != 0
-	switch {
-	case f&(command.SyncsSlots|command.SelectsDB) != 0:
-		return "", false
-	case !functions && (f&(command.Write|command.ReplicatedRead|command.WritesCache) == 0 || len(s.ctx.Keys) == 0):
-		return errImportWhat, false
-	case g&GateReplica != 0:
-		return errReadOnly, false
-	case g&GateLoading != 0:
-		return ErrLoading, false
-	case g&GateOOM != 0 && f&command.DenyOOM != 0:
-		return errOOM, false
-	case g&GateMisconf != 0:
-		return *s.terms.misconf, false
-	}
-	for _, k := range s.ctx.Keys {
-		if !s.e.Store.SlotArriving(k.Slot) {
-			return errNotImporting, false
-		}
-	}
-	return "", g&(GatePauseAll|GatePauseWrite) != 0
-}
-
 // afterImport drops the reply of a command of an import session and ends the
 // session if it was an error.
 func (s *Session) afterImport() {
@@ -139,7 +112,7 @@ func (s *Session) afterImport() {
 func (e *Engine) Flushes() int64 { return e.flushes.Load() }
 
 // SlotSet is a bit for each slot.
-type SlotSet = [store.Slots / 64]uint64
+type SlotSet = gate.Slots
 
 // HideSlots hides slots (store.Store.HideSlot) or shows them again.
 func (e *Engine) HideSlots(slots *SlotSet, hide bool) {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -20,12 +21,12 @@ func (e *Engine) Collect(s *stats.Set) {
 		s.Gauge("total_watched_keys", stats.Int(e.Watches.Len()), "Keys that clients watch.")
 		s.Gauge("total_blocking_keys", stats.Int(keys), "Keys that clients wait for.")
 		s.Gauge("total_blocking_keys_on_nokey", stats.Int(gone), "Keys whose deletion clients wait for, too.")
-		s.Gauge("stuck_lock", stats.Flag(e.Gate(GateStuck)), "1 while a lock has been held for longer than stuck-lock-threshold.")
+		s.Gauge("stuck_lock", stats.Flag(e.Gates.Closed(gate.Stuck)), "1 while a lock has been held for longer than stuck-lock-threshold.")
 	}
 	if s.Begin(stats.Memory) {
 		s.Gauge("lazyfree_pending_objects", stats.Int(e.Store.LazyfreePending()), "Objects waiting to be freed in the background.")
 		s.Gauge("lazyfreed_objects", stats.Int(e.Store.Lazyfreed()), "Objects freed in the background.")
-		s.Gauge("mem_oom", stats.Flag(e.Gate(GateOOM)), "1 while writes are refused for lack of memory.")
+		s.Gauge("mem_oom", stats.Flag(e.Gates.Closed(gate.OOM)), "1 while writes are refused for lack of memory.")
 	}
 	if s.Begin(stats.Stats) {
 		e.collectCounters(s)
@@ -71,7 +72,7 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Gauge("pubsub_patterns", stats.Int(patterns), "Patterns with subscribers.")
 	s.Gauge("pubsubshard_channels", stats.Int(shard), "Shard channels with subscribers.")
 	s.Counter("total_forks", stats.Int(st.Snapshots.Load()), "Snapshots taken.")
-	s.Gauge("slave_expires_tracked_keys", stats.Int(e.LocalKeys()), "Keys with an expiry that clients wrote to this replica.")
+	s.Gauge("slave_expires_tracked_keys", stats.Int(e.LocalKeys.Len()), "Keys with an expiry that clients wrote to this replica.")
 	_, keys, items, prefixes := e.Tracking.Counts()
 	s.Gauge("tracking_total_keys", stats.Int(keys), "Keys that clients cache.")
 	s.Gauge("tracking_total_items", stats.Int(items), "Pairs of a client and a key that it caches.")

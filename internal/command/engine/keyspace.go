@@ -119,7 +119,7 @@ func (e *Engine) present(db int, key string, now int64) (is, expired bool) {
 
 func swapdbRun(c *command.Ctx) {
 	s := SessionOf(c)
-	if replayed := s.special&(specialPrimary|specialImport) == specialPrimary; s.View().Cluster && !replayed {
+	if replayed := s.replaysLog(); s.View().Cluster && !replayed {
 		refusal := "ERR SWAPDB is not allowed in cluster mode"
 		if d := s.Dispatcher(); d != nil {
 			refusal = d.RefuseSwap()

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/clientcmd"
-
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/expire"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
@@ -26,7 +26,8 @@ const patience = testlimit.Patience
 // lab is an engine whose clients have connections of memory.
 type lab struct {
 	*engine.Engine
-	t testing.TB
+	t       testing.TB
+	expirer *expire.Expirer
 }
 
 func newLab(t testing.TB, change ...func(*engine.Options)) *lab {
@@ -41,7 +42,8 @@ func newLab(t testing.TB, change ...func(*engine.Options)) *lab {
 	for _, f := range change {
 		f(&o)
 	}
-	l := &lab{engine.New(o), t}
+	e := engine.New(o)
+	l := &lab{e, t, expire.New(e)}
 	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs()))
 	t.Cleanup(func() {
 		if err := h.Check(); err != nil {

@@ -12,14 +12,14 @@ import (
 )
 
 // liveRead matches a call that reads the present view, gates, lease, limits or demands.
-var liveRead = regexp.MustCompile(`\.(view\.Load|gates\.Load|Gate|Env\.Limits|Store\.Demands|Lease\.\w+|presentTerms|readTerms|misconfText)$|\b(e|Engine\(\))\.View$`)
+var liveRead = regexp.MustCompile(`\.(view\.Load|Gates\.(Load|Closed|Paused|MisconfText)|Env\.Limits|Store\.Demands|Lease\.\w+|presentTerms|readTerms)$|\b(e|Engine\(\))\.View$`)
 
 // liveReaders are the functions of a session or a command that may make such a call, by the reason.
 var liveReaders = map[string]string{
-	"before admission, or between commands": `admit runBatch runSpecial staysInSlot toldBusy requestTooBig evict endBatch pauseBatch
-		sitOutPause slept Replay recheck endsWithRole`,
-	"outside a transaction or script only":   `View LeaseOver Detach Yield`,
-	"to learn whether the node was replaced": `waiterTerms replaced servesAgain`,
+	"before admission, or between commands": `lockAndReadTerms runBatch runSpecial staysInSlot toldBusy requestTooBig evict endBatch pauseBatch
+		slept Replay recheck endsWithRole`,
+	"outside a transaction or script only":   `View LeaseOver relock`,
+	"to learn whether the node was replaced": `waiterTerms replaced servesAgain abandoned`,
 	"to see the command's own changes":       `runAdmin`,
 	"for a script that was misjudged":        `lock`,
 	"no command can fail because of it":      `ExpireMet EvictLater killed changed`,

@@ -1,6 +1,10 @@
 package engine
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/skeindb/skein/internal/command/gate"
+)
 
 // ErrLoadRunning is returned by Reload while a data set is being loaded.
 var ErrLoadRunning = errors.New("engine: a data set is being loaded")
@@ -18,7 +22,7 @@ func (e *Engine) BeginLoad() {
 
 // BeginLoadLocked is BeginLoad for a caller that holds the global lock.
 func (e *Engine) BeginLoadLocked() {
-	e.SetGate(GateLoading, true)
+	e.Gates.Set(gate.Loading, true)
 	e.Store.SetIncomplete(true)
 	if e.Indexer != nil {
 		e.Indexer.SetLoading(true)
@@ -40,9 +44,9 @@ func (e *Engine) EndLoadLocked(complete bool) {
 		e.Indexer.SetLoading(false)
 	}
 	if complete {
-		e.SetMisconf(MisconfLoad, "")
+		e.Gates.SetMisconf(gate.MisconfLoad, "")
 	}
-	e.SetGate(GateLoading, false)
+	e.Gates.Set(gate.Loading, false)
 }
 
 // Reload loads a file into a running server. Clients get -LOADING from before prepare, so a
@@ -51,8 +55,8 @@ func (e *Engine) EndLoadLocked(complete bool) {
 // copy: writes are refused and nothing is saved until another load succeeds.
 func (e *Engine) Reload(prepare func() error, flush bool, load func() error) error {
 	e.Store.LockGlobal()
-	running := e.Gate(GateLoading)
-	e.SetGate(GateLoading, true)
+	running := e.Gates.Closed(gate.Loading)
+	e.Gates.Set(gate.Loading, true)
 	e.Store.UnlockGlobal()
 	if running {
 		return ErrLoadRunning
@@ -70,7 +74,7 @@ func (e *Engine) Reload(prepare func() error, flush bool, load func() error) err
 	}
 	err := load()
 	if complete = err == nil || complete && !flush; !complete {
-		e.SetMisconf(MisconfLoad, errMisconfLoad)
+		e.Gates.SetMisconf(gate.MisconfLoad, errMisconfLoad)
 	}
 	return err
 }

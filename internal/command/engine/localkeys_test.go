@@ -31,11 +31,11 @@ func TestLocalKeysExpireOnReplica(t *testing.T) {
 	do("SET ours 1 PX 100\r\nSET later 1 PX 300\r\nSET again 1 PX 100\r\nSET stays 1\r\nDBSIZE\r\n", "+OK\r\n+OK\r\n+OK\r\n+OK\r\n:5\r\n")
 	now += 200
 	do("GET ours\r\nSETNX again 2\r\nGET again\r\nPTTL again\r\n", "$-1\r\n:1\r\n$1\r\n2\r\n:-1\r\n")
-	l.ExpireCycle(func() bool { return false })
+	l.expirer.Cycle(func() bool { return false })
 	do("DBSIZE\r\n", ":4\r\n") // theirs, later, again, stays
 	now += 200
-	l.ExpireCycle(func() bool { return true })
+	l.expirer.Cycle(func() bool { return true })
 	do("DBSIZE\r\n", ":4\r\n") // it had no time
-	l.ExpireCycle(func() bool { return false })
+	l.expirer.Cycle(func() bool { return false })
 	do("DBSIZE\r\n", ":3\r\n")
 }

@@ -70,7 +70,7 @@ type dbKey struct {
 // runSpecial handles a command that cannot take the fast path, and reports whether it is
 // finished.
 func (s *Session) runSpecial(p *planned) (done bool) {
-	if s.special&specialAuth != 0 && s.tellsStuck(s.e.gates.Load(), p.spec) {
+	if s.special&specialAuth != 0 && s.tellsStuck(s.e.Gates.Load(), p.spec) {
 		s.reject(p.spec, errStuck)
 		return true
 	}

@@ -66,7 +66,7 @@ func TestExpiredFieldsAreHashEvents(t *testing.T) {
 	l.SetNotify(f)
 	for a.do("HLEN h") == ":2\r\n" {
 		l.SyncClock()
-		l.ExpireCycle(func() bool { return false })
+		l.expirer.Cycle(func() bool { return false })
 	}
 	a.do("PUBLISH __keyevent@end x")
 	if m := w.reply(); !strings.Contains(m, ":hexpired\r\n") {

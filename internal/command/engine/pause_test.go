@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // countingLog counts what enters it.
@@ -36,19 +36,19 @@ func TestPauseKeepsTheLogStill(t *testing.T) {
 	}
 	log.n = 0
 	never := func() bool { return false }
-	l.Pause("failover", l.Now()+60_000, false)
+	l.Pause(gate.Failover, l.Now()+60_000, false)
 	do("GET a\r\n", "$-1\r\n")
 	do("MULTI\r\nGET a\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n")
-	l.ExpireCycle(never)
+	l.expirer.Cycle(never)
 	if log.n != 0 {
 		t.Errorf("%d entries in the log during the pause", log.n)
 	}
-	l.Unpause("failover")
+	l.Gates.Resume(gate.Failover)
 	do("GET a\r\n", "$-1\r\n")
 	if log.n != 1 {
 		t.Errorf("%d entries after a read of an expired key, want 1", log.n)
 	}
-	l.ExpireCycle(never)
+	l.expirer.Cycle(never)
 	if log.n != 2 {
 		t.Errorf("%d entries after the expiry cycle, want 2", log.n)
 	}
@@ -65,7 +65,7 @@ func TestPauseBesideSlowCommand(t *testing.T) {
 	unlock := func() { l.Store.Unlock(slot) }
 	defer func() { unlock() }()
 	operator.send("CLIENT PAUSE 100000 WRITE")
-	for end := time.Now().Add(patience); !l.Gate(engine.GatePauseWrite); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(patience); !l.Gates.Load().LogPaused(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("no pause begins")
 		}
@@ -81,7 +81,7 @@ func TestPauseBesideSlowCommand(t *testing.T) {
 	}
 	ended := make(chan struct{})
 	go func() {
-		l.Pause("failover", l.Now()+100_000, false)
+		l.Pause(gate.Failover, l.Now()+100_000, false)
 		close(ended)
 	}()
 	select {
@@ -93,8 +93,8 @@ func TestPauseBesideSlowCommand(t *testing.T) {
 	unlock = func() {}
 	<-ended
 	operator.want("+OK")
-	l.Unpause("failover")
-	l.Unpause("client")
+	l.Gates.Resume(gate.Failover)
+	l.Gates.Resume(gate.ClientPause)
 	writer.want("+OK")
 }
 
@@ -107,13 +107,13 @@ func TestWritesWaitForTheEndOfAFailover(t *testing.T) {
 		v.Replica = on
 		l.SetView(&v)
 	}
-	l.SetGate(engine.GateReadOnly, true)
+	l.Gates.Set(gate.ReadOnly, true)
 	c := l.dial()
 	for _, tt := range []struct {
 		replica bool
 		want    string
 	}{{false, "+OK\r\n"}, {true, "-READONLY You can't write against a read only replica.\r\n"}} {
-		l.Pause("failover", l.Now()+100_000, false)
+		l.Pause(gate.Failover, l.Now()+100_000, false)
 		asReplica(true)
 		c.send("SET a 1")
 		for end := time.Now().Add(patience); l.Stats.Blocked() == 0; time.Sleep(time.Millisecond) {
@@ -122,7 +122,7 @@ func TestWritesWaitForTheEndOfAFailover(t *testing.T) {
 			}
 		}
 		asReplica(tt.replica)
-		l.Unpause("failover")
+		l.Gates.Resume(gate.Failover)
 		if got := c.take(len(tt.want)); got != tt.want {
 			t.Errorf("a replica afterwards: %v; the reply is %q, want %q", tt.replica, got, tt.want)
 		}

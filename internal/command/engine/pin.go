@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -46,7 +47,8 @@ func (e *Engine) Pin(db, pin int, gather bool) {
 	if !e.Store.DB(db).Empty() && (!gather || e.Store.SnapshotRunning() || e.Store.Full()) {
 		return
 	}
-	if e.Gate(GateReplica|GateLoading|GateRecovery|GatePauseAll|GatePauseWrite|GateFrozen) || !e.setPin(db, pin) {
+	g := e.Gates.Load()
+	if g&(gate.Replica|gate.Loading|gate.Recovery) != 0 || g.LogPaused() || g.SlotsPaused() || !e.setPin(db, pin) {
 		return
 	}
 	if e.AddDirty(1); e.logOn.Load() {
@@ -157,31 +159,31 @@ func (s *Session) pinRefusal(spec *command.Spec) (text string) {
 }
 
 // routeKeyless is route for a command or transaction of the proxy port that uses a database without naming keys.
-func (s *Session) routeKeyless(spec *command.Spec) (text string) {
+func (s *Session) routeKeyless(spec *command.Spec) (text string, moving bool) {
 	d := s.dispatch.Load()
 	switch {
 	case d == nil:
 	case spec == s.e.exec && !s.multi.dirty:
 		s.eachQueued(func(q queued, db int) {
 			if text == "" && d.OnDatabase(q.spec) {
-				text = s.routeDatabase(spec, s.e.Store.DB(db))
+				text, moving = s.routeDatabase(spec, s.e.Store.DB(db))
 			}
 		})
 	case d.OnDatabase(spec):
-		text = s.routeDatabase(spec, s.ctx.DB)
+		text, moving = s.routeDatabase(spec, s.ctx.DB)
 	}
-	return text
+	return text, moving
 }
 
 // routeDatabase returns an error reply unless this node is a primary and, if db is unsharded, serves it.
-func (s *Session) routeDatabase(spec *command.Spec, db *store.DB) string {
+func (s *Session) routeDatabase(spec *command.Spec, db *store.DB) (text string, moving bool) {
 	switch {
 	case s.terms.view.Replica:
-		return errReadOnly
+		return errReadOnly, false
 	case s.terms.demands.Pin(db) == store.NoPin:
-		return ""
+		return "", false
 	case db.Pin() != s.terms.demands.Pin(db):
-		return s.DBRefusal(db)
+		return s.DBRefusal(db), false
 	}
 	return s.route(spec, []command.Key{{Slot: uint16(db.Pin())}})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // Two kinds of session have a replication peer at the other end. One belongs to a replica:
@@ -113,7 +114,7 @@ func (e *Engine) SetPrimary(host string, port int) {
 // endsWithRole returns the blocked command if it must end because this node has become a replica. It
 // keeps waiting if it began after that, if a replica may answer it, or while the outcome of a FAILOVER is open.
 func (s *Session) endsWithRole() *parked {
-	undecided := s.e.redirect.Load() == nil && s.e.PausedFor("failover") // the target of FAILOVER may refuse
+	undecided := s.e.redirect.Load() == nil && s.e.Gates.Load().RoleUndecided() // the target of FAILOVER may refuse
 	s.blocked.own.Lock()
 	defer s.blocked.own.Unlock()
 	p, st, v := s.blocked.cmd, s.shown.state.Load(), s.e.View()
@@ -182,7 +183,7 @@ var ErrFailed = errors.New("engine: a command from the primary failed")
 // failed records that the running command, or a command of its transaction, has failed.
 // The first failure counts, unless a later command was not understood.
 func (s *Session) failed(spec *command.Spec, text string, unclear bool) {
-	if s.special&(specialPrimary|specialImport) != specialPrimary {
+	if !s.replaysLog() {
 		return
 	}
 	s.e.Stats.Unexpected.Add(1)
@@ -251,7 +252,7 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 	if cmds > 1 {
 		s.touch(cmds)
 	}
-	if s.e.gates.Load()&GateCheckOOM != 0 { // replica-ignore-maxmemory may be off
+	if s.e.Gates.Load()&gate.CheckOOM != 0 { // replica-ignore-maxmemory may be off
 		s.evict()
 	}
 	err = nil // the next call finds the error again
@@ -319,3 +320,8 @@ func (c *primaryConn) QueryBuffer() (int, int)    { return 0, 0 }
 func (c *primaryConn) OutputPending() int         { return 0 }
 func (c *primaryConn) SetClass(Class)             {}
 func (c *primaryConn) Created() time.Time         { return c.created }
+
+// replaysLog reports whether the session applies a primary's stream or an append-only file.
+func (s *Session) replaysLog() bool {
+	return s.special&(specialPrimary|specialImport) == specialPrimary
+}

@@ -1,10 +1,10 @@
 package engine
 
 import (
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -26,7 +26,7 @@ func (e *Engine) View() *route.View { return e.view.Load() }
 func (e *Engine) SetView(v *route.View) {
 	old := e.view.Load()
 	if v.Replica {
-		e.gates.Or(GateReplica) // before the view: see terms.settleGates
+		e.Gates.Set(gate.Replica, true) // before the view: see terms.settleGates
 	}
 	demotions := old.Demotions
 	if v.Replica && !old.Replica {
@@ -37,7 +37,7 @@ func (e *Engine) SetView(v *route.View) {
 	}
 	e.view.Store(v)
 	if !v.Replica {
-		e.gates.And(^uint32(GateReplica))
+		e.Gates.Set(gate.Replica, false)
 	}
 	e.lost.Note(old, v, e.nanos())
 }
@@ -97,14 +97,15 @@ func (s *Session) lostSince(began int64, ran []planned) bool {
 }
 
 // route returns the error reply for a command whose keys are planned, or "" to serve it.
-func (s *Session) route(spec *command.Spec, keys []command.Key) string {
+// moving is route.Query.Moving.
+func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, moving bool) {
 	t, v := &s.terms, s.terms.view
 	if len(keys) == 0 {
 		return s.routeKeyless(spec)
 	}
 	if t.demands != nil {
 		if text := s.pinRefusal(spec); text != "" {
-			return text
+			return text, false
 		}
 	}
 	checked := keys
@@ -112,9 +113,9 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) string {
 	switch {
 	case d == nil:
 	case !d.trying: // the Dispatcher has chosen this node
-		return ""
+		return "", false
 	case v.Replica:
-		return errReadOnly
+		return errReadOnly, false
 	case len(keys) > 1 && (t.fixed && t.oneShard || !t.fixed && d.OneShard()):
 		checked = keys[:1]
 	}
@@ -125,7 +126,7 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) string {
 		} else if reply == "" && spec == s.e.exec && s.OneShard() && s.watchesOtherSlot(keys[0].Slot) {
 			s.CountNeedsOneShard()
 		}
-		return reply
+		return reply, false
 	}
 	slot, leaseOver := keys[0].Slot, t.leaseOver && !v.Replica
 	flags := spec.CallFlags(s.ctx.Program)
@@ -163,11 +164,11 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) string {
 		return existing, missing
 	}
 	q.ClusterAware = s.clusterAware.Load() || s.dispatch.Load() != nil
-	reply := v.Router.Route(&q)
+	reply = v.Router.Route(&q)
 	if q.HangUp {
 		s.CloseAfterReply()
 	}
-	return reply
+	return reply, q.Moving
 }
 
 // CountNeedsOneShard implements command.Client.

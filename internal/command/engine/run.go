@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // runBatch runs the planned commands from the index from up to cmds, and returns the index after the last
@@ -218,11 +219,11 @@ func (s *Session) execute(spec *command.Spec) {
 // carryOut runs the planned command, which has its locks and has passed all checks.
 func (s *Session) carryOut() {
 	c := &s.ctx
-	if t := &s.terms; s.special|t.gates&(GatePauseAll|GatePauseWrite|GateImport|GateFrozen) == 0 && !t.view.Replica && !t.view.Safe && !t.leaseOver {
+	if t := &s.terms; s.special == 0 && t.gates.ExpiresOnAccess() && !t.view.Replica && !t.view.Safe && !t.leaseOver {
 		c.Expire, c.LogOn = command.ExpireDelete, s.e.logOn.Load() // the usual case of the other branch
 		s.touched |= c.Spec.Flags
 	} else {
-		c.Expire, c.LogOn = s.expireMode(), s.e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
+		c.Expire, c.LogOn = s.expireMode(), s.e.logOn.Load() && !s.replaysLog()
 		s.markTouched(c.Spec)
 	}
 	if len(c.Keys) > 1 && c.Limits().CrossSlotPercent > 0 && command.InSeveralSlots(c.Keys) {
@@ -283,11 +284,11 @@ func (s *Session) expireMode() command.ExpireMode {
 	switch {
 	case s.special&specialPrimary != 0:
 		return command.ExpireIgnore
-	case (v.Replica || s.terms.leaseOver || gates&(GatePauseAll|GatePauseWrite|GateFrozen) != 0) && s.ctx.Spec.Flags&command.Write == 0:
+	case (v.Replica || s.terms.leaseOver || gates.HidesExpired()) && s.ctx.Spec.Flags&command.Write == 0:
 		return command.ExpireHide
-	case gates&GateImport != 0 && s.flags&FlagImportSource != 0:
+	case gates&gate.Import != 0 && s.flags&FlagImportSource != 0:
 		return command.ExpireIgnore
-	case gates&GateImport != 0 && s.ctx.Spec.Flags&command.Write == 0:
+	case gates&gate.Import != 0 && s.ctx.Spec.Flags&command.Write == 0:
 		return command.ExpireHide
 	}
 	return command.ExpireDelete

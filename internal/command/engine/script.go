@@ -7,10 +7,10 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -224,7 +224,7 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 		return text
 	}
 	switch {
-	case r.holdsOnlyKey(spec) && !s.terms.view.Cluster && s.terms.gates&GateFrozen == 0 && len(r.keys) == 1 && c.Keys[0].Slot == r.keys[0].Slot:
+	case r.holdsOnlyKey(spec) && !s.terms.view.Cluster && !s.terms.gates.SlotsPaused() && len(r.keys) == 1 && c.Keys[0].Slot == r.keys[0].Slot:
 		// The usual case, in which reach has nothing to do.
 	case len(c.Keys) > 0 || spec.Flags&(command.Global|command.OwnLocks) != 0 || spec.GlobalIf != nil:
 		if text := r.reach(spec); text != "" {
@@ -233,7 +233,7 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 	}
 	c.MayBlock, c.Global = false, s.held.kind == heldGlobal
 	c.Expire = s.expireMode()
-	c.LogOn = e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
+	c.LogOn = e.logOn.Load() && !s.replaysLog()
 	s.multi.noteCommand(c)
 	s.MonitorCall(spec, argv)
 	if s.markFlags(spec); e.indexed() {
@@ -269,49 +269,6 @@ func (r *Script) plan(spec *command.Spec) {
 		}
 	}
 	c.PlanKeys()
-}
-
-// refusal returns the error if the state of the server, the user's rights or the script's
-// flags forbid a call.
-func (r *Script) refusal(spec *command.Spec) string {
-	s, t := r.s, &r.s.terms
-	if s.limited() {
-		if text := s.lacks(spec, s.ctx.Argv); text != "" {
-			switch text {
-			case errLackKey:
-				return "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments"
-			case errLackDatabase:
-				return "ERR ACL failure in script: No permissions to access database"
-			case errLackChannel:
-				return "ERR The user executing the script can't publish to the channel mentioned in the command"
-			}
-			return "ERR The user executing the script can't run this command or subcommand"
-		}
-	}
-	write := spec.Flags&command.Write != 0
-	if spec.Flags&(command.Write|command.MayReplicate) != 0 && r.ReadOnly {
-		return errScriptWrite
-	}
-	g := t.gates
-	if g&^GateReadOnly == 0 || s.special&specialPrimary != 0 {
-		return ""
-	}
-	switch {
-	case g&GateStale != 0 && spec.Flags&command.Stale == 0:
-		return errScriptStale
-	case g&(GateLoading|GateOtherData) != 0 && spec.Flags&command.Loading == 0:
-		return ErrLoading
-	case write && t.readOnly():
-		return errReadOnly
-	case write && r.effectsFull():
-		return command.ErrNoRoom
-	case r.Wrote(): // a script or transaction that has begun to write may finish
-	case write && t.unsafeToWrite() != "":
-		return t.unsafeToWrite()
-	case g&GateOOM != 0 && spec.Flags&command.DenyOOM != 0 && !r.AllowOOM:
-		return errOOM
-	}
-	return ""
 }
 
 // effectsFull reports whether the script's writes, which are held for the log until it ends, have
@@ -374,7 +331,7 @@ func (r *Script) reach(spec *command.Spec) string {
 		}
 	}
 	if r.blind = false; routed {
-		switch refusal := s.route(spec, c.Keys); {
+		switch refusal, _ := s.route(spec, c.Keys); {
 		case refusal == "":
 		case refusal == route.ErrClusterDown+" and only accepts read commands":
 			return errScriptReads
@@ -384,7 +341,7 @@ func (r *Script) reach(spec *command.Spec) string {
 			return errScriptRemote
 		}
 	}
-	if s.terms.gates&GateFrozen != 0 && spec.Flags&command.Write != 0 && s.special&specialPrimary == 0 && r.undeclaredFrozen() {
+	if s.terms.gates.SlotsPaused() && spec.Flags&command.Write != 0 && s.special&specialPrimary == 0 && r.undeclaredPaused() {
 		return errScriptUndeclared
 	}
 	if !r.apart && c.Limits().CrossSlotPercent > 0 && r.goesApart() {
@@ -409,15 +366,12 @@ func (r *Script) leavesSlot(spec *command.Spec) bool {
 		len(r.keys) > 0 && slices.ContainsFunc(c.Keys, func(k command.Key) bool { return k.Slot != r.keys[0].Slot })
 }
 
-// undeclaredFrozen reports whether a call names a frozen slot that the script did not declare.
-// A script that is known to use undeclared keys does not start during a freeze. This catches
+// undeclaredPaused reports whether a call names a paused slot that the script did not declare.
+// A script that is known to use undeclared keys does not start while slots are paused. This catches
 // one that was taken for harmless, and whose key happens to share a lock with a declared one.
-func (r *Script) undeclaredFrozen() bool {
-	f := &r.s.e.freezes
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (r *Script) undeclaredPaused() bool {
 	return slices.ContainsFunc(r.s.ctx.Keys, func(k command.Key) bool {
-		return f.has(k.Slot) && !slices.ContainsFunc(r.keys, func(own command.Key) bool { return own.Slot == k.Slot })
+		return r.s.e.Gates.SlotPaused(k.Slot) && !slices.ContainsFunc(r.keys, func(own command.Key) bool { return own.Slot == k.Slot })
 	})
 }
 
@@ -466,7 +420,7 @@ func (r *Script) lock(spec *command.Spec) string {
 		if l.undeclared, ok = e.Store.LockMoreLate(&l.set, &set); !ok {
 			return errScriptUndeclared
 		}
-		s.terms.gates |= e.gates.Load() & GateFrozen // a freeze did not wait for this script
+		s.terms.gates = s.terms.gates.WithSlotsOf(e.Gates.Load()) // their pause did not wait for this script
 	}
 	if l.set.Len() == store.Stripes {
 		l.kind, l.global = heldGlobal, true
@@ -506,13 +460,13 @@ func (s *Session) toldBusy(spec *command.Spec) bool {
 	case e.Watchdog == nil:
 		return false
 	case spec.Flags&command.HealthCheck != 0: // during a load it gets LOADING instead
-		return !e.Gate(GateLoading) && e.Watchdog.SlowScript(false)
+		return !e.Gates.Closed(gate.Loading) && e.Watchdog.SlowScript(false)
 	case s.locksAllLater(spec):
 		return !e.awaitRunning()
 	case len(s.ctx.Keys) == 0 && spec.Flags&command.Global == 0 && spec.Program == nil && spec != e.exec:
 		return false
 	}
-	return e.Gate(GateBusy) && e.Watchdog.SlowScript(true) // a script that declares no keys may use any key
+	return e.Gates.Closed(gate.Busy) && e.Watchdog.SlowScript(true) // a script that declares no keys may use any key
 }
 
 // locksAllLater reports whether the planned command may take any slot lock while it runs, at a
@@ -532,28 +486,6 @@ func locksLate(spec *command.Spec, argv [][]byte) bool {
 // of waiting for more than some milliseconds while scripts run, since a script may never end.
 func (e *Engine) LockOrSkip(slot uint16) bool {
 	return e.Store.TryLock(slot) || e.Store.LockUnless(slot, func() bool { return e.scripts.Load() != 0 })
-}
-
-// Prepare returns the error that forbids a script to begin, "" if there is none. write: the
-// script declares that it may write, as functions do, and scripts whose first line gives
-// flags.
-func (r *Script) Prepare(write bool) string {
-	s, t := r.s, &r.s.terms
-	g := t.gates
-	if g&^GateReadOnly == 0 || s.special&specialPrimary != 0 {
-		return ""
-	}
-	switch {
-	case g&GateStale != 0 && !r.AllowStale:
-		return errMasterDown
-	case write && t.readOnly():
-		return "READONLY Can not run script with write flag on readonly replica."
-	case write && t.unsafeToWrite() != "":
-		return t.unsafeToWrite()
-	case write && g&GateOOM != 0 && !r.AllowOOM:
-		return "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
-	}
-	return ""
 }
 
 // Allowed reports whether the user may run a command, and whether the command is known.

@@ -34,9 +34,9 @@ func (r *Script) stopClock() {
 	}
 }
 
-// expiryTime returns the time up to which keys may be deleted as expired. now is a reading of the
+// ExpiryTime returns the time up to which keys may be deleted as expired. now is a reading of the
 // clock that was taken before the call.
-func (e *Engine) expiryTime(now int64) int64 {
+func (e *Engine) ExpiryTime(now int64) int64 {
 	if at := e.scriptTime.Load(); at != 0 {
 		return min(at, now)
 	}

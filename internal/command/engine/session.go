@@ -7,13 +7,13 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/skeindb/skein/internal/command/pubsub"
-	"github.com/skeindb/skein/internal/command/tracking"
-	"github.com/skeindb/skein/internal/command/watch"
-
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/pubsub"
+	"github.com/skeindb/skein/internal/command/tracking"
+	"github.com/skeindb/skein/internal/command/watch"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -526,7 +526,7 @@ func (s *Session) endBatch() {
 		close(s.answered)
 		s.answered = nil
 	}
-	if changed && s.e.Gate(GateCheckOOM) && !s.e.view.Load().Replica {
+	if changed && s.e.Gates.Closed(gate.CheckOOM) && !s.e.view.Load().Replica {
 		s.evict() // frees what the batch has used beyond maxmemory
 	}
 	s.ceiling = 0

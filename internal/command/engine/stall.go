@@ -1,5 +1,7 @@
 package engine
 
+import "github.com/skeindb/skein/internal/command/gate"
+
 // Stall keeps all commands, even those without keys, from running until wait returns, as if
 // the process got no CPU time. wait runs under the global lock. The caller holds no locks or, with
 // global set, the global lock.
@@ -10,8 +12,8 @@ func (e *Engine) Stall(wait func(), global bool) {
 	}
 	e.stall.Lock()
 	defer e.stall.Unlock()
-	e.gates.Or(GateStall)
-	defer e.gates.And(^uint32(GateStall))
+	e.Gates.Set(gate.Asleep, true)
+	defer e.Gates.Set(gate.Asleep, false)
 	wait()
 }
 

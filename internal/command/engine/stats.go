@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/hotkeys"
 	"github.com/skeindb/skein/internal/command/monitor"
-
-	"github.com/skeindb/skein/internal/command"
 )
 
 // Stats are the counters of one server. Sessions count for themselves (tally) and add their
@@ -68,9 +68,9 @@ func (st *Stats) OverLimit() (total, current time.Duration) {
 	return time.Duration(st.overNanos.Load()) + current, current
 }
 
-// noteStale adds to the running mean the share of keys with an expiry that one cycle found
+// NoteStale adds to the running mean the share of keys with an expiry that one cycle found
 // expired.
-func (st *Stats) noteStale(percent float64) {
+func (st *Stats) NoteStale(percent float64) {
 	st.stale.Store(math.Float64bits(st.StalePercent()*0.95 + percent*0.05))
 }
 
@@ -173,7 +173,7 @@ func histBucket(nanos int64) int { return min(bits.Len64(uint64(nanos)/1000), 31
 // noteSlow reports a finished command to the slow log if it took long.
 func (s *Session) noteSlow(spec *command.Spec, argv [][]byte, d time.Duration) {
 	if thr := s.e.slowMicros(); thr >= 0 && int64(d) >= thr*1000 && spec.Flags&command.SkipSlowlog == 0 {
-		if s.special&specialPrimary != 0 && s.terms.gates&GateLoading != 0 {
+		if s.special&specialPrimary != 0 && s.terms.gates&gate.Loading != 0 {
 			return // it is replayed from the append-only file
 		}
 		addr, name := s.Origin()

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -21,8 +22,8 @@ type terms struct {
 	view    *route.View
 	limits  *command.Limits
 	demands *store.Demands // on the databases
-	misconf *string        // the reply to writes, if gates has GateMisconf
-	gates   uint32
+	misconf *string        // the reply to writes, if gates has gate.Misconf
+	gates   gate.Set
 	era     uint32 // see confirm.go
 
 	leaseOver bool // the node's lease has run out, so no slot is served
@@ -40,8 +41,8 @@ type terms struct {
 func (e *Engine) readTerms(t *terms) {
 	t.era = e.era.Load()
 	t.view, t.limits, t.demands = e.view.Load(), e.Env.Limits(), e.Store.Demands()
-	if t.gates = e.gates.Load(); t.gates&(GateReplica|GateMisconf) != 0 {
-		t.settleGates(e.misconfText())
+	if t.gates = e.Gates.Load(); t.gates&(gate.Replica|gate.Misconf) != 0 {
+		t.settleGates(e.Gates.MisconfText())
 	}
 }
 
@@ -49,10 +50,10 @@ func (e *Engine) readTerms(t *terms) {
 // to writes, which was read after them.
 func (t *terms) settleGates(misconf *string) {
 	if !t.view.Replica {
-		t.gates &^= GateReplica
+		t.gates &^= gate.Replica
 	}
 	if t.misconf = misconf; misconf == nil {
-		t.gates &^= GateMisconf
+		t.gates &^= gate.Misconf
 	}
 }
 
@@ -82,26 +83,26 @@ func (t *terms) spansSlots() bool {
 
 // readOnly reports whether the node is a replica that takes no writes.
 func (t *terms) readOnly() bool {
-	return t.gates&(GateReplica|GateReadOnly) == GateReplica|GateReadOnly
+	return t.gates&(gate.Replica|gate.ReadOnly) == gate.Replica|gate.ReadOnly
 }
 
 // unsafeToWrite returns the error of a primary that cannot save or replicate a write, or "".
 func (t *terms) unsafeToWrite() string {
 	switch {
-	case t.gates&GateReplica != 0:
-	case t.gates&GateMisconf != 0:
+	case t.gates&gate.Replica != 0:
+	case t.gates&gate.Misconf != 0:
 		return *t.misconf
-	case t.gates&GateMinReplicas != 0:
+	case t.gates&gate.MinReplicas != 0:
 		return errNoReplicas
 	}
 	return ""
 }
 
 // settingGates are the gates that CONFIG SET opens and closes.
-const settingGates = GateReadOnly | GateStale | GateMisconf | GateMinReplicas | GateImport
+const settingGates = gate.ReadOnly | gate.Stale | gate.Misconf | gate.MinReplicas | gate.Import
 
 // roleGates are the gates that depend on the role.
-const roleGates = GateReplica | GateStale
+const roleGates = gate.Replica | gate.Stale
 
 // runAdmin runs an administrative command of a transaction. The settings and the role that it changes
 // apply to the commands after it.

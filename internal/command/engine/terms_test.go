@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -17,13 +17,13 @@ var stateChanges = []struct {
 	cluster bool
 	change  func(l *lab)
 }{
-	{"out of memory", false, func(l *lab) { l.SetGate(engine.GateOOM, true) }},
-	{"too few replicas", false, func(l *lab) { l.SetGate(engine.GateMinReplicas, true) }},
-	{"a disk error", false, func(l *lab) { l.SetMisconf(engine.MisconfAOF, "MISCONF") }},
-	{"loading", false, func(l *lab) { l.SetGate(engine.GateLoading, true) }},
-	{"a pause", false, func(l *lab) { l.BeginPause("client", math.MaxInt64, false) }},
+	{"out of memory", false, func(l *lab) { l.Gates.Set(gate.OOM, true) }},
+	{"too few replicas", false, func(l *lab) { l.Gates.Set(gate.MinReplicas, true) }},
+	{"a disk error", false, func(l *lab) { l.Gates.SetMisconf(gate.MisconfAOF, "MISCONF") }},
+	{"loading", false, func(l *lab) { l.Gates.Set(gate.Loading, true) }},
+	{"a pause", false, func(l *lab) { l.BeginPause(gate.ClientPause, math.MaxInt64, false) }},
 	{"REPLICAOF", false, func(l *lab) {
-		l.SetGate(engine.GateReadOnly|engine.GateStale, true)
+		l.Gates.Set(gate.ReadOnly|gate.Stale, true)
 		l.SetView(&route.View{Replica: true})
 	}},
 	{"a lower limit", false, func(l *lab) {
@@ -67,9 +67,9 @@ func TestTermsLastUntilTheEnd(t *testing.T) {
 func TestRefusalLastsUntilTheEnd(t *testing.T) {
 	l := newScriptLab(t)
 	c := l.dial()
-	l.SetMisconf(engine.MisconfAOF, "MISCONF")
+	l.Gates.SetMisconf(gate.MisconfAOF, "MISCONF")
 	l.holding(c, "MULTI", "SCRIPTED DECR,a", "HOLD", "SCRIPTED INCR,b", "EXEC")
-	l.SetMisconf(engine.MisconfAOF, "")
+	l.Gates.SetMisconf(gate.MisconfAOF, "")
 	l.goOn()
 	c.want("+OK +QUEUED +QUEUED +QUEUED *3 *1 -MISCONF +OK *1 -MISCONF")
 }
@@ -129,6 +129,7 @@ type migrating struct{ elsewhere }
 
 func (migrating) Route(q *route.Query) string {
 	if _, missing := q.Present(); missing > 0 {
+		q.Moving = true
 		return "ASK 1 127.0.0.1:1"
 	}
 	return ""

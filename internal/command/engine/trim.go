@@ -184,3 +184,27 @@ func (t *trimmer) rest() {
 	}
 	t.rested = time.Now()
 }
+
+// FlushSlot deletes the keys of a slot as a command would, with events, and returns their
+// number. The caller holds the slot's lock.
+func (e *Engine) FlushSlot(slot uint16) (n int) {
+	var changes []command.Change
+	logged, observed := e.logOn.Load(), e.interest.Load() != 0
+	for i := range e.Store.DBs() {
+		var effects []byte
+		n += e.Store.DB(i).ClearSlot(slot, func(o *store.Obj) {
+			if logged {
+				effects = resp.AppendCommand(effects, []byte("DEL"), o.Key())
+			}
+			if observed {
+				changes = append(changes, command.Change{DB: i, Slot: slot, Key: append([]byte(nil), o.Key()...), Event: "del"})
+			}
+		})
+		if len(effects) > 0 {
+			e.Propagate(i, effects)
+		}
+	}
+	e.Carry(changes...)
+	e.AddDirty(int64(n))
+	return n
+}

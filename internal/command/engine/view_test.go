@@ -7,10 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
@@ -72,7 +71,7 @@ func TestViewWaitsForNoCommand(t *testing.T) {
 func TestNobodyGoesByAnOlderView(t *testing.T) {
 	l := newLab(t)
 	replica := &route.View{Cluster: true, Own: new([256]uint64), Replica: true, Router: elsewhere{}}
-	l.SetGate(engine.GateReadOnly, true)
+	l.Gates.Set(gate.ReadOnly, true)
 	l.SetView(without())
 	var stop atomic.Bool
 	var served atomic.Int64
@@ -141,7 +140,7 @@ func TestNobodyGoesByAnOlderView(t *testing.T) {
 func TestSlotLostWhileEvicting(t *testing.T) {
 	l := newLab(t)
 	l.SetView(without())
-	l.SetGate(engine.GateCheckOOM, true)
+	l.Gates.Set(gate.CheckOOM, true)
 	l.Evictor = onEvict(func() { l.SetView(without("k")) })
 	l.dial().is("SET k v", "-MOVED^1^127.0.0.1:1")
 }

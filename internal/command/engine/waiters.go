@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -351,7 +352,7 @@ func (e *Engine) BlockingKeys() (all, gone int) {
 // serveWaiting runs the commands again that wait for the keys made ready under l, and then
 // those that wait for keys that these make ready. All run under the terms t.
 func (e *Engine) serveWaiting(l *held, t terms) {
-	t.gates &^= GateStall // a command that has its locks does not wait for it
+	t.gates &^= gate.Asleep // a command that has its locks does not wait for it
 	for i := 0; i < len(l.ready); i++ {
 		e.serveList(l, l.ready[i], &t)
 	}
@@ -435,4 +436,18 @@ func (e *Engine) serveReady() {
 		e.serveWaiting(&l, e.presentTerms())
 		l.unlock(e.Store)
 	}
+}
+
+// DBSlot names a slot of a database.
+type DBSlot struct {
+	DB   int
+	Slot uint16
+}
+
+// TakeExpiredAwaited returns the slots in which blocked clients have found an expired key, and forgets them.
+func (e *Engine) TakeExpiredAwaited() (slots []DBSlot) {
+	for _, list := range e.waiters.takeExpired(e.nanos()) {
+		slots = append(slots, DBSlot{list.id.db, list.slot})
+	}
+	return slots
 }

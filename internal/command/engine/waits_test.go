@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/types"
 )
 
@@ -52,7 +53,7 @@ type waitReason struct {
 	expired int64  // of two keys, one in {a} and one in {b}; with 0, eviction stops too
 	decline string // the code that a write gets on a shared link
 	counted bool   // in blocked_clients
-	info    string // paused_reason, for a pause of the whole server
+	info    string // paused_reason
 }
 
 func (r waitReason) holds(kind string) bool { return slices.Contains(strings.Fields(r.stops), kind) }
@@ -62,14 +63,14 @@ var waitReasons = []waitReason{
 	{"MIGRATE", (*waitLab).detach, slotWrites, 1, "", false, ""},
 	{"slot writes", pauseSlot(false), slotWrites, 1, "", false, ""},
 	{"slot reads", pauseSlot(true), slotWrites + " read pfcount exec-read", 1, "", false, ""},
-	{"database", (*waitLab).pauseDB, dbWrites, 2, "PAUSED", true, ""},
+	{"database", (*waitLab).pauseDB, dbWrites, 2, "PAUSED", true, "database_pause"},
 	{"CLIENT PAUSE before its reply", (*waitLab).pausePending, allWrites, 0, "", true, "client_pause"},
-	{"CLIENT PAUSE WRITE", pauseServer("client", false), allWrites, 0, "PAUSED", true, "client_pause"},
-	{"CLIENT PAUSE ALL", pauseServer("client", true), allKinds, 0, "PAUSED", true, "client_pause"},
-	{"failover", pauseServer("failover", false), allWrites, 0, "", true, "failover_in_progress"},
-	{"failover with safe writes", pauseServer("failover", true), allKinds, 0, "", true, "failover_in_progress"},
-	{"shutdown", pauseServer("shutdown", false), allWrites, 0, "CLUSTERDOWN", true, "shutdown_in_progress"},
-	{"definitions", (*waitLab).catchUp, "read write other-slot other-db pfcount flush script exec-write exec-select exec-script blpop", 2, "", true, ""},
+	{"CLIENT PAUSE WRITE", pauseServer(gate.ClientPause, false), allWrites, 0, "PAUSED", true, "client_pause"},
+	{"CLIENT PAUSE ALL", pauseServer(gate.ClientPause, true), allKinds, 0, "PAUSED", true, "client_pause"},
+	{"failover", pauseServer(gate.Failover, false), allWrites, 0, "", true, "failover_in_progress"},
+	{"failover with safe writes", pauseServer(gate.Failover, true), allKinds, 0, "", true, "failover_in_progress"},
+	{"shutdown", pauseServer(gate.Shutdown, false), allWrites, 0, "CLUSTERDOWN", true, "shutdown_in_progress"},
+	{"definitions", pauseServer(gate.Definitions, false), "read write other-slot other-db pfcount flush script exec-write exec-select exec-script blpop", 2, "", true, ""},
 }
 
 // Each reason to wait, and each pair of them, against each kind of command.
@@ -124,6 +125,16 @@ func checkWaits(t *testing.T, a, b waitReason) {
 	l.checkInfo(a, b)
 
 	endB()
+	if a.info != b.info { // otherwise, ending one may have ended both
+		synctest.Wait()
+		l.PauseTick()
+		for kind, c := range clients {
+			if c.waits() != a.holds(kind) {
+				t.Errorf("after the end of %s, %s waits: %v", b.name, kind, c.waits())
+			}
+		}
+	}
+
 	endA()
 	synctest.Wait()
 	l.PauseTick()
@@ -137,9 +148,9 @@ func checkWaits(t *testing.T, a, b waitReason) {
 }
 
 func (l *waitLab) checkDeletions(want int64) {
-	l.ExpireCycle(func() bool { return false })
-	if got := l.Stats.Expired.Load(); got != want || l.MayDelete() != (want > 0) {
-		l.t.Errorf("%d keys have expired, want %d; eviction may run: %v", got, want, l.MayDelete())
+	l.expirer.Cycle(func() bool { return false })
+	if got := l.Stats.Expired.Load(); got != want || l.Gates.Load().MayDelete() != (want > 0) {
+		l.t.Errorf("%d keys have expired, want %d; eviction may run: %v", got, want, l.Gates.Load().MayDelete())
 	}
 }
 
@@ -154,11 +165,11 @@ func (l *waitLab) checkSharedLink(want string) {
 }
 
 func (l *waitLab) checkInfo(a, b waitReason) {
-	got, _, _ := l.WhyPaused()
+	got := l.PauseStatus().Reason
 	if got != cmp.Or(a.info, b.info, "none") && got != b.info {
 		l.t.Errorf("paused_reason is %s", got)
 	}
-	if dbs := l.PausedDBs(); (len(dbs) == 1) != (a.name == "database" || b.name == "database") {
+	if dbs := l.PauseStatus().Databases; (len(dbs) == 1) != (a.name == "database" || b.name == "database") {
 		l.t.Errorf("the paused databases are %v", dbs)
 	}
 }
@@ -168,16 +179,16 @@ func TestEndOfOneMoveLeavesOthersPaused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newWaitLab(t)
 		a, b, reader := l.dial(), l.dial(), l.dial()
-		l.HoldSlots(onlySlot(slotOf("b")))
-		l.HoldSlots(onlySlot(slotOf("c")))
-		defer l.ThawSlots(onlySlot(slotOf("c")))
+		l.PauseSlotWrites(onlySlot(slotOf("b")))
+		l.PauseSlotWrites(onlySlot(slotOf("c")))
+		defer l.ResumeSlots(onlySlot(slotOf("c")))
 		defer pauseSlot(true)(l)()
 		a.send("SET c 1")
 		b.send("SET b 1")
 		reader.send("GET a")
 		synctest.Wait()
 
-		l.ThawSlots(onlySlot(slotOf("b")))
+		l.ResumeSlots(onlySlot(slotOf("b")))
 		if b.waits() || !a.waits() || !reader.waits() {
 			t.Errorf("waiting: the resumed slot %v, a write to another %v, a read of another %v", b.waits(), a.waits(), reader.waits())
 		}
@@ -288,30 +299,25 @@ func (l *waitLab) pausePending() (end func()) {
 	return func() {
 		close(l.slow)
 		operator.want("+OK")
-		l.Unpause("client")
+		l.Gates.Resume(gate.ClientPause)
 	}
 }
 
-func (l *waitLab) catchUp() (end func()) {
-	l.SetGate(engine.GateCatchUp, true)
-	return l.CaughtUp
-}
-
-func pauseServer(reason string, all bool) func(*waitLab) func() {
+func pauseServer(reason gate.Reason, all bool) func(*waitLab) func() {
 	return func(l *waitLab) func() {
 		l.BeginPause(reason, math.MaxInt64, all)
-		return func() { l.Unpause(reason) }
+		return func() { l.Gates.Resume(reason) }
 	}
 }
 
 func pauseSlot(reads bool) func(*waitLab) func() {
 	return func(l *waitLab) func() {
 		slots := onlySlot(slotOf("a"))
-		l.FreezeSlots(slots, func() {})
+		l.PauseSlotWritesAndWait(slots, func() {})
 		if reads {
-			l.ShutSlots(slots)
+			l.PauseSlotReads(slots)
 		}
-		return func() { l.ThawSlots(slots) }
+		return func() { l.ResumeSlots(slots) }
 	}
 }
 

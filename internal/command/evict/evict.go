@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // Settings choose the keys that make room when memory is over its limit.
@@ -81,19 +82,19 @@ type Evictor struct {
 // tickBudget is the most time that eviction may take of a tick.
 const tickBudget = 25 * time.Millisecond
 
-// Run deletes keys until memory is under the limit or the budget is spent, and closes engine.GateOOM
+// Run deletes keys until memory is under the limit or the budget is spent, and closes gate.OOM
 // if there is nothing to delete. It deletes nothing while data is being loaded. No locks are held. It
 // returns how many bytes are left below the limit.
 func (v *Evictor) Run() (room int64) {
 	set := v.settings()
 	room = v.run(&set)
-	replaying := set.replica || v.Engine.Gate(engine.GateLoading)
-	if v.Await == nil || !replaying && v.Engine.Gate(engine.GateOOM) {
+	replaying := set.replica || v.Engine.Gates.Closed(gate.Loading)
+	if v.Await == nil || !replaying && v.Engine.Gates.Closed(gate.OOM) {
 		return room
 	}
 	more, ok := v.Await(replaying)
 	if !ok && !replaying {
-		v.Engine.SetGate(engine.GateOOM, true)
+		v.Engine.Gates.Set(gate.OOM, true)
 	}
 	return min(room, more)
 }
@@ -150,7 +151,7 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 	giveUp := func(refuse bool) {
 		elapsed()
 		e.Stats.NoteOverLimit(began, true)
-		e.SetGate(engine.GateOOM, refuse)
+		e.Gates.Set(gate.OOM, refuse)
 	}
 	for n := 1; n == 1 || over(); n++ {
 		if e.Store.LazyfreePending() > 0 { // memory is being freed in the background
@@ -161,7 +162,7 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 				break
 			}
 		}
-		if e.Gate(engine.GateLoading) { // later commands of an append-only file would rebuild only a part of an evicted key
+		if e.Gates.Closed(gate.Loading) { // later commands of an append-only file would rebuild only a part of an evicted key
 			return 0
 		}
 		if e.View().Replica != set.replica {
@@ -170,11 +171,11 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 		if e.Store.ReclaimKept() {
 			continue
 		}
-		if set.evicts() && (e.Gate(engine.GatePauseWrite|engine.GatePauseAll) || v.Futile != nil && v.Futile()) {
+		if set.evicts() && (e.Gates.Load().LogPaused() || v.Futile != nil && v.Futile()) {
 			giveUp(false) // writes wait for the end of that, and make room then
 			return 0
 		}
-		if !set.evicts() || e.Gate(engine.GateImport) || !p.evictOne(set) {
+		if !set.evicts() || e.Gates.Closed(gate.Import) || !p.evictOne(set) {
 			if heap := e.Store.Heap; over() && -room <= heap.Slack() {
 				heap.Settle() // refuse only by the exact figure
 			}
@@ -201,8 +202,8 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 
 // done opens the gate: memory is under the limit.
 func (v *Evictor) done() {
-	if v.Engine.Gate(engine.GateOOM) {
-		v.Engine.SetGate(engine.GateOOM, false)
+	if v.Engine.Gates.Closed(gate.OOM) {
+		v.Engine.Gates.Set(gate.OOM, false)
 	}
 	if v.Engine.Stats.IsOverLimit() {
 		v.Engine.Stats.NoteOverLimit(time.Now(), false)

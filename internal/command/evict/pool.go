@@ -188,7 +188,7 @@ func (p *pool) take(c *victim, set *Settings) bool {
 	}
 	defer e.Store.Unlock(c.slot)
 	db := e.Store.DB(int(c.db))
-	if !e.MayDelete() || e.View().Replica != set.replica || e.Store.SlotHidden(c.slot) || !db.Find(c.slot, c.hash, c.key, o) {
+	if !e.Gates.Load().MayDelete() || e.View().Replica != set.replica || e.Store.SlotHidden(c.slot) || !db.Find(c.slot, c.hash, c.key, o) {
 		return false
 	}
 	if set.policyOf(db.Index()) != p.policy || p.policy.Volatile && o.ExpireAt() == 0 || p.score() < c.score {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // An invocation is a running script or function, as other goroutines see it.
@@ -149,7 +150,7 @@ func (l *Libraries) killed(c *command.Ctx, function bool) {
 	switch {
 	case text == "":
 		c.OK()
-	case text == errNotBusy && len(l.invocations(!function)) > 0 && engine.SessionOf(c).Engine().Gate(engine.GateBusy):
+	case text == errNotBusy && len(l.invocations(!function)) > 0 && engine.SessionOf(c).Engine().Gates.Closed(gate.Busy):
 		needed := "FUNCTION"
 		if function {
 			needed = "SCRIPT"

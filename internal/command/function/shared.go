@@ -6,6 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // Sharing connects the libraries to those of the cluster's other primaries (package definitions).
@@ -53,7 +54,7 @@ func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
 		return ErrLater
 	}
 	defer e.Store.UnlockGlobal()
-	if paused, _ := e.Paused(); paused || e.View().Replica || l.Sharing.Pending() {
+	if e.Gates.Load().LogPaused() || e.View().Replica || l.Sharing.Pending() {
 		return ErrLater
 	}
 	cmd := resp.AppendCommand(nil, []byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), source)
@@ -125,7 +126,7 @@ func (l *Libraries) changed(c *command.Ctx, name string, source []byte) {
 	case l.Sharing == nil:
 	case c.Expire != command.ExpireIgnore: // not from the primary or the append-only file
 		c.Defined(command.FunctionKind, name, string(source), source == nil)
-	case !engine.SessionOf(c).Engine().Gate(engine.GateLoading):
+	case !engine.SessionOf(c).Engine().Gates.Closed(gate.Loading):
 		l.Sharing.Replicated(name, source)
 	}
 }

@@ -176,19 +176,17 @@ func (ob *Observer) clients(s *stats.Set) {
 	s.Gauge("watching_clients", stats.Int(m.Watching), "Clients that watch keys.")
 	s.Gauge("clients_in_timeout_table", stats.Int(m.Timed), "Blocked clients with a time limit.")
 	s.Gauge("active_clients", stats.Int(m.active), "Clients that have sent a command in the last half second.")
-	reason, what, left := ob.o.Engine.WhyPaused()
-	if reason == "none" && ob.o.SlotsPaused != nil && ob.o.SlotsPaused() {
-		reason, what = "slot_migration_in_progress", "write"
+
+	pause := ob.o.Engine.PauseStatus()
+	if pause.LeftNanos == 0 && ob.o.SlotsPaused != nil && ob.o.SlotsPaused() {
+		pause.Reason, pause.Actions = "slot_migration_in_progress", "write"
 	}
-	if dbs := ob.o.Engine.PausedDBs(); len(dbs) > 0 {
-		s.Text("paused_databases", joinNumbers(dbs))
-		if reason == "none" {
-			reason = "database_pause"
-		}
+	if len(pause.Databases) > 0 {
+		s.Text("paused_databases", joinNumbers(pause.Databases))
 	}
-	s.Text("paused_reason", reason)
-	s.Text("paused_actions", what)
-	s.Gauge("paused_timeout_milliseconds", stats.Millis(left.Milliseconds()), "Time until the pause ends.")
+	s.Text("paused_reason", pause.Reason)
+	s.Text("paused_actions", pause.Actions)
+	s.Gauge("paused_timeout_milliseconds", stats.Millis(pause.LeftNanos/1e6), "Time until the pause ends.")
 }
 
 // joinNumbers returns a list such as "0,3".

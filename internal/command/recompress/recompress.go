@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -136,7 +137,7 @@ func (v *Converter) walk(ctx context.Context, db *store.DB, from compress.Source
 
 // urgent reports whether the memory that a walk frees is needed now, or will be when the data has arrived.
 func (v *Converter) urgent() bool {
-	return v.engine.Gate(engine.GateLoading|engine.GateOOM) || v.engine.Store.SlotsMoving()
+	return v.engine.Gates.Closed(gate.Loading|gate.OOM) || v.engine.Store.SlotsMoving()
 }
 
 // Collect implements stats.Source.

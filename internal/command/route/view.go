@@ -82,6 +82,7 @@ type Query struct {
 	Present func() (existing, missing int)
 
 	HangUp bool // set by the Router: close the connection after the error reply
+	Moving bool // set by the Router: the reply is ASK or TRYAGAIN, because keys may be on another node
 }
 
 // Router decides about slots that View.Own does not settle. It returns the error reply
@@ -103,8 +104,8 @@ type Router interface {
 	CountSpan()
 }
 
-// Later is what a Router replies for a slot that is shut (engine.Engine.ShutSlots): the command waits for
-// the thaw and is then routed again.
+// Later is what a Router replies for a slot whose reads are paused (engine.Engine.PauseSlotReads): the command waits for
+// the end of that pause and is then routed again.
 const Later = "later"
 
 // Lost records when this node stopped serving each slot.

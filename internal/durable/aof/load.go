@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -28,9 +29,9 @@ import (
 func (a *AOF) Open() error {
 	// No client may write before the log records it.
 	e := a.e
-	was := e.Gate(engine.GateLoading)
-	e.SetGate(engine.GateLoading, true)
-	defer e.SetGate(engine.GateLoading, was)
+	was := e.Gates.Closed(gate.Loading)
+	e.Gates.Set(gate.Loading, true)
+	defer e.Gates.Set(gate.Loading, was)
 	a.dir = a.path("")
 	if err := disk.MakeDir(a.o.FS, a.dir); err != nil {
 		return fmt.Errorf("aof: %w", err)

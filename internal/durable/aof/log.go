@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
@@ -415,7 +416,7 @@ func (a *AOF) failed(err error) error {
 		a.lastLog = now
 		a.o.Log.Warn("Error writing to the AOF file", "err", err)
 	}
-	a.e.SetMisconf(engine.MisconfAOF, "MISCONF Errors writing to the AOF file: "+config.Strerror(err))
+	a.e.Gates.SetMisconf(gate.MisconfAOF, "MISCONF Errors writing to the AOF file: "+config.Strerror(err))
 	a.mu.Lock()
 	a.err = err
 	a.mu.Unlock()
@@ -435,7 +436,7 @@ func (a *AOF) recovered() {
 	a.mu.Unlock()
 	if was != nil {
 		a.lastLog = time.Time{}
-		a.e.SetMisconf(engine.MisconfAOF, "")
+		a.e.Gates.SetMisconf(gate.MisconfAOF, "")
 		a.o.Log.Warn("AOF write error looks solved. The server can write again.")
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/snapshot"
@@ -96,7 +96,7 @@ func (a *AOF) controlOnce() bool {
 		a.holdReplies()
 		return true
 	}
-	if c.copying || a.e.Gate(engine.GateLoading) || a.e.Store.Incomplete() || !(c.due() || c.scheduled && !saving) {
+	if c.copying || a.e.Gates.Closed(gate.Loading) || a.e.Store.Incomplete() || !(c.due() || c.scheduled && !saving) {
 		a.mu.Unlock()
 		return false
 	}
@@ -203,7 +203,7 @@ func (a *AOF) shut() {
 	a.synced.Store(a.appended.Load())
 	a.mu.Unlock()
 	a.release()
-	a.e.SetMisconf(engine.MisconfAOF, "")
+	a.e.Gates.SetMisconf(gate.MisconfAOF, "")
 }
 
 // errStale ends a rewrite if the log was switched off, or given up, in the meantime.
@@ -537,7 +537,7 @@ func (r *rewriting) finish(base FileInfo) error {
 	a.mu.Unlock()
 	if r.mode == waiting {
 		a.holdReplies()
-		a.e.SetMisconf(engine.MisconfAOF, "")
+		a.e.Gates.SetMisconf(gate.MisconfAOF, "")
 		if back != nil {
 			a.o.Log.Warn("The append-only file is complete again.")
 		}

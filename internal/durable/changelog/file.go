@@ -1,6 +1,6 @@
 package changelog
 
-import "github.com/skeindb/skein/internal/command/engine"
+import "github.com/skeindb/skein/internal/command/gate"
 
 // Tap receives the changes for the append-only file. The first of cmds needs
 // database db, the last leaves database last selected, and end is the replication offset
@@ -81,7 +81,7 @@ func (l *Log) SetTap(t Tap) {
 		if l.inherited = (Position{}); l.cluster && !withoutData {
 			l.off++ // writes are no longer counted, and no offset may stand for two states
 		}
-	case !l.e.Gate(engine.GateLoading): // the data may have writes that were not counted
+	case !l.e.Gates.Closed(gate.Loading): // the data may have writes that were not counted
 		l.use()
 	}
 	l.tap = t

@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/snapshot"
@@ -279,7 +280,7 @@ func TestRefusalFollowsSettings(t *testing.T) {
 			t.Errorf("%s %q: %q, want %q", tt.directive, tt.words, got, tt.reply)
 		}
 	}
-	if n.E.Gate(engine.GateMisconf) != true {
+	if n.E.Gates.Closed(gate.Misconf) != true {
 		t.Error("the gate is open")
 	}
 }
@@ -602,7 +603,7 @@ func TestFailedLoadLetsNobodyIn(t *testing.T) {
 		}
 		n := labtest.New(t, f, 16<<20)
 		n.Serve()
-		n.E.SetGate(engine.GateLoading, true)
+		n.E.Gates.Set(gate.Loading, true)
 		if err := n.Saver.Load(false, nil, nil); err == nil == damaged {
 			t.Errorf("damaged %v: Load: %v", damaged, err)
 		}

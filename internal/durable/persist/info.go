@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/stats"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // Collect implements stats.Source.
@@ -21,7 +21,7 @@ func (s *Saver) Collect(set *stats.Set) {
 		current = int64(s.opt.Now().Sub(s.began) / time.Second)
 	}
 	set.Gauge("loading", stats.Flag(l.Loading), "1 while a data set is loaded.")
-	set.Gauge("async_loading", stats.Flag(s.e.Gate(engine.GateAsyncLoading)), "1 while a full synchronisation is loaded beside the old data.")
+	set.Gauge("async_loading", stats.Flag(s.e.Gates.Closed(gate.AsyncLoading)), "1 while a full synchronisation is loaded beside the old data.")
 	set.Gauge("current_fork_perc", stats.Float(100*float64(done)/float64(max(total, 1)), 2), "Progress of the running snapshot, in percent.")
 	set.Gauge("current_save_keys_processed", stats.Int(done), "Keys that the running snapshot has written.")
 	set.Gauge("current_save_keys_total", stats.Int(total), "Keys in the running snapshot.")

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
@@ -104,7 +105,7 @@ func (s *Saver) Path() string { return s.opt.Config.Path(s.opt.Config.DBFilename
 // Tick starts a save when a save point is due, or one is scheduled. The cron
 // calls it.
 func (s *Saver) Tick() {
-	if s.e.Gate(engine.GateLoading) || s.e.Store.Incomplete() || s.busy() {
+	if s.e.Gates.Closed(gate.Loading) || s.e.Store.Incomplete() || s.busy() {
 		return
 	}
 	s.mu.Lock()

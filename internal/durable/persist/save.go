@@ -10,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 )
@@ -107,9 +108,9 @@ func (s *Saver) Guard() {
 	bad := s.failures > 0 && c.StopWritesOnBgsaveError.Get() && len(c.Save.Get()) > 0
 	s.mu.Unlock()
 	if bad {
-		s.e.SetMisconf(engine.MisconfRDB, engine.ErrMisconfBGSave)
+		s.e.Gates.SetMisconf(gate.MisconfRDB, engine.ErrMisconfBGSave)
 	} else {
-		s.e.SetMisconf(engine.MisconfRDB, "")
+		s.e.Gates.SetMisconf(gate.MisconfRDB, "")
 	}
 }
 
@@ -147,7 +148,7 @@ func (s *Saver) SaveNow(why string) error {
 // Flushed writes the empty data set after FLUSHALL, if there are save points. Otherwise a
 // crash would bring back what a client was told is gone.
 func (s *Saver) Flushed() {
-	if len(s.opt.Config.Save.Get()) > 0 && !s.e.Gate(engine.GateLoading) {
+	if len(s.opt.Config.Save.Get()) > 0 && !s.e.Gates.Closed(gate.Loading) {
 		s.SaveNow("the data set was flushed") // an error is logged, and Tick tries again
 	}
 }

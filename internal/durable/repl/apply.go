@@ -124,12 +124,12 @@ func (l *link) awaitRoom() bool {
 // awaitUnpaused pauses the stream while CLIENT PAUSE pauses writes. It returns false if
 // the link has ended.
 func (l *link) awaitUnpaused() bool {
-	if !l.r.e.PausedFor("client") {
+	if !l.r.e.Gates.Load().ReplayPaused() {
 		return true
 	}
 	t := l.r.clock.NewTicker(tickEvery)
 	defer t.Stop()
-	for l.r.e.PausedFor("client") {
+	for l.r.e.Gates.Load().ReplayPaused() {
 		select {
 		case <-l.abandoned():
 			return false

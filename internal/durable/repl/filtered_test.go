@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // viewer is redis-cli --replica: a connection that has got a snapshot without keys and
@@ -93,10 +94,10 @@ func TestNoPingAtOnceAfterTheStart(t *testing.T) {
 // them, too, for its offset must stand still.
 func TestPauseKeepsPings(t *testing.T) {
 	p := newNode(t, func(s *Settings) { s.PingPeriod = 50 * time.Millisecond })
-	p.e.BeginPause("client", p.e.Now()+60_000, true)
+	p.e.BeginPause(gate.ClientPause, p.e.Now()+60_000, true)
 	br := viewer(t, p)
 	expectCommands(t, br, "PING", "PING")
-	p.e.BeginPause("failover", p.e.Now()+60_000, false)
+	p.e.BeginPause(gate.Failover, p.e.Now()+60_000, false)
 	ticks := func() { // some of them: each asks for the settings
 		from := p.asked.Load()
 		eventually(t, "ticks", func() bool { return p.asked.Load() >= from+10 }, p.infoText)

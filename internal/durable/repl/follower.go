@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/role"
@@ -106,7 +107,7 @@ func (f *follower) run() {
 	}
 	for f.ctx.Err() == nil {
 		began := f.r.clock.Now()
-		if f.r.e.Gate(engine.GateStall) { // DEBUG SLEEP: nothing connects
+		if f.r.e.Gates.Closed(gate.Asleep) { // DEBUG SLEEP: nothing connects
 			f.pause(began)
 			continue
 		}
@@ -318,7 +319,7 @@ func (l *link) pulse() {
 			return
 		case now = <-t.C:
 		}
-		if l.r.e.Gate(engine.GateStall) {
+		if l.r.e.Gates.Closed(gate.Asleep) {
 			continue
 		}
 		f := l.f
@@ -345,7 +346,7 @@ func (l *link) pulse() {
 		switch {
 		case phase == role.Streaming:
 			l.ack(l.r.log.Offset())
-		case phase.InFullSync() && l.r.e.Gate(engine.GateLoading):
+		case phase.InFullSync() && l.r.e.Gates.Closed(gate.Loading):
 			l.write([]byte("\n"))
 		case now.Sub(f.lastIO.Time()) > probeAfter:
 			l.write([]byte("\n"))

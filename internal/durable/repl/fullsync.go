@@ -11,7 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/replclient"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/role"
@@ -178,13 +178,13 @@ func (f *follower) endLoad(ok bool) {
 // earlier state of the new; else the node is loading, for clients and for INFO. end may be called more than once.
 func (l *link) beginSwap(id string) (end func()) {
 	r := l.r
-	gate, progress := uint32(engine.GateAsyncLoading), rdb.Progress{}
+	closes, progress := gate.AsyncLoading, rdb.Progress{}
 	if r.log.History().ID != id {
-		gate, progress = engine.GateOtherData, r.data.Progress.Track(l.f.syncTotal.Load())
+		closes, progress = gate.OtherData, r.data.Progress.Track(l.f.syncTotal.Load())
 	}
-	r.e.SetGate(gate, true)
+	r.e.Gates.Set(closes, true)
 	return sync.OnceFunc(func() {
-		if r.e.SetGate(gate, false); progress.Done != nil {
+		if r.e.Gates.Set(closes, false); progress.Done != nil {
 			progress.Done(nil)
 		}
 	})

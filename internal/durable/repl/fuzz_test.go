@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/command/clientcmd"
-
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/role"
@@ -96,7 +96,7 @@ func (fo *lonely) follower(o FollowOptions) *follower {
 func (fo *lonely) empty() {
 	s := DefaultSettings()
 	fo.r.dropData(&s)
-	fo.r.e.SetGate(engine.GateLoading, false)
+	fo.r.e.Gates.Set(gate.Loading, false)
 	fo.r.log.Adopt(idA, 100, 0, 1<<20)
 }
 
@@ -107,7 +107,7 @@ func (fo *lonely) settled(t *testing.T, input int, before uint64) {
 	if n := fo.e.ClientCount(); n != 0 {
 		t.Fatalf("%d sessions are left", n)
 	}
-	if fo.e.Gate(engine.GateLoading) {
+	if fo.e.Gates.Closed(gate.Loading) {
 		t.Fatal("still loading")
 	}
 	for fo.e.Store.LazyfreePending() > 0 {

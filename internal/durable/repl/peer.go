@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
@@ -347,7 +348,7 @@ func (r *Repl) tickPeers(s *Settings, now time.Time) {
 	switch {
 	case !primary || len(r.peers) == 0:
 		r.lastPing = now // the first ping is due one period after the first replica came
-	case now.Sub(r.lastPing) >= s.PingPeriod && !r.e.PausedFor("failover", "shutdown"):
+	case now.Sub(r.lastPing) >= s.PingPeriod && !r.e.Gates.Load().OffsetFixed():
 		r.lastPing = now
 		r.Append(pingCommand)
 	}
@@ -434,5 +435,5 @@ func (r *Repl) countGood(s *Settings, now time.Time) {
 		// A node that does not lead has no set. Its view makes clients wait or go elsewhere.
 		few = safe.Leads && !r.safeEnough(r.goodReplica)
 	}
-	r.e.SetGate(engine.GateMinReplicas, few)
+	r.e.Gates.Set(gate.MinReplicas, few)
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/insync"
 )
 
@@ -87,7 +87,7 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 	n := newNode(t, func(s *Settings) { s.AwaitDisks, s.SafeTimeout = true, time.Hour })
 	ack := silentReplica(n, 0)
 	n.client().want("SET a 1", "+OK")
-	n.e.Pause("failover", n.e.Now()+failoverPauseMs, false) // so that the offset stays
+	n.e.Pause(gate.Failover, n.e.Now()+failoverPauseMs, false) // so that the offset stays
 	end := n.repl.Offset()
 	n.repl.SetSafe(insync.State{On: true, Leads: true, Must: []insync.Member{{ID: [40]byte([]byte(idA)), Life: 1}}})
 	confirms := func(words string, want int64) {
@@ -131,7 +131,7 @@ func TestCutOffReplicaDoesNotVouchForUnconfirmedWrites(t *testing.T) {
 	waitForSync(t, p, r)
 	r.repl.SetSafe(insync.State{On: true})
 	r.links.cut(true)
-	if r.repl.AwaitConfirmed(nil, false) || !r.e.Gate(engine.GateUnconfirmed) {
+	if r.repl.AwaitConfirmed(nil, false) || !r.e.Gates.Closed(gate.Unconfirmed) {
 		t.Error("the replica answers reads")
 	}
 }
@@ -168,7 +168,7 @@ func TestResigningPrimaryDoesNotLackReplicas(t *testing.T) {
 		{insync.State{On: true}, false},
 		{insync.State{On: true, Leads: true}, true},
 	} {
-		if n.repl.SetSafe(step.state); n.e.Gate(engine.GateMinReplicas) != step.refuses {
+		if n.repl.SetSafe(step.state); n.e.Gates.Closed(gate.MinReplicas) != step.refuses {
 			t.Errorf("in the state %+v, want NOREPLICAS: %v", step.state, step.refuses)
 		}
 	}

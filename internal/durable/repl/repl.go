@@ -12,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/role"
 	"github.com/skeindb/skein/internal/durable/snapshot"
@@ -295,7 +296,7 @@ func (r *Repl) Close() {
 func (r *Repl) Refresh() {
 	s := r.o.Settings()
 	r.log.SetLimits(s.BacklogSize, s.OutputHard)
-	r.e.SetGate(engine.GateReadOnly, s.ReadOnly)
+	r.e.Gates.Set(gate.ReadOnly, s.ReadOnly)
 	r.role.Republish()
 	r.countGood(&s, r.clock.Now())
 }
@@ -376,7 +377,7 @@ func (r *Repl) Ahead() int64 { return r.ahead.now.Load() }
 // tick does the periodic work. During DEBUG SLEEP nobody gets a sign of life.
 func (r *Repl) tick(now time.Time) {
 	r.log.Deliver(0) // a writer may be held up before it does that
-	if r.e.Gate(engine.GateStall) {
+	if r.e.Gates.Closed(gate.Asleep) {
 		return
 	}
 	s := r.o.Settings()

@@ -5,7 +5,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/role"
 )
 
@@ -20,7 +20,7 @@ import (
 
 // publish derives the rest of the node from its role.
 func (r *Repl) publish(old, next role.State) {
-	r.e.SetGate(engine.GateStale, next.LinkDown() && next.Phase != role.StartingReplica && !r.o.Settings().ServeStale)
+	r.e.Gates.Set(gate.Stale, next.LinkDown() && next.Phase != role.StartingReplica && !r.o.Settings().ServeStale)
 	if old == next {
 		return
 	}
@@ -38,12 +38,12 @@ func (r *Repl) publish(old, next role.State) {
 	switch {
 	case old.Failover == next.Failover:
 	case next.Failover == role.AwaitingTarget:
-		r.e.BeginPause("failover", r.e.Now()+failoverPauseMs, false)
+		r.e.BeginPause(gate.Failover, r.e.Now()+failoverPauseMs, false)
 	case next.Failover == role.NoFailover:
 		if next.Replica() {
 			r.e.RecheckBlocked(true) // the end of the pause would run their commands again
 		}
-		r.e.Unpause("failover")
+		r.e.Gates.Resume(gate.Failover)
 	}
 	if r.o.Observer != nil && (old.Replica() != next.Replica() || old.Primary != next.Primary) {
 		r.o.Observer.RoleChanged(next)

@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/insync"
 	"github.com/skeindb/skein/internal/durable/role"
 )
@@ -180,7 +181,7 @@ func confirmedPing(upTo int64) []byte {
 // events and for reads without keys, so once a tick is enough.
 func (r *Repl) tellConfirmed() {
 	w := &r.safe
-	if r.Online() == 0 || r.e.View().Replica || r.e.PausedFor("failover", "shutdown") { // the offset must not change then
+	if r.Online() == 0 || r.e.View().Replica || r.e.Gates.Load().OffsetFixed() { // the offset must not change then
 		return
 	}
 	w.mu.Lock()
@@ -265,7 +266,7 @@ func (w *safeWrites) await(r *Repl, s *engine.Session, target int64) bool {
 		w.mu.Unlock()
 		return true
 	}
-	if r.ctx.Err() != nil || r.IsReplica() && r.e.Gate(engine.GateUnconfirmed) {
+	if r.ctx.Err() != nil || r.IsReplica() && r.e.Gates.Closed(gate.Unconfirmed) {
 		w.mu.Unlock()
 		return false
 	}
@@ -335,7 +336,7 @@ func (r *Repl) tickSafe() {
 	w := &r.safe
 	node, state := r.Role(), w.state.Load()
 	cutOff := node.LinkDown() && state.Holds() && w.confirmed.Load() < r.loggedChange()
-	r.e.SetGate(engine.GateUnconfirmed, cutOff)
+	r.e.Gates.Set(gate.Unconfirmed, cutOff)
 	if cutOff {
 		w.mu.Lock()
 		w.failWaits()
@@ -355,7 +356,7 @@ func (r *Repl) tickSafe() {
 		r.updateConfirmed()
 		w.mu.Unlock()
 	}
-	r.noteReadOnly(state.Holds() && state.Leads && r.e.Gate(engine.GateMinReplicas))
+	r.noteReadOnly(state.Holds() && state.Leads && r.e.Gates.Closed(gate.MinReplicas))
 	r.tellConfirmed()
 }
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/replclient"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // syncBeside is a full sync whose snapshot comes over a second connection (see side.go). When it
@@ -41,7 +41,7 @@ func (l *link) syncBeside(call *replclient.Sync, s *Settings) error {
 		<-l.down
 		side.hangUp()
 		if side.streamOnDisk { // the primary may be gone, and these writes exist nowhere else
-			if l.f.ctx.Err() == nil && r.e.Gate(engine.GateLoading) {
+			if l.f.ctx.Err() == nil && r.e.Gates.Closed(gate.Loading) {
 				r.slog.Warn("The link to the primary broke while its snapshot was loading. The writes received so far will still be applied")
 			}
 			select {
@@ -52,7 +52,7 @@ func (l *link) syncBeside(call *replclient.Sync, s *Settings) error {
 		switch kept := ahead.drop(); {
 		case kept && loaded.Load():
 			r.slog.Warn("Master client was freed while streaming the replication buffer into the db")
-		case l.f.ctx.Err() == nil && r.e.Gate(engine.GateLoading):
+		case l.f.ctx.Err() == nil && r.e.Gates.Closed(gate.Loading):
 			r.slog.Warn("Aborting rdb channel sync while loading the RDB. After loading RDB, replica will try psync with master, if the RDB is whole.")
 		}
 	})

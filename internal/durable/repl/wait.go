@@ -160,7 +160,7 @@ func (r *Repl) wakeIfMet(w *wait) {
 
 // askAcks puts a GETACK into the stream, unless there is one after target already.
 func (r *Repl) askAcks(target changelog.Mark) {
-	if r.o.Cluster != nil && r.e.PausedFor("failover") {
+	if r.o.Cluster != nil && r.e.Gates.Load().RoleUndecided() {
 		return // the offset must not change; ACKs arrive every second anyway
 	}
 	if r.IsReplica() {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
 )
 
@@ -246,7 +246,7 @@ func TestBrokenSnapshot(t *testing.T) {
 			if left := len(a.content()); left != tt.left {
 				t.Errorf("%d keys left, want %d\n%s", left, tt.left, a.logs)
 			}
-			if a.e.Gate(engine.GateLoading) {
+			if a.e.Gates.Closed(gate.Loading) {
 				t.Errorf("still refuses clients as loading")
 			}
 			// The retry works.
@@ -424,8 +424,8 @@ func TestStalledPrimaryIsSilent(t *testing.T) {
 	p, a := newNode(t, func(s *Settings) { s.DisklessDelay = time.Hour }), newNode(t, nil)
 	a.repl.Follow("127.0.0.1", p.port, FollowOptions{})
 	eventually(t, "the replica waits", func() bool { return strings.Contains(p.infoText(), "state=wait_bgsave") }, p.infoText)
-	p.e.SetGate(engine.GateStall, true)
-	defer p.e.SetGate(engine.GateStall, false)
+	p.e.Gates.Set(gate.Asleep, true)
+	defer p.e.Gates.Set(gate.Asleep, false)
 	a.change(func(s *Settings) { s.Timeout = 2 * time.Second })
 	eventually(t, "the silence is noticed", func() bool { return strings.Contains(a.logs.String(), "Timeout connecting to the MASTER") }, a.logs.String)
 }

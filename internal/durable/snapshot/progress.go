@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/changelog"
 )
@@ -40,12 +41,12 @@ const logEvery = 5 * time.Second
 // the start of a node, they still do after Done, since one loaded file does not complete
 // the start.
 func (p *Progress) Begin(total int64) rdb.Progress {
-	was := p.e.Gate(engine.GateLoading)
-	p.e.SetGate(engine.GateLoading, true)
+	was := p.e.Gates.Closed(gate.Loading)
+	p.e.Gates.Set(gate.Loading, true)
 	tracked := p.Track(total)
 	return rdb.Progress{At: tracked.At, Done: func(st *rdb.LoadStats) {
 		tracked.Done(st)
-		p.e.SetGate(engine.GateLoading, was)
+		p.e.Gates.Set(gate.Loading, was)
 	}}
 }
 
@@ -135,7 +136,7 @@ func (p *Progress) Status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// At startup the node counts as loading before its first file and after its last.
-	st := Status{Loading: p.active || p.e.Gate(engine.GateLoading), Start: p.start, TotalBytes: p.total, LoadedBytes: p.loaded,
+	st := Status{Loading: p.active || p.e.Gates.Closed(gate.Loading), Start: p.start, TotalBytes: p.total, LoadedBytes: p.loaded,
 		UsedMemory: p.usedMem, LastChange: p.lastChange, Keys: p.keys, Expired: p.expired, ModuleDataSkipped: p.modules}
 	st.Percent, st.ETASeconds = p.progress(time.Now())
 	return st

@@ -3,6 +3,7 @@ package indexing
 import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/search/schema"
 )
 
@@ -11,9 +12,9 @@ const errUnverified = schema.Error("CLUSTERDOWN This primary takes no writes unt
 // Writable returns why this node must not add to its change log now, or nil. The caller holds a lock.
 func (cat *Catalog) Writable() error {
 	switch e := cat.e; {
-	case e.View().Replica && (e.View().Cluster || e.Gate(engine.GateReadOnly)):
+	case e.View().Replica && (e.View().Cluster || e.Gates.Closed(gate.ReadOnly)):
 		return schema.Error("READONLY You can't write against a read only replica.")
-	case e.Gate(engine.GateLoading | engine.GateRecovery | engine.GatePauseWrite | engine.GatePauseAll):
+	case e.Gates.Closed(gate.Loading|gate.Recovery) || e.Gates.Load().LogPaused():
 		return schema.Error("TRYAGAIN Writes were paused while the command ran")
 	case cat.unverified():
 		return errUnverified

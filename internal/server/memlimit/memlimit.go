@@ -12,13 +12,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/evict"
-
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/evict"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/server/netio"
@@ -201,9 +201,9 @@ func (l *Limiter) ApplyMaxMemory() error {
 	_, room := l.Cgroup()
 	on := l.cfg.MaxMemory.Get() > 0 || l.heap.Limit() > 0 || l.container.near.Load()
 	l.heap.SetSlack(slack(lowerLimit(lowerLimit(l.cfg.MaxMemory.Get(), l.heap.Limit()), room)))
-	l.engine.SetGate(engine.GateCheckOOM, on)
+	l.engine.Gates.Set(gate.CheckOOM, on)
 	if !on {
-		l.engine.SetGate(engine.GateOOM, false)
+		l.engine.Gates.Set(gate.OOM, false)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/admin"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 )
@@ -29,13 +29,13 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	} else if ctx.Err() == nil && !willRefuse {
 		drain()
 	}
-	c.o.Engine.BeginPause("shutdown", 1<<62, false) // first: a load or a recovery may end at any moment
+	c.o.Engine.BeginPause(gate.Shutdown, 1<<62, false) // first: a load or a recovery may end at any moment
 	whole := c.o.Repl.BeginStop()
 	if !whole {
 		c.o.Log.Warn(notSaved)
 		return nil
 	}
-	if c.o.Engine.Gate(engine.GateRecovery) {
+	if c.o.Engine.Gates.Closed(gate.Recovery) {
 		return nil // the data is as it was loaded, and a new file would hide its age
 	}
 	c.endScripts(c.o.Engine.Running())
@@ -103,12 +103,12 @@ const lagTime = time.Second
 
 // pauseIfReplicasLag reports whether the replicas need more than lagTime. If so, writes stay paused.
 func (c *Coordinator) pauseIfReplicasLag(ctx context.Context, handsOver bool) bool {
-	c.o.Engine.BeginPause("shutdown", 1<<62, false)
+	c.o.Engine.BeginPause(gate.Shutdown, 1<<62, false)
 	if !c.awaitReplicas(ctx, lagTime, handsOver) {
 		c.o.Log.Info("The proxy port stays open while the shutdown waits for replicas")
 		return true
 	}
-	c.o.Engine.Unpause("shutdown")
+	c.o.Engine.Gates.Resume(gate.Shutdown)
 	return false
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/skeindb/skein/internal/command/admin"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/durable/persist"
@@ -116,7 +117,7 @@ func (c *Coordinator) Begin(how admin.Shutdown, failed func()) (again bool) {
 			}
 			resume()
 			c.o.Repl.CancelStop()
-			c.o.Engine.Unpause("shutdown")
+			c.o.Engine.Gates.Resume(gate.Shutdown)
 			c.mu.Lock()
 			tell := c.failed
 			c.running, c.abort, c.failed = false, nil, nil
@@ -199,11 +200,11 @@ func (c *Coordinator) Collect(set *stats.Set) {
 // It returns whether they have, and the error of the save.
 func (c *Coordinator) Finish() (onDisk bool, unsaved error) {
 	c.o.Saver.Stop()
-	c.o.Engine.BeginPause("shutdown", math.MaxInt64, false) // writes acknowledged from here on would not be saved
+	c.o.Engine.BeginPause(gate.Shutdown, math.MaxInt64, false) // writes acknowledged from here on would not be saved
 	whole := c.o.Repl.BeginStop()
 	c.awaitCommands(c.o.Engine.Running())
 	c.o.Repl.Silence(true) // of what a primary still sends, too
-	if !c.ordered() && whole && !c.o.Engine.Gate(engine.GateRecovery) && len(c.o.Config.Save.Get()) > 0 {
+	if !c.ordered() && whole && !c.o.Engine.Gates.Closed(gate.Recovery) && len(c.o.Config.Save.Get()) > 0 {
 		if unsaved = c.o.Saver.SaveNow(shuttingDown); errors.Is(unsaved, store.ErrIncomplete) {
 			unsaved = nil // DEBUG RELOAD has just begun
 		} else if unsaved != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/search/indexdefs"
@@ -361,7 +362,7 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 	env.SetLimits(r.limits)
 	e := engine.New(engine.Options{Store: st, Env: env, Log: slog.New(slog.DiscardHandler)})
 	e.SetTable(newTable())
-	e.SetGate(engine.GateLoading, true)
+	e.Gates.Set(gate.Loading, true)
 	s := e.OpenPrimary("backup", func() {})
 	defer s.Close()
 	var failure error

@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // functions are the function libraries, with their source as text. Replicas get them from their primary.
@@ -19,7 +20,7 @@ func functions(n Node) *definitions.Kind {
 		}}
 	ready := func() bool { // a write would hide that a replica has newer data
 		v := n.View()
-		return !n.Engine.View().Replica && !n.Engine.Gate(engine.GateLoading|engine.GateRecovery) && !v.Recovery.Active && !v.Safe.Behind
+		return !n.Engine.View().Replica && !n.Engine.Gates.Closed(gate.Loading|gate.Recovery) && !v.Recovery.Active && !v.Safe.Behind
 	}
 	return &definitions.Kind{Name: command.FunctionKind, Right: []string{"function", "load"}, Replicated: true,
 		Scope: func(string) definitions.Scope {

@@ -9,8 +9,8 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
-	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/testkit/labtest"
 )
@@ -59,8 +59,8 @@ func TestEntryDoesNotUndoAPendingChange(t *testing.T) {
 func TestNodeThatMayBeBehindLoadsNoLibrary(t *testing.T) {
 	for name, doubt := range map[string]func(Node){
 		"is a replica":         func(n Node) { n.Engine.SetView(&route.View{Replica: true}) },
-		"loads its files":      func(n Node) { n.Engine.SetGate(engine.GateLoading, true) },
-		"may not use them yet": func(n Node) { n.Engine.SetGate(engine.GateRecovery, true) },
+		"loads its files":      func(n Node) { n.Engine.Gates.Set(gate.Loading, true) },
+		"may not use them yet": func(n Node) { n.Engine.Gates.Set(gate.Recovery, true) },
 		"asks its replicas":    func(n Node) { n.View().Recovery.Active = true },
 		"lacks safe writes":    func(n Node) { n.View().Safe.Behind = true },
 	} {

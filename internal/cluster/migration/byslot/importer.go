@@ -171,8 +171,8 @@ func (i *importer) askForGrant(replicated bool) {
 	defer i.asking.Unlock()
 
 	e := i.m.o.Engine
-	e.FreezeSlots(i.slots.set(), func() {})
-	defer e.ThawSlots(i.slots.set())
+	e.PauseSlotWritesAndWait(i.slots.set(), func() {})
+	defer e.ResumeSlots(i.slots.set())
 
 	i.step(Event{Kind: EvReplicated, Flag: replicated})
 	for i.mayClaim() && i.m.ctx.Err() == nil {
@@ -206,8 +206,8 @@ func (i *importer) take() {
 // before the claim is made, so a command that flushes everything has to wait.
 func (m *Mover) take(slots *Slots, from string, flushes, until int64, tell func(Event)) {
 	e := m.o.Engine
-	e.FreezeSlots(slots.set(), func() {})
-	defer e.ThawSlots(slots.set())
+	e.PauseSlotWritesAndWait(slots.set(), func() {})
+	defer e.ResumeSlots(slots.set())
 	m.claim(slots, from, flushes, until, tell)
 }
 

@@ -368,7 +368,7 @@ const (
 // long (CLIENT PAUSE) that the replicas would forget.
 func (m *Mover) announceDue(announced *int64) bool {
 	every := int64(announceEvery)
-	if writes, _ := m.o.Engine.Paused(); writes {
+	if m.o.Engine.Gates.Load().LogPaused() {
 		every = announceEveryPaused
 	}
 	now := m.now().Mono

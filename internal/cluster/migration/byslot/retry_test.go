@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"testing"
 	"time"
-
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // A turn is an event at a time, and the actions that must follow.
@@ -205,7 +203,7 @@ func TestTargetHoldsFlushesOnlyWhileItMayGetTheSlots(t *testing.T) {
 
 		change()
 		time.Sleep(2 * pollEvery)
-		return fmt.Sprint("held: ", s.n.E.Gate(engine.GateFrozen))
+		return fmt.Sprint("held: ", s.n.E.Gates.Load().SlotsPaused())
 	}, variants{
 		{"it has asked", (*scene).unchanged, "held: true"},
 		{"the source has resumed writes", func(s *scene) { s.m.imports[0].step(msg(MsgResumed)) }, "held: false"},

@@ -74,8 +74,8 @@ func (i *importer) withdrawn() bool {
 func (i *importer) request() (withdrawn bool) {
 	m, e := i.m, i.m.o.Engine
 	flushed := false
-	e.FreezeSlots(i.slots.set(), func() { flushed = e.Flushes() != i.flushes }) // a command that flushes everything waits
-	defer e.ThawSlots(i.slots.set())
+	e.PauseSlotWritesAndWait(i.slots.set(), func() { flushed = e.Flushes() != i.flushes }) // a command that flushes everything waits
+	defer e.ResumeSlots(i.slots.set())
 	if flushed {
 		i.step(Event{Kind: EvRefused, Text: errFlushed})
 		return false

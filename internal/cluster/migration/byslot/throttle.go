@@ -29,7 +29,7 @@ type brake struct {
 
 	advancedAt atomic.Pointer[time.Time] // when the target last made progress
 
-	mu     sync.Mutex // held while calling FreezeSlots, which takes slot locks; so do not take it while holding slot locks
+	mu     sync.Mutex // held while calling PauseSlotWritesAndWait, which takes slot locks; so do not take it while holding slot locks
 	frozen bool
 	pulse  bool // frozen by a pulse
 	over   bool // the job has ended: nothing is frozen any more
@@ -63,7 +63,7 @@ func (b *brake) slowDown(lag, limit int64) {
 }
 
 func (b *brake) beginPulse() {
-	b.e.HoldSlots(b.slots)
+	b.e.PauseSlotWrites(b.slots)
 	b.frozen, b.pulse, b.since = true, true, time.Now()
 
 	b.goal = math.MaxInt64
@@ -117,7 +117,7 @@ func (b *brake) again() {
 
 func (b *brake) endPulse() {
 	b.timer.Stop()
-	b.e.ThawSlots(b.slots)
+	b.e.ResumeSlots(b.slots)
 	b.frozen, b.pulse, b.openAt = false, false, time.Now()
 	b.left = 0
 	b.stats.throttle(b.openAt.Sub(b.since))
@@ -134,7 +134,7 @@ func (b *brake) stop(cut func()) {
 		b.endPulse()
 	}
 	b.since = time.Now()
-	b.e.FreezeSlots(b.slots, cut)
+	b.e.PauseSlotWritesAndWait(b.slots, cut)
 	b.frozen = true
 }
 
@@ -143,7 +143,7 @@ func (b *brake) shut() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.frozen && !b.over {
-		b.e.ShutSlots(b.slots)
+		b.e.PauseSlotReads(b.slots)
 	}
 }
 
@@ -167,7 +167,7 @@ func (b *brake) letGo() {
 	case b.pulse:
 		b.endPulse()
 	case b.frozen:
-		b.e.ThawSlots(b.slots)
+		b.e.ResumeSlots(b.slots)
 		b.frozen = false
 		b.stats.paused(time.Since(b.since))
 	}

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
@@ -329,7 +329,7 @@ func TestAnnounceDue(t *testing.T) {
 		{true, announceEveryPaused, true},
 	} {
 		if tt.paused {
-			n.E.Pause("failover", n.E.Now()+100_000, false)
+			n.E.Pause(gate.Failover, n.E.Now()+100_000, false)
 		}
 		last := m.now().Mono - tt.ago
 		was := last

@@ -1,4 +1,8 @@
-package engine
+// Package expire deletes expired keys and hash fields that no command accesses. Commands delete those
+// that they find themselves (command.ExpireMode).
+//
+// Read expire.go, then replica.go. One goroutine, the cron, owns an Expirer.
+package expire
 
 import (
 	"cmp"
@@ -6,15 +10,25 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
+
+// Expirer runs the active expiry of one node.
+type Expirer struct {
+	engine *engine.Engine
+	at     place
+}
+
+// New returns an Expirer that begins with the first slot.
+func New(e *engine.Engine) *Expirer { return &Expirer{engine: e} }
 
 // expireBatch is the most keys that are expired before the lock is released.
 const expireBatch = 32
 
-// expirePlace is where the next expiry cycle resumes. A cycle that ran out of time must not start
+// place is where the next expiry cycle resumes. A cycle that ran out of time must not start
 // again with the same slots, or at the beginning of a big slot. Only the cycle's goroutine uses it.
-type expirePlace struct {
+type place struct {
 	db, slot int
 
 	within  store.ExpireCursor // in slot
@@ -22,30 +36,32 @@ type expirePlace struct {
 	flushes int64
 }
 
-// ExpireCycle deletes expired keys and hash fields in all databases until it has visited
+// Cycle deletes expired keys and hash fields in all databases until it has visited
 // every slot or stop returns true; the next call goes on from there. On a replica it does
 // so only with keys that the replica's own clients have written. Only one goroutine calls
 // it.
-func (e *Engine) ExpireCycle(stop func() bool) {
-	if e.Gate(GateLoading | GatePauseWrite | GatePauseAll | GateImport) {
+func (x *Expirer) Cycle(stop func() bool) {
+	e := x.engine
+	if !e.Gates.Load().MayDelete() {
 		return
 	}
 	if e.View().Replica {
-		e.expireLocal(stop)
+		x.expireLocal(stop)
 		return
 	}
-	e.localKeys.take() // left from when the node was a replica; this cycle covers every key
+	e.LocalKeys.Take() // left from when the node was a replica; this cycle covers every key
 	began := time.Now()
 	before := e.Stats.Expired.Load()
-	if !e.expireAll(stop) {
+	if !x.expireAll(stop) {
 		e.Stats.ExpireCapped.Add(1)
 	}
-	e.Stats.noteStale(e.percentOfVolatile(e.Stats.Expired.Load() - before))
+	e.Stats.NoteStale(x.percentOfVolatile(e.Stats.Expired.Load() - before))
 	e.Stats.ExpireNanos.Add(int64(time.Since(began)))
 }
 
 // percentOfVolatile returns what share of the keys with an expiry some keys were, which have just been deleted.
-func (e *Engine) percentOfVolatile(deleted int64) float64 {
+func (x *Expirer) percentOfVolatile(deleted int64) float64 {
+	e := x.engine
 	if deleted <= 0 {
 		return 0
 	}
@@ -58,15 +74,16 @@ func (e *Engine) percentOfVolatile(deleted int64) float64 {
 }
 
 // expireAll makes one round through all databases from where the last one stopped.
-func (e *Engine) expireAll(stop func() bool) (through bool) {
+func (x *Expirer) expireAll(stop func() bool) (through bool) {
+	e := x.engine
 	var c *command.Ctx // made when a slot is due
-	now := e.expiryTime(e.Now())
-	at := &e.expireAt
+	now := e.ExpiryTime(e.Now())
+	at := &x.at
 	n := e.Store.DBs()
 	at.db %= n
 	first := *at
 	var room [64]dueSlot
-	if db := e.Store.DB(at.db); at.of != db || at.flushes != e.flushes.Load() || db.NextOccupied(at.slot) != at.slot {
+	if db := e.Store.DB(at.db); at.of != db || at.flushes != e.Flushes() || db.NextOccupied(at.slot) != at.slot {
 		at.within = store.ExpireCursor{} // that slot's cursor means nothing in another
 	}
 	for i := 0; i <= n; i++ { // the database it starts in comes again at the end
@@ -76,7 +93,7 @@ func (e *Engine) expireAll(stop func() bool) (through bool) {
 		}
 		for next := at.slot; next < end; {
 			var due []dueSlot
-			due, next = e.dueSlots(room[:0], db, next, end, now)
+			due, next = x.dueSlots(room[:0], db, next, end, now)
 			for _, d := range due {
 				if at.slot != int(d.slot) {
 					at.slot, at.within = int(d.slot), store.ExpireCursor{}
@@ -84,16 +101,16 @@ func (e *Engine) expireAll(stop func() bool) (through bool) {
 				if c == nil {
 					c = &command.Ctx{Env: e.Env}
 				}
-				if !e.expireSlot(c, db, d.slot, now, stop) {
+				if !x.expireSlot(c, db, d.slot, now, stop) {
 					return false
 				}
 			}
 		}
 		if i < n {
-			*at = expirePlace{db: (at.db + 1) % n}
+			*at = place{db: (at.db + 1) % n}
 		}
 	}
-	*at = expirePlace{}
+	*at = place{}
 	return true
 }
 
@@ -105,11 +122,12 @@ type dueSlot struct {
 
 // dueSlots fills due with such slots between from and end, the one that has waited longest first, so that
 // a few keys expire in the order of their times. next is where the search goes on.
-func (e *Engine) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64) (_ []dueSlot, next int) {
+func (x *Expirer) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64) (_ []dueSlot, next int) {
+	e := x.engine
 	for next = db.NextDue(from, now); next < end && len(due) < cap(due); next = db.NextDue(next+1, now) {
 		if slot := uint16(next); !e.Store.SlotHidden(slot) {
 			d := dueSlot{slot, db.NextExpiry(slot)}
-			if next == e.expireAt.slot && e.expireAt.within != (store.ExpireCursor{}) {
+			if next == x.at.slot && x.at.within != (store.ExpireCursor{}) {
 				d.since = 0 // its sweep goes on
 			}
 			due = append(due, d)
@@ -119,22 +137,23 @@ func (e *Engine) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64)
 	return due, next
 }
 
-// expireSlot deletes the expired keys of the slot at e.expireAt. It returns false if stop interrupted
+// expireSlot deletes the expired keys of the slot at x.at. It returns false if stop interrupted
 // it.
-func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64, stop func() bool) bool {
-	at := &e.expireAt
+func (x *Expirer) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64, stop func() bool) bool {
+	e := x.engine
+	at := &x.at
 	for done := false; !done; {
 		if !e.LockOrSkip(slot) {
 			at.within = store.ExpireCursor{}
 			return !stop()
 		}
-		at.of, at.flushes = db, e.flushes.Load()
-		if !db.DueSlot(slot, now) || !e.mayExpire(slot) {
+		at.of, at.flushes = db, e.Flushes()
+		if !db.DueSlot(slot, now) || !x.mayExpire(slot) {
 			e.Store.Unlock(slot)
 			at.within = store.ExpireCursor{}
 			return true
 		}
-		done = e.expireStep(c, db, slot, now, &at.within)
+		done = x.expireStep(c, db, slot, now, &at.within)
 		e.Store.Unlock(slot)
 		if stop() {
 			return false
@@ -144,18 +163,20 @@ func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64
 }
 
 // mayExpire reports whether this node may delete the expired keys of a slot now. The caller holds its lock.
-func (e *Engine) mayExpire(slot uint16) bool {
-	return !e.Store.SlotHidden(slot) && !e.slotFrozen(slot) && !e.View().Replica && e.MayDelete()
+func (x *Expirer) mayExpire(slot uint16) bool {
+	e := x.engine
+	return !e.Store.SlotHidden(slot) && !e.Gates.SlotPaused(slot) && !e.View().Replica && e.Gates.Load().MayDelete()
 }
 
 // expireStep deletes some of the keys of a slot whose time has come, and reports whether
 // none is left. The caller holds the slot's lock.
-func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64, within *store.ExpireCursor) (done bool) {
+func (x *Expirer) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64, within *store.ExpireCursor) (done bool) {
+	e := x.engine
 	c.Reset(nil, nil)
-	c.Now, c.LogOn = now, e.logOn.Load()
+	c.Now, c.LogOn = now, e.LogOn()
 	done = db.ExpireStep(slot, now, within, expireBatch, c.ExpireDue)
 	if len(c.Effects) > 0 {
-		e.log.Append(db.Index(), db.Index(), c.Effects)
+		e.Propagate(db.Index(), c.Effects)
 	}
 	// If a hash has many expired fields, some are left for the next step.
 	done = done && !db.DueSlot(slot, now)
@@ -175,16 +196,17 @@ func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 	return done
 }
 
-// expireMet deletes expired keys that appeared under waiting clients (serveList).
-func (e *Engine) expireMet() {
-	for _, list := range e.waiters.takeExpired(e.nanos()) {
+// Awaited deletes expired keys that appeared under blocked clients, as after SWAPDB. It runs even if active expiry is off.
+func (x *Expirer) Awaited() {
+	e := x.engine
+	for _, at := range e.TakeExpiredAwaited() {
 		c := command.Ctx{Env: e.Env}
-		if !e.LockOrSkip(list.slot) {
+		if !e.LockOrSkip(at.Slot) {
 			continue // left to the expiry cycle
 		}
-		if e.mayExpire(list.slot) { // else they are deleted later, or by the primary
-			e.expireStep(&c, e.Store.DB(list.id.db), list.slot, e.expiryTime(e.Now()), new(store.ExpireCursor))
+		if x.mayExpire(at.Slot) { // else they are deleted later, or by the primary
+			x.expireStep(&c, e.Store.DB(at.DB), at.Slot, e.ExpiryTime(e.Now()), new(store.ExpireCursor))
 		}
-		e.Store.Unlock(list.slot)
+		e.Store.Unlock(at.Slot)
 	}
 }

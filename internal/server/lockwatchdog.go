@@ -1,29 +1,26 @@
-package engine
+package server
 
 import (
 	"context"
 	"fmt"
 	"time"
 
-	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
 // A deadlock stops only the commands that need its locks, so PING would still answer and no probe
-// would notice. WatchLocks finds such a lock, and makes PING fail.
+// would notice. watchLocks finds such a lock, and makes PING fail.
 
-// errStuck is the reply to PING while GateStuck is closed. Clients that have not logged in get it too,
-// because liveness probes do not log in.
-const errStuck = "STUCK A lock has been held for longer than stuck-lock-threshold, so some commands get no reply. See the server's log."
-
-// WatchLocks closes GateStuck while a lock has been held for longer than threshold, where 0 means
+// watchLocks closes gate.Stuck while a lock has been held for longer than stuck-lock-threshold, where 0 means
 // never. It returns when ctx ends.
-func (e *Engine) WatchLocks(ctx context.Context, threshold func() time.Duration) {
+func (s *Server) watchLocks(ctx context.Context) {
+	e := s.engine
 	watch := e.Store.NewLockWatch()
 	// Time is counted in checks, not by the clock, so that a process that was suspended does not seem
 	// stuck.
 	for held := time.Duration(0); ; {
-		limit, every := threshold(), time.Second
+		limit, every := time.Duration(s.Config.StuckLockThreshold.Get())*time.Millisecond, time.Second
 		if limit > 0 {
 			every = min(max(limit/4, 10*time.Millisecond), every)
 		}
@@ -33,11 +30,11 @@ func (e *Engine) WatchLocks(ctx context.Context, threshold func() time.Duration)
 		case <-time.After(every):
 		}
 		stripe, looks := watch.Look()
-		if held += every; looks == 0 || limit == 0 || e.Gate(GateLoading) { // a load holds a lock while it reads a value
+		if held += every; looks == 0 || limit == 0 || e.Gates.Closed(gate.Loading) { // a load holds a lock while it reads a value
 			held = 0
 		}
 		stuck := held > 0 && held >= limit
-		switch was := e.Gate(GateStuck); {
+		switch was := e.Gates.Closed(gate.Stuck); {
 		case stuck && !was:
 			e.Log.Warn("A lock has been held for longer than stuck-lock-threshold, and commands that need it get no reply. "+
 				"Unless a slow script or command explains that, it is a bug: send SIGALRM to log all stacks, report them, and restart the server",
@@ -45,7 +42,7 @@ func (e *Engine) WatchLocks(ctx context.Context, threshold func() time.Duration)
 		case was && !stuck && looks == 0:
 			e.Log.Warn("The lock that was stuck has been released")
 		}
-		e.SetGate(GateStuck, stuck)
+		e.Gates.Set(gate.Stuck, stuck)
 	}
 }
 
@@ -54,10 +51,4 @@ func lockName(stripe int) string {
 		return "undeclared keys of scripts"
 	}
 	return fmt.Sprintf("slot %d and every %dth after it", stripe, store.Stripes)
-}
-
-// tellsStuck reports whether a command gets errStuck. A slow script has its own reply, BUSY, which
-// says how to end it.
-func (s *Session) tellsStuck(gates uint32, spec *command.Spec) bool {
-	return gates&GateStuck != 0 && spec.Flags&command.HealthCheck != 0 && s.special&specialPrimary == 0 && !s.e.ScriptBusy()
 }

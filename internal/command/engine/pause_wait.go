@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
+)
+
+// checkPauses asks whether a pause stops the planned command. f holds the flags of this call.
+func (s *Session) checkPauses(spec *command.Spec, f command.Flags) (w gate.Wait, waits bool) {
+	q := gate.Request{Access: gate.AccessOf(f), DBs: []int{s.dbIndex}, Keys: s.ctx.Keys}
+	script := spec.Program != nil && s.ctx.Program != nil
+	if spec == s.e.exec {
+		q.Access, q.DBs, script = s.multi.access(), s.queuedDBs(), s.multi.scripts
+	}
+
+	if f&command.Loading == 0 && (script || f&(command.Write|command.ReadOnly|command.MayReplicate) != 0) {
+		q.Access |= gate.UsesData
+	}
+	if spec.Program != nil && s.held.undeclared {
+		q.Access |= gate.AnyKey
+	}
+	if logsInNode(spec, s.ctx.Argv) {
+		q.Access |= gate.Exempt
+	}
+	if s.ctx.Retry {
+		q.Access |= gate.Blocked
+	}
+	return s.e.Gates.Check(s.terms.gates, &q)
+}
+
+// access returns what the planned transaction may do.
+func (m *multiState) access() (a gate.Access) {
+	if m.writes {
+		a |= gate.Writes
+	}
+
+	const writesAll = command.Write | command.Global
+	if (m.scripts && m.global) || slices.ContainsFunc(m.queue, func(q queued) bool { return q.spec.Flags&writesAll == writesAll }) {
+		a |= gate.AnyKey
+	}
+	return a
+}
+
+// queuedDBs returns the databases in which the commands of the transaction will run.
+func (s *Session) queuedDBs() (dbs []int) {
+	s.eachQueued(func(_ queued, db int) {
+		if !slices.Contains(dbs, db) {
+			dbs = append(dbs, db)
+		}
+	})
+	return dbs
+}
+
+// hangupConn is a Conn that can tell that its client has gone while nobody reads from it.
+type hangupConn interface {
+	Hangup() <-chan struct{} // closed then; may be nil
+	Gone() bool
+}
+
+// sitOutPause sends the replies so far, and makes the planned command wait. It returns false if the
+// session is to end. A client that has left has given up its command, and may well send it again.
+func (s *Session) sitOutPause(w gate.Wait) bool {
+	return s.pauseBatch(func() {
+		s.BeforeWait()
+		conn, ok := s.conn.(hangupConn)
+		if !ok || !w.Drops || s.special&specialPrimary != 0 {
+			s.await(w, nil)
+			return
+		}
+
+		s.await(w, conn.Hangup())
+		if conn.Gone() {
+			s.closing, s.tally.idle = true, true
+		}
+	})
+}
+
+// await is the only wait for a pause. It returns when the command should ask again, or hangup is closed.
+// The caller holds no locks.
+func (s *Session) await(w gate.Wait, hangup <-chan struct{}) {
+	e := s.e
+	if w.Changed == nil || s.kill.Load() {
+		return
+	}
+	if w.Blocked {
+		e.Stats.blocked.Add(1)
+		defer e.Stats.blocked.Add(-1)
+	}
+
+	timer := e.Clock.NewTimer(time.Second) // to notice CLIENT KILL
+	defer timer.Stop()
+	select {
+	case <-w.Changed:
+	case <-hangup:
+	case <-timer.C:
+	}
+
+	if w.Blocked {
+		e.PauseTick() // blocked clients that were postponed have waited longer, and go first
+	}
+}

@@ -1,0 +1,50 @@
+package gate
+
+// Reason says why commands wait. Each has a row in rules.
+type Reason uint8
+
+const (
+	ClientPause        Reason = iota + 1 // CLIENT PAUSE
+	PendingClientPause                   // CLIENT PAUSE, until the running writes have ended; one for each caller
+	Failover                             // a planned change of the primary
+	Shutdown                             // from the last write until the process ends
+	DatabasePause                        // CLIENT PAUSE ... DB; one for each database
+	KeyMigration                         // MIGRATE is sending keys of some slots
+	SlotMigration                        // some slots are moving as a whole
+	Definitions                          // a restarted node is fetching the definitions that it has missed
+	endOfReasons
+)
+
+// LinkAction says what a shared link does with a command that must wait. While it waits there, so do the commands
+// of all other clients on that link. If several reasons apply, the highest value wins.
+type LinkAction uint8
+
+const (
+	LinkWaits          LinkAction = iota + 1 // only for pauses that end by themselves within moments
+	LinkDeclinesPaused                       // the first node sends it again, without a time limit
+	LinkDeclinesDown                         // the first node looks for a new owner, until proxy-timeout
+)
+
+// rule is the behaviour of one reason.
+type rule struct {
+	closes  Set // what it stops
+	link    LinkAction
+	drops   bool   // a waiting command is dropped if its client leaves
+	blocked bool   // a waiting command counts in blocked_clients
+	info    string // paused_reason
+}
+
+// none is the value of paused_reason and paused_actions without a pause.
+const none = "none"
+
+// The rows have no field names, so that the compiler demands every column.
+var rules = [endOfReasons]rule{
+	ClientPause:        {writesPaused | replayPaused | forwardingPaused, LinkDeclinesPaused, true, true, "client_pause"},
+	PendingClientPause: {writesPaused, LinkWaits, true, true, "client_pause"},
+	Failover:           {writesPaused | offsetFixed | roleUndecided, LinkWaits, true, true, "failover_in_progress"},
+	Shutdown:           {writesPaused | offsetFixed, LinkDeclinesDown, true, true, "shutdown_in_progress"},
+	DatabasePause:      {databasePaused, LinkDeclinesPaused, true, true, "database_pause"},
+	KeyMigration:       {slotsPaused, LinkWaits, false, false, none},
+	SlotMigration:      {slotsPaused, LinkWaits, false, false, none}, // INFO asks package byslot about a handover
+	Definitions:        {dataPaused, LinkWaits, false, true, none},
+}
