@@ -283,3 +283,8 @@ func clusterDirectives(c *config.Config) []string {
 	}
 	return names
 }
+
+// Migrating implements migrate.Replicas.
+func (m moveReplicas) Migrating(slot uint16) bool {
+	return m.on() && m.s.bus.View().MigratingTo(int(slot)) != nil
+}

@@ -26,7 +26,7 @@ func (s *Server) Freeze() (thaw func()) {
 	frozen, over, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		s.engine.Stall(func() {
+		s.engine.Sleep(func() {
 			defer s.freezeBus()()
 			close(frozen)
 			<-over

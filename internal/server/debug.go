@@ -68,3 +68,12 @@ func (s *Server) loaded(fn func() error) error {
 	}
 	return s.repl.Suspend(fn)
 }
+
+// stopProcess stops the process, and returns after SIGCONT.
+func (s *Server) stopProcess() {
+	if s.shutdown.Exec == nil {
+		s.Log.Warn("An embedded node cannot stop its process")
+		return
+	}
+	process.Pause(s.Log)
+}

@@ -86,7 +86,7 @@ func (s *Session) admit(spec *command.Spec, queue, waited bool) bool {
 			return true
 		}
 
-		s.held.unlock(s.e.Store)
+		s.locks.unlock(s.e.Store)
 		again := s.follow(v, spec, &a)
 		if !again {
 			return false
@@ -99,7 +99,7 @@ func (s *Session) admit(spec *command.Spec, queue, waited bool) bool {
 func (s *Session) follow(v verdict, spec *command.Spec, a *admission) (again bool) {
 	switch v {
 	case dropped:
-		s.tally.idle = true
+		s.tally.notRun = true
 	case refused:
 		s.refuse(spec, a.text)
 	case keysMoving:
@@ -113,7 +113,7 @@ func (s *Session) follow(v verdict, spec *command.Spec, a *admission) (again boo
 		if spec == s.e.exec {
 			s.discardMulti()
 		}
-		s.reject(spec, a.text)
+		s.refuseVerbatim(spec, a.text)
 
 	case needsLocks:
 		return true
@@ -128,7 +128,7 @@ func (s *Session) follow(v verdict, spec *command.Spec, a *admission) (again boo
 		a.evicted = true
 		return true
 	case asleep:
-		s.e.waitStall()
+		s.e.awaitWaking()
 		a.evicted = false
 		return true
 	case paused:
@@ -155,10 +155,10 @@ func (s *Session) awaitOlderScripts(a *admission) bool {
 }
 
 // lockAndReadTerms takes the locks of the planned command, and then reads all that it goes by: the time,
-// the database and the terms. Whatever the verdict, s.held says which locks it has.
+// the database and the terms. Whatever the verdict, s.locks says which locks it has.
 func (s *Session) lockAndReadTerms(spec *command.Spec, a *admission) verdict {
-	c, e, l, t := &s.ctx, s.e, &s.held, &s.terms
-	if e.scripts.Load() != 0 && !s.patient(spec) && s.toldBusy(spec) {
+	c, e, l, t := &s.ctx, s.e, &s.locks, &s.terms
+	if e.scripts.Load() != 0 && !s.ignoresBusy(spec) && s.getsBusyError(spec) {
 		l.kind = heldNone
 		return a.refuse(errBusy)
 	}
@@ -190,7 +190,7 @@ func (s *Session) lockAndReadTerms(spec *command.Spec, a *admission) verdict {
 		now := max(s.lap(), s.began)
 		c.Now, t.leaseOver = e.nowAt(now), e.Lease.Lapsed(now)
 	}
-	if at := e.scriptTime.Load(); at != 0 && at < c.Now && !a.queue && !s.patient(spec) && s.overtakesScript(spec, at) {
+	if at := e.scriptTime.Load(); at != 0 && at < c.Now && !a.queue && !s.ignoresBusy(spec) && s.overtakesScript(spec, at) {
 		a.alone = true
 		return needsLocks
 	}
@@ -217,11 +217,11 @@ func (s *Session) lockAndReadTerms(spec *command.Spec, a *admission) verdict {
 // takeLocks takes the command's own locks unless it has them, and adds those of linked keys and of the
 // blocked clients that it may serve. It returns false if it has given up because of a slow script.
 func (s *Session) takeLocks(spec *command.Spec, a *admission, hasOwn bool) bool {
-	e, l, patient := s.e, &s.held, s.patient(spec)
+	e, l, ignoresBusy := s.e, &s.locks, s.ignoresBusy(spec)
 	ok, waited := true, false
 	if !hasOwn {
 		s.flushDeferred()
-		waited, ok = s.lockFor(spec, a.queue, patient, a.alone)
+		waited, ok = s.lockFor(spec, a.queue, ignoresBusy, a.alone)
 		a.waited = a.waited || waited
 	}
 	if !ok || a.queue {
@@ -229,13 +229,13 @@ func (s *Session) takeLocks(spec *command.Spec, a *admission, hasOwn bool) bool 
 	}
 
 	if (spec.Flags&command.Linked != 0 || l.scripts != nil || spec == e.exec) && e.Env.MayLink(e.Store) {
-		waited, ok = s.lockLinks(spec, patient)
+		waited, ok = s.lockLinks(spec, ignoresBusy)
 		a.waited = a.waited || waited
 	}
 
 	if ok && e.interest.Load()&interestBlock != 0 && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec) {
 		giveUp := e.busy
-		if patient {
+		if ignoresBusy {
 			giveUp = nil
 		}
 		waited, ok = e.waiters.widen(e.Store, l, giveUp)
@@ -244,8 +244,8 @@ func (s *Session) takeLocks(spec *command.Spec, a *admission, hasOwn bool) bool 
 	return ok
 }
 
-// patient reports whether the command waits for a slow script instead of failing with BUSY.
-func (s *Session) patient(spec *command.Spec) bool {
+// ignoresBusy reports whether the command waits for a slow script instead of failing with BUSY.
+func (s *Session) ignoresBusy(spec *command.Spec) bool {
 	return spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
 }
 
@@ -340,13 +340,13 @@ func (s *Session) refuse(spec *command.Spec, text string) {
 		s.discardMulti()
 		text = "EXECABORT Transaction discarded because of: " + strings.TrimPrefix(text, "ERR ")
 	}
-	s.reject(spec, text)
+	s.refuseVerbatim(spec, text)
 }
 
-// reject is like refuse, but never changes the error text.
-func (s *Session) reject(spec *command.Spec, text string) {
+// refuseVerbatim is like refuse, but never changes the error text.
+func (s *Session) refuseVerbatim(spec *command.Spec, text string) {
 	s.endAsking()
-	s.tally.idle = true
+	s.tally.notRun = true
 	s.ctx.Failed = true
 	s.out.Error(text)
 	s.Decline(text)

@@ -119,7 +119,7 @@ func (s *Session) park(b *command.Block) bool {
 // countHeld never sees this part.
 func (s *Session) countBlocked(n int64) {
 	s.shown.blockedSize.Add(n)
-	s.e.held.Add(n)
+	s.e.sessionBytes.Add(n)
 }
 
 // size returns about how much memory a parked command takes, with its entries in the waiting lists.
@@ -351,7 +351,7 @@ func (s *Session) parkedUntil() int64 {
 
 // retry runs a parked command again and reports whether it has replied. l has all locks
 // that the command needs, and the caller holds own.
-func (s *Session) retry(p *parked, l *held, t *terms) bool {
+func (s *Session) retry(p *parked, l *heldLocks, t *terms) bool {
 	c, e := &s.ctx, s.e
 	defer s.reportPanic()
 	s.holdPushes()
@@ -377,7 +377,7 @@ func (s *Session) retry(p *parked, l *held, t *terms) bool {
 	case refused, refusedVerbatim:
 		p.refused, s.era = true, 0
 		s.refuse(p.spec, a.text)
-		s.tally.idle = false
+		s.tally.notRun = false
 	case paused:
 		c.Blocked = &command.Block{} // checked again after the pause
 	default:

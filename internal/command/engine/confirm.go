@@ -142,9 +142,9 @@ type outbox struct {
 	sending bool  // the goroutine of sendMail runs
 }
 
-// hold keeps a notice until the writes of the command that by runs are confirmed. If by is nil,
+// sendAfterConfirmation keeps a notice until the writes of the command that by runs are confirmed. If by is nil,
 // the write must be in the log already.
-func (e *Engine) hold(by *Session, n notice) {
+func (e *Engine) sendAfterConfirmation(by *Session, n notice) {
 	n.era = e.era.Load()
 	if by == nil {
 		e.post(false, n)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // DebugSubcommands returns the subcommands of DEBUG that act on the engine. freeze stops what runs
@@ -29,9 +30,30 @@ func (e *Engine) DebugSubcommands(freeze func() (thaw func())) []command.DebugSu
 
 func (e *Engine) debugSleep(c *command.Ctx, freeze func() (thaw func())) {
 	seconds, _ := command.ParseFloat(c.Arg(2)) // as in Redis, text that is not a number counts as 0
-	e.Stall(func() {
+	e.Sleep(func() {
 		defer freeze()()
 		time.Sleep(time.Duration(max(seconds, 0) * float64(time.Second)))
 	}, c.Global)
 	c.OK()
+}
+
+// Sleep keeps all commands, even those without keys, from running until wait returns, as if
+// the process got no CPU time. wait runs under the global lock. The caller holds no locks or, with
+// global set, the global lock.
+func (e *Engine) Sleep(wait func(), global bool) {
+	if !global {
+		e.Store.LockGlobal() // before e.sleeping, the same order as for a caller that already holds it
+		defer e.Store.UnlockGlobal()
+	}
+	e.sleeping.Lock()
+	defer e.sleeping.Unlock()
+	e.Gates.Set(gate.Asleep, true)
+	defer e.Gates.Set(gate.Asleep, false)
+	wait()
+}
+
+// awaitWaking returns once Sleep has ended.
+func (e *Engine) awaitWaking() {
+	e.sleeping.Lock()
+	defer e.sleeping.Unlock()
 }

@@ -20,7 +20,7 @@ func (s *Session) Detach(fn func()) (primary bool) {
 	slots := gate.SlotsOf(s.ctx.Keys)
 	s.e.Gates.PauseSlots(gate.KeyMigration, &slots)
 	defer s.e.Gates.ResumeSlots(gate.KeyMigration, &slots)
-	s.held.unlock(s.e.Store)
+	s.locks.unlock(s.e.Store)
 
 	s.BeforeWait()
 	fn()
@@ -32,7 +32,7 @@ func (s *Session) Detach(fn func()) (primary bool) {
 // node still serves them. The result and the conditions are those of Detach, but Yield must not
 // be called inside a transaction or script.
 func (s *Session) Yield(fn func()) (primary bool) {
-	s.held.unlock(s.e.Store)
+	s.locks.unlock(s.e.Store)
 	fn()
 	return s.relock(0) && !s.kill.Load()
 }
@@ -42,7 +42,7 @@ func (s *Session) Yield(fn func()) (primary bool) {
 func (s *Session) relock(own gate.Reason) bool {
 	e := s.e
 	for {
-		s.held.lock(e.Store)
+		s.locks.lock(e.Store)
 		w, waits := e.Gates.Check(e.Gates.Load(), &gate.Request{Access: gate.Writes, Keys: s.ctx.Keys, Own: own})
 		s.ctx.Now, s.terms = e.Now(), e.presentTerms() // after the check: a failover changes the role before it resumes
 		switch {
@@ -54,7 +54,7 @@ func (s *Session) relock(own gate.Reason) bool {
 			return false
 		}
 
-		s.held.unlock(e.Store)
+		s.locks.unlock(e.Store)
 		s.await(w, nil)
 	}
 }

@@ -101,7 +101,7 @@ func (s *Session) Permits(spec *command.Spec, argv [][]byte) bool {
 // Decline says that the command has had no effect, and has just got text as its error reply.
 func (s *Session) Decline(text string) {
 	d := s.dispatch.Load()
-	if d == nil || !d.trying || s.multi.running {
+	if d == nil || !d.trying || s.multi.inAtomicUnit {
 		return
 	}
 	switch resp.ReplyError(text).Code() {
@@ -235,7 +235,7 @@ func (b Batch) Admit(i int) bool {
 		return true
 	}
 	text := string(s.out.Buf[mark:])
-	s.out.Buf, s.tally.idle = s.out.Buf[:mark], false
+	s.out.Buf, s.tally.notRun = s.out.Buf[:mark], false
 	s.Answer(p.spec, []byte(text))
 	return false
 }

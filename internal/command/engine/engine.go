@@ -12,7 +12,7 @@
 // replication: it appends effects to a Log and asks a route.Router where slots are. Its other calls
 // to the packages above it go through the interfaces in hooks.go.
 //
-// Read engine.go, session.go, run.go, admit.go, terms.go, gates.go, after.go, deferred.go, queue.go, multi.go, barrier.go, block.go,
+// Read engine.go, session.go, run.go, admit.go, terms.go, refusals.go, changes.go, log_batch.go, queue.go, multi.go, barrier.go, block.go,
 // waiters.go, messages.go, push.go, confirm.go.
 //
 // # Goroutines and locks
@@ -84,7 +84,7 @@ type Engine struct {
 	bigReplies replyPool // reply buffers that are too big for a session to keep
 
 	view     atomic.Pointer[route.View] // the node's role and the owners of the slots
-	interest atomic.Uint32              // the features that must be told about changed keys (after.go)
+	interest atomic.Uint32              // the features that must be told about changed keys (changes.go)
 	notify   atomic.Uint32              // the keyspace events that are published (notify.go)
 	logOn    atomic.Bool                // something reads the change log, so changes are appended
 	holdAll  atomic.Uint32              // the reasons for which replies to reads wait too; see HoldReplies
@@ -115,14 +115,14 @@ type Engine struct {
 	scripts    atomic.Int32 // number of scripts that are running or about to start
 	scriptTime atomic.Int64 // Unix milliseconds of the running script on undeclared keys, or 0 (scripttime.go)
 
-	scriptQueue *scriptQueue
-	_           cacheLine
-	held        atomic.Int64 // memory of all sessions in bytes; see HeldBySessions
-	_           cacheLine
-	Hot         hotkeys.Sampler
-	_           cacheLine
-	waiters     waiters // blocked sessions, by key
-	_           cacheLine
+	scriptQueue  *scriptQueue
+	_            cacheLine
+	sessionBytes atomic.Int64 // memory of all sessions in bytes; see HeldBySessions
+	_            cacheLine
+	Hot          hotkeys.Sampler
+	_            cacheLine
+	waiters      waiters // blocked sessions, by key
+	_            cacheLine
 
 	// Only the commands that use a feature touch these.
 
@@ -132,18 +132,18 @@ type Engine struct {
 	_        cacheLine
 	Watches  watch.Table
 
-	flushes      atomic.Int64 // calls of FlushLocked
-	flushAlls    atomic.Int64 // calls of FLUSHALL
-	primaryLinks atomic.Int64 // sessions that apply a primary's stream
-	outbox       outbox       // messages that wait until safe writes are confirmed
-	uncrowd      atomic.Int64 // time in nanos before which clientLimit is not checked again
-	uncrowding   sync.Mutex   // held while clients are evicted, so that each is logged and counted once
+	flushes         atomic.Int64 // calls of FlushLocked
+	flushAlls       atomic.Int64 // calls of FLUSHALL
+	primaryLinks    atomic.Int64 // sessions that apply a primary's stream
+	outbox          outbox       // messages that wait until safe writes are confirmed
+	nextClientCheck atomic.Int64 // time in nanos before which clientLimit is not checked again
+	evictingClients sync.Mutex   // held while clients are evicted, so that each is logged and counted once
 
 	clients   clients        // all sessions
 	lastID    atomic.Int64   // the newest client ID
 	keyless   keylessWriters // running writes that hold no slot lock (barrier.go)
 	plain     plainWaits     // commands that wait for a lock and cannot give up
-	stall     sync.Mutex     // held while gate.Asleep is set
+	sleeping  sync.Mutex     // held while gate.Asleep is set
 	lost      route.Lost     // when this node lost each slot
 	LocalKeys LocalKeys      // keys that clients have written on a writable replica
 	Trims     TrimStats
@@ -228,71 +228,6 @@ type Options struct {
 	Clock, Nodes *clock.Clock
 	// Asleep returns how long the machine has been suspended; nil: package clock's.
 	Asleep func() time.Duration
-}
-
-// Authenticator decides who a client is. The ACL implements it.
-type Authenticator interface {
-	// Required reports whether a new connection must authenticate first.
-	Required() bool
-	// First returns the account of a connection that has not authenticated.
-	First() Account
-	// Authenticate checks a user name and password, and returns nil if they are wrong.
-	Authenticate(user string, password []byte) Account
-	// Proves reports whether a password that Authenticate has accepted shows who the client is.
-	Proves(user string, password []byte) bool
-	// Denied is told what was refused. It may be called on any goroutine and under slot
-	// locks.
-	Denied(Denial)
-}
-
-// Account is the user as which a client is logged in. Its rights can change at any time.
-type Account interface {
-	Name() string
-	// Rights returns what the account may do now, nil if that is everything.
-	Rights() Rights
-}
-
-// Rights are what an account could do at one moment. They never change.
-type Rights interface {
-	// Check returns which right is missing for a call, and the command, key, channel or
-	// database concerned.
-	Check(Call) (lack Lack, object string)
-	// ReadsAll reports whether the rights that allow a call also allow reading every key.
-	ReadsAll(Call) bool
-	// KeyPatterns returns the patterns of the keys that the rights which allow a call may read, or write.
-	KeyPatterns(c Call, write bool) []string
-}
-
-// Call is a command with its arguments, and the database it runs in, out of DBs.
-type Call struct {
-	Spec    *command.Spec
-	Argv    [][]byte
-	DB, DBs int
-}
-
-// Lack is the kind of a right that is missing.
-type Lack uint8
-
-const (
-	LackNothing Lack = iota
-	LackCommand
-	LackKey
-	LackChannel
-	LackDatabase
-)
-
-func (l Lack) String() string {
-	return [...]string{"nothing", "command", "key", "channel", "database"}[l]
-}
-
-// Denial is something that was refused because a password or a right was missing.
-type Denial struct {
-	Reason   string // "auth", "tls-cert", "command", "key", "channel", "database"
-	Object   string // the command, key, channel or database; of a certificate ""
-	User     string
-	InMulti  bool
-	Client   string // as CLIENT INFO shows it
-	InScript bool
 }
 
 // SlowLog keeps commands that took long. Add is called without locks and must not keep

@@ -26,7 +26,7 @@ func (s *Session) countHeld() {
 		s.shown.replyBuffer.Store(n)
 	}
 	if n += s.shown.queuedSize.Load() + s.featureBytes() + s.keptEffects(); n != s.counted {
-		s.e.held.Add(n - s.counted)
+		s.e.sessionBytes.Add(n - s.counted)
 		s.counted = n
 	}
 }
@@ -38,7 +38,7 @@ const keepEffects = 1 << 20
 // keptEffects returns the size of these buffers, after it has released them if they are too big.
 func (s *Session) keptEffects() int64 {
 	n := cap(s.multi.effects) + cap(s.scratch)
-	if n > keepEffects && !s.multi.running {
+	if n > keepEffects && !s.multi.inAtomicUnit {
 		s.multi.effects, s.scratch = nil, nil
 		return 0
 	}
@@ -52,7 +52,7 @@ func (e *Engine) FixedMemory() int64 {
 
 // HeldBySessions returns the bytes that all sessions hold, without their connections'
 // buffers, and with the table of the keys that they cache. O(1).
-func (e *Engine) HeldBySessions() int64 { return e.held.Load() + e.Tracking.MemUsed() }
+func (e *Engine) HeldBySessions() int64 { return e.sessionBytes.Load() + e.Tracking.MemUsed() }
 
 // LimitClients sets how many bytes all clients together may take (0: no limit), and closes
 // some if they take more now. From then on that is checked before and after every batch. The
@@ -64,23 +64,23 @@ func (e *Engine) LimitClients(limit int64) {
 	}
 }
 
-// restPerClient is how long crowded rests, for each client, after it has looked at them all in vain. So the
+// restPerClient is how long enforceClientMemory rests, for each client, after it has looked at them all in vain. So the
 // share of time that those looks take does not grow with the number of clients.
 const restPerClient = 10 * time.Microsecond
 
-// crowded closes clients if together they exceed maxmemory-clients. The totals that it checks are
+// enforceClientMemory closes clients if together they exceed maxmemory-clients. The totals that it checks are
 // cheap to read, but include replicas and clients that are already closing. So if it finds no client to
 // close, it skips the check for a moment.
 //
 // A session passes itself as spared before a batch, so that it runs nothing beside a client that another
 // thread has yet to close. It closes itself only after the batch, when it has sent the replies.
-func (e *Engine) crowded(spared *Session) {
+func (e *Engine) enforceClientMemory(spared *Session) {
 	limit := e.clientLimit.Load()
-	if limit == 0 || e.held.Load()+e.Node.ConnectionBytes() <= limit || e.nanos() < e.uncrowd.Load() {
+	if limit == 0 || e.sessionBytes.Load()+e.Node.ConnectionBytes() <= limit || e.nanos() < e.nextClientCheck.Load() {
 		return
 	}
 	if e.evictLargest(limit, clientSize, spared) == 0 && spared == nil {
-		e.uncrowd.Store(e.nanos() + int64(e.ClientCount())*int64(restPerClient))
+		e.nextClientCheck.Store(e.nanos() + int64(e.ClientCount())*int64(restPerClient))
 	}
 }
 
@@ -108,8 +108,8 @@ func (e *Engine) EvictSlowReaders(limit int64) int {
 // CLIENT NO-EVICT are never closed. They count for at most half of limit, or one of them could keep
 // all other clients out, the operator too. It returns the number closed. O(connections).
 func (e *Engine) evictLargest(limit int64, size func(*Session) int64, spared *Session) int {
-	e.uncrowding.Lock()
-	defer e.uncrowding.Unlock()
+	e.evictingClients.Lock()
+	defer e.evictingClients.Unlock()
 	type client struct {
 		s    *Session
 		size int64

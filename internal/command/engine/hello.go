@@ -89,7 +89,7 @@ func (s *Session) denied(reason, object, user string) {
 	if s.e.Auth != nil {
 		info := s.Info(me)
 		info.Addr, info.Name = s.Origin()
-		s.e.Auth.Denied(Denial{reason, object, command.Clean([]byte(user), 128), s.special&specialMulti != 0 || s.multi.running, string(info.Append(nil)), s.ctx.Scripted})
+		s.e.Auth.Denied(Denial{reason, object, command.Clean([]byte(user), 128), s.special&specialMulti != 0 || s.multi.inAtomicUnit, string(info.Append(nil)), s.ctx.Scripted})
 	}
 }
 

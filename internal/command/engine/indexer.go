@@ -35,7 +35,7 @@ func (e *Engine) indexed() bool { return e.interest.Load()&interestIndex != 0 }
 
 // index passes the changes of the running command to the Indexer.
 func (s *Session) index() {
-	if s.multi.running {
+	if s.multi.inAtomicUnit {
 		s.e.Indexer.Postpone(s.ctx.Changes)
 	} else {
 		s.e.Indexer.Update(s.ctx.Changes)
@@ -44,12 +44,9 @@ func (s *Session) index() {
 
 // indexTransaction commits the changes that index has postponed.
 func (s *Session) indexTransaction() {
-	locks := s.held.stripes()
-	if s.held.kind == heldGlobal {
+	locks := s.locks.stripes()
+	if s.locks.kind == heldGlobal {
 		locks.AddAll()
 	}
 	s.e.Indexer.Commit(locks)
 }
-
-// AfterLocks runs f when the running command or its transaction has released its locks, before the reply is sent.
-func (s *Session) AfterLocks(f func()) { s.multi.later = append(s.multi.later, f) }

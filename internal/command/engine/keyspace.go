@@ -44,7 +44,7 @@ func flushRun(c *command.Ctx) {
 		s.e.flushAlls.Add(1)
 	}
 	var n int
-	if async || s.multi.running || s.IsPrimary() || s.e.Store.Heap.Limit() > 0 { // with limited address space, other clients would find the memory still in use
+	if async || s.multi.inAtomicUnit || s.IsPrimary() || s.e.Store.Heap.Limit() > 0 { // with limited address space, other clients would find the memory still in use
 		n = s.e.flush(s, db, async)
 	} else { // only this client waits for it
 		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(s, db, true) }))
@@ -55,7 +55,7 @@ func flushRun(c *command.Ctx) {
 	if db < 0 && s.e.Node != nil && !s.IsPrimary() {
 		s.AfterLocks(s.e.Node.Flushed)
 	}
-	s.e.waiters.signalDB(&s.held, db, true)
+	s.e.waiters.signalDB(&s.locks, db, true)
 	// Even a flush of nothing is propagated: replicas may hold keys that this node does
 	// not.
 	c.Dirty += int64(max(n, 1))
@@ -164,8 +164,8 @@ func swapdbRun(c *command.Ctx) {
 			e.Indexer.Swap(int(i), int(j))
 		}
 		c.DB = e.Store.DB(s.dbIndex)
-		e.waiters.signalDB(&s.held, int(i), false)
-		e.waiters.signalDB(&s.held, int(j), false)
+		e.waiters.signalDB(&s.locks, int(i), false)
+		e.waiters.signalDB(&s.locks, int(j), false)
 		e.flushCaches(s)
 	}
 	c.Dirty++

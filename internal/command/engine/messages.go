@@ -53,11 +53,11 @@ func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 	e, c, b := s.e, &s.ctx, &s.e.PubSub
 	e.Stats.PubSubMessages.Add(1)
 	s.touched |= command.PubSubFlag
-	m := pubsub.Message{Shard: shard, Channel: channel, Text: text, Forward: b.Forward != nil, Paced: !s.multi.running}
+	m := pubsub.Message{Shard: shard, Channel: channel, Text: text, Forward: b.Forward != nil, Paced: !s.multi.inAtomicUnit}
 	if m.Forward && s.special&specialPrimary == 0 {
 		s.published = max(s.published, m.Reach())
 	}
-	if s.era != 0 && (s.usedData() || s.multi.running) { // the message may tell of an unconfirmed write
+	if s.era != 0 && (s.usedData() || s.multi.inAtomicUnit) { // the message may tell of an unconfirmed write
 		m.Channel, m.Text = slices.Clone(channel), slices.Clone(text)
 		s.sendConfirmed(m)
 		return b.Listeners(m)
@@ -67,7 +67,7 @@ func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 		c.Propagate(c.Argv...)
 	}
 	switch {
-	case s.multi.running:
+	case s.multi.inAtomicUnit:
 		return s.keepMessage(m)
 	case c.NEffects > 0 || m.Forward:
 		b.Publishing.Lock()
@@ -103,7 +103,7 @@ func (b Batch) Published() bool { return b.s.touched&command.PubSubFlag != 0 }
 // sendConfirmed sends a message once the writes of the batch are confirmed.
 func (s *Session) sendConfirmed(m pubsub.Message) {
 	s.touched |= command.ReadOnly
-	s.e.hold(s, s.e.message(m))
+	s.e.sendAfterConfirmation(s, s.e.message(m))
 }
 
 // message returns the notice for a message or a keyspace event.
@@ -151,8 +151,8 @@ func (e trackingHost) Tell(writer, to *tracking.Client, keys ...[]byte) {
 	case safe && len(keys) == 0: // a flush, which enters the log later
 		e.post(true, e.invalidation(to, nil))
 	case safe:
-		e.hold(by, e.invalidation(to, copyArgs(keys)))
-	case by != nil && by.multi.running:
+		e.sendAfterConfirmation(by, e.invalidation(to, copyArgs(keys)))
+	case by != nil && by.multi.inAtomicUnit:
 		by.keepInvalidation(to, keys)
 	default:
 		for _, key := range keys {

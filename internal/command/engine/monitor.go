@@ -40,7 +40,7 @@ func (s *Session) showAny(spec *command.Spec, argv [][]byte, fromScript bool) {
 
 func monitorRun(c *command.Ctx) {
 	s := SessionOf(c)
-	if s.multi.running {
+	if s.multi.inAtomicUnit {
 		c.Error("ERR MONITOR isn't allowed for DENY BLOCKING client")
 		return
 	}

@@ -13,24 +13,24 @@ import (
 
 // multiState is a session's transaction: the queue between MULTI and EXEC.
 type multiState struct {
-	queue   []queued      // complete once EXEC is planned; until then only the last commands
-	flags   command.Flags // of all queued commands
-	lacking command.Flags // flags that at least one of them lacks
-	writes  bool
-	dirty   bool    // a command was refused while queueing
-	running bool    // EXEC is running the queue
-	global  bool    // EXEC needs all locks
-	scripts bool    // one of the commands is a script
-	users   bool    // one of them changes users or settings
-	wrote   bool    // a command of the running transaction or script may have changed something
-	unheard Readers // the log readers that must not get the running command's effects
-	later   []func()
+	queue        []queued      // complete once EXEC is planned; until then only the last commands
+	flags        command.Flags // of all queued commands
+	lacking      command.Flags // flags that at least one of them lacks
+	writes       bool
+	dirty        bool    // a command was refused while queueing
+	inAtomicUnit bool    // EXEC or a script is running its commands
+	global       bool    // EXEC needs all locks
+	scripts      bool    // one of the commands is a script
+	users        bool    // one of them changes users or settings
+	wrote        bool    // a command of the running transaction or script may have changed something
+	unheard      Readers // the log readers that must not get the running command's effects
+	later        []func()
 
 	kept    *keptMessages // nil unless the commands that ran have published some (messages.go)
 	replyAt int           // where the reply to EXEC begins in the buffer
 
 	gathered
-	file *gathered // if not nil, what the append-only file gets instead (readers.go)
+	file *gathered // if not nil, what the append-only file gets instead (log_targets.go)
 	slot int16     // of the queued commands' keys, -1 if none has one
 	db   int32     // where the next command to be queued will run
 
@@ -46,7 +46,7 @@ type execPlan struct {
 
 // begin starts a transaction or a script.
 func (m *multiState) begin() {
-	m.running, m.wrote, m.effects, m.neffects = true, false, m.effects[:0], 0
+	m.inAtomicUnit, m.wrote, m.effects, m.neffects = true, false, m.effects[:0], 0
 }
 
 // noteCommand comes before each of their commands.
@@ -65,37 +65,6 @@ type gathered struct {
 type dbKey struct {
 	db  int
 	key string
-}
-
-// runSpecial handles a command that cannot take the fast path, and reports whether it is
-// finished.
-func (s *Session) runSpecial(p *planned) (done bool) {
-	if s.special&specialAuth != 0 && s.tellsStuck(s.e.Gates.Load(), p.spec) {
-		s.reject(p.spec, errStuck)
-		return true
-	}
-	if text := s.gateSession(p.spec); text != "" {
-		s.refuse(p.spec, text)
-		return true
-	}
-	if s.special&specialWatched != 0 {
-		if text := s.e.Interceptor.Intercept(p.spec, p.argv); text != "" {
-			s.refuse(p.spec, text)
-			return true
-		}
-	}
-	if s.special&specialMulti == 0 {
-		return false
-	}
-	switch {
-	case p.hasFlag(command.NoMultiInValkey) && s.e.Env.Valkey:
-		s.refuseInMulti(p.spec)
-		return true
-	case p.hasFlag(command.NotQueued):
-		return false
-	}
-	s.queueCommand(p)
-	return true
 }
 
 // refuseInMulti refuses a command that cannot be part of a transaction, which fails with it.
@@ -225,7 +194,7 @@ func (m *multiState) findPrograms() {
 
 // OwnScripts returns what the running transaction has done to the script cache, or nil if none is running.
 func (s *Session) OwnScripts() *command.OwnScripts {
-	if !s.multi.running || s.ctx.Scripted {
+	if !s.multi.inAtomicUnit || s.ctx.Scripted {
 		return nil
 	}
 	return &s.multi.own
@@ -243,7 +212,7 @@ func (m *multiState) onlyChannels() bool {
 }
 
 // needs notes in l the locks that EXEC needs.
-func (m *multiState) needs(l *held) {
+func (m *multiState) needs(l *heldLocks) {
 	switch {
 	case m.global:
 		l.kind, l.global = heldGlobal, true
@@ -344,7 +313,7 @@ func execRun(c *command.Ctx) {
 // endTransaction passes on what a transaction or a script has done, while it still has its locks.
 func (s *Session) endTransaction() {
 	m := &s.multi
-	m.running, s.ctx.Waited = false, 0
+	m.inAtomicUnit, s.ctx.Waited = false, 0
 	if s.writesDiscarded() {
 		s.dropMessages()
 		s.discarded = true
@@ -360,12 +329,12 @@ func (s *Session) endTransaction() {
 		s.indexTransaction()
 	}
 	if publishes {
-		s.held.publish(s.e.Store)
+		s.locks.publish(s.e.Store)
 		s.sendMessages()
 		s.e.PubSub.Publishing.Unlock()
 	}
 	if len(s.changed) > 0 {
-		s.held.publish(s.e.Store)
+		s.locks.publish(s.e.Store)
 		changed := s.changed
 		s.changed = nil
 		s.e.Tracking.Broadcast(&s.cache, changed)
@@ -386,15 +355,18 @@ func (s *Session) runLater() {
 // transaction or a command with SetsRole, at the end. It is for administrative commands that wait for other clients'
 // commands to end.
 func (s *Session) Later(f func()) {
-	if s.multi.running || s.held.stream {
+	if s.multi.inAtomicUnit || s.locks.stream {
 		s.multi.later = append(s.multi.later, f)
 		return
 	}
 	f()
 }
 
+// AfterLocks runs f when the running command or its transaction has released its locks, before the reply is sent.
+func (s *Session) AfterLocks(f func()) { s.multi.later = append(s.multi.later, f) }
+
 // InTransaction reports whether EXEC is carrying out the present command.
-func (s *Session) InTransaction() bool { return s.multi.running }
+func (s *Session) InTransaction() bool { return s.multi.inAtomicUnit }
 
 // watchedMoved reports whether this node has lost the slot of a watched key since WATCH. Even if the slot
 // is back, the key may have changed on another node. It is known only for clients of the proxy port.
@@ -436,7 +408,7 @@ func (m *gathered) addEffects(db int, cmds []byte, n int) {
 // LogEarlierWrites appends what the running transaction has written so far to the log. It comes before a
 // command of the transaction ends the node's history.
 func (s *Session) LogEarlierWrites() {
-	if m := &s.multi; m.running && (m.neffects > 0 || m.file != nil) {
+	if m := &s.multi; m.inAtomicUnit && (m.neffects > 0 || m.file != nil) {
 		s.logTransaction()
 		m.effects, m.neffects = m.effects[:0], 0
 	}

@@ -153,12 +153,12 @@ func (e *Engine) announce(by *Session, channel, text []byte) {
 		}
 	}
 	switch safe := e.safeFor(by); {
-	case !safe && by != nil && by.multi.running:
+	case !safe && by != nil && by.multi.inAtomicUnit:
 		by.keepMessage(m)
 	case !safe:
 		e.PubSub.Send(m)
 	case m.Wanted || e.PubSub.Listeners(m) > 0:
 		m.Text = bytes.Clone(text)
-		e.hold(by, e.message(m))
+		e.sendAfterConfirmation(by, e.message(m))
 	}
 }

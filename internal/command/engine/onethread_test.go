@@ -18,7 +18,7 @@ func (l *lab) awaitLockWait() {
 	l.t.Helper()
 	stacks := make([]byte, 4<<20)
 	l.until("a command waits for a lock", func() bool {
-		return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*held).lockUnless"))
+		return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*heldLocks).lockUnless"))
 	})
 }
 

@@ -37,7 +37,7 @@ func (e *Engine) PauseStatus() gate.Status { return e.Gates.Status(e.nanos()) }
 // returns false.
 func (s *Session) PauseClients(ms int64, all bool) bool {
 	e := s.e
-	if s.multi.running { // the transaction has every lock, so only commands without keys can be running
+	if s.multi.inAtomicUnit { // the transaction has every lock, so only commands without keys can be running
 		e.BeginPause(gate.ClientPause, s.ctx.Now+ms, all)
 		s.terms.gates = s.terms.gates.With(gate.Pause{Reason: gate.ClientPause, All: all}) // for the blocked clients that it wakes
 		s.Later(func() { e.awaitRunning() })
@@ -60,7 +60,7 @@ func (s *Session) PauseClients(ms int64, all bool) bool {
 func (s *Session) PauseDB(db int, ms int64) bool {
 	e := s.e
 	e.Gates.Pause(gate.Pause{Reason: gate.DatabasePause, ID: int64(db), UntilNanos: e.deadline(s.ctx.Now+ms, s.ctx.Now)}, e.nanos())
-	return s.multi.running || e.awaitRunning() // a transaction has every lock
+	return s.multi.inAtomicUnit || e.awaitRunning() // a transaction has every lock
 }
 
 // UnpauseClients ends what PauseClients and PauseDB have begun.

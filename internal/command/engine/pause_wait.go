@@ -19,7 +19,7 @@ func (s *Session) checkPauses(spec *command.Spec, f command.Flags) (w gate.Wait,
 	if f&command.Loading == 0 && (script || f&(command.Write|command.ReadOnly|command.MayReplicate) != 0) {
 		q.Access |= gate.UsesData
 	}
-	if spec.Program != nil && s.held.undeclared {
+	if spec.Program != nil && s.locks.undeclared {
 		q.Access |= gate.AnyKey
 	}
 	if logsInNode(spec, s.ctx.Argv) {
@@ -73,7 +73,7 @@ func (s *Session) sitOutPause(w gate.Wait) bool {
 
 		s.await(w, conn.Hangup())
 		if conn.Gone() {
-			s.closing, s.tally.idle = true, true
+			s.closing, s.tally.notRun = true, true
 		}
 	})
 }

@@ -62,7 +62,7 @@ func (s *Session) mergePushes() {
 // ended a subscription. After that reply, the client would take a message for its next reply.
 func (s *Session) pushesFirst() {
 	p := &s.pushes
-	if !s.multi.running {
+	if !s.multi.inAtomicUnit {
 		s.mergePushes()
 		return
 	}

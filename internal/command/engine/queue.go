@@ -47,7 +47,7 @@ func (s *Session) queueCommand(p *planned) {
 	if !s.admit(spec, true, false) {
 		return
 	}
-	s.held.unlock(s.e.Store)
+	s.locks.unlock(s.e.Store)
 	s.borrowQueue()
 	m.enqueue(&q)
 	if spec.Flags&command.SelectsDB != 0 {
@@ -59,7 +59,7 @@ func (s *Session) queueCommand(p *planned) {
 	if spec.NeedsGlobal(argv) {
 		m.flags |= command.Global
 	}
-	s.tally.idle = true
+	s.tally.notRun = true
 	s.countQueued(argv, c.Keys)
 	s.out.Simple("QUEUED")
 }

@@ -66,7 +66,7 @@ func changesRules(spec *command.Spec) bool {
 func (s *Session) ReadUsers(read func()) {
 	for e := s.e; ; {
 		rules := e.rules.Load()
-		if rules&rulesChanging != 0 && !s.multi.running && e.Store.LockUnless(0, e.busy) {
+		if rules&rulesChanging != 0 && !s.multi.inAtomicUnit && e.Store.LockUnless(0, e.busy) {
 			e.Store.Unlock(0)
 			continue
 		}
@@ -143,7 +143,7 @@ func (s *Session) deny(spec *command.Spec, argv [][]byte, lack Lack, object stri
 	switch c.Spec, c.Argv = spec, argv; { // the log shows the command as the client sent it
 	case c.Scripted:
 		c.Spec, c.Argv = s.script.spec, s.script.argv
-	case s.multi.running:
+	case s.multi.inAtomicUnit:
 		c.Spec, c.Argv = s.e.exec, nil
 	}
 	s.denied(lack.String(), command.Clean([]byte(object), 128), s.login.user)
@@ -270,4 +270,69 @@ func (e *Engine) HasUser(name string) bool {
 		return a.HasUser(name)
 	}
 	return name == "default"
+}
+
+// Authenticator decides who a client is. The ACL implements it.
+type Authenticator interface {
+	// Required reports whether a new connection must authenticate first.
+	Required() bool
+	// First returns the account of a connection that has not authenticated.
+	First() Account
+	// Authenticate checks a user name and password, and returns nil if they are wrong.
+	Authenticate(user string, password []byte) Account
+	// Proves reports whether a password that Authenticate has accepted shows who the client is.
+	Proves(user string, password []byte) bool
+	// Denied is told what was refused. It may be called on any goroutine and under slot
+	// locks.
+	Denied(Denial)
+}
+
+// Account is the user as which a client is logged in. Its rights can change at any time.
+type Account interface {
+	Name() string
+	// Rights returns what the account may do now, nil if that is everything.
+	Rights() Rights
+}
+
+// Rights are what an account could do at one moment. They never change.
+type Rights interface {
+	// Check returns which right is missing for a call, and the command, key, channel or
+	// database concerned.
+	Check(Call) (lack Lack, object string)
+	// ReadsAll reports whether the rights that allow a call also allow reading every key.
+	ReadsAll(Call) bool
+	// KeyPatterns returns the patterns of the keys that the rights which allow a call may read, or write.
+	KeyPatterns(c Call, write bool) []string
+}
+
+// Call is a command with its arguments, and the database it runs in, out of DBs.
+type Call struct {
+	Spec    *command.Spec
+	Argv    [][]byte
+	DB, DBs int
+}
+
+// Lack is the kind of a right that is missing.
+type Lack uint8
+
+const (
+	LackNothing Lack = iota
+	LackCommand
+	LackKey
+	LackChannel
+	LackDatabase
+)
+
+func (l Lack) String() string {
+	return [...]string{"nothing", "command", "key", "channel", "database"}[l]
+}
+
+// Denial is something that was refused because a password or a right was missing.
+type Denial struct {
+	Reason   string // "auth", "tls-cert", "command", "key", "channel", "database"
+	Object   string // the command, key, channel or database; of a certificate ""
+	User     string
+	InMulti  bool
+	Client   string // as CLIENT INFO shows it
+	InScript bool
 }

@@ -150,7 +150,7 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, m
 		switch {
 		case spec == s.e.exec && several:
 			return s.queuedPresent()
-		case spec != s.e.exec && s.e.Env.Valkey && s.InMulti() && !s.multi.running:
+		case spec != s.e.exec && s.e.Env.Valkey && s.InMulti() && !s.multi.inAtomicUnit:
 			return len(keys), 0 // EXEC looks
 		}
 		o := s.ctx.Obj(0)
@@ -227,7 +227,7 @@ func (s *Session) crossesDBs(spec *command.Spec) (crosses bool) {
 	case spec == s.e.exec:
 		s.eachQueued(func(q queued, db int) { crosses = crosses || q.spec.LeavesDB != nil && q.spec.LeavesDB(q.argv, db) })
 		return crosses
-	case s.InMulti() && !s.multi.running:
+	case s.InMulti() && !s.multi.inAtomicUnit:
 		return false // EXEC is asked
 	}
 	return spec.LeavesDB != nil && spec.LeavesDB(s.ctx.Argv, s.dbIndex)

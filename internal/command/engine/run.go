@@ -52,7 +52,7 @@ func (s *Session) runBatch(from, cmds int) int {
 			return i + 1 // the session is no longer ours
 		}
 		if d != nil && d.declined != 0 {
-			s.tally.idle = false
+			s.tally.notRun = false
 			return i
 		}
 		if s.ctx.TooLong {
@@ -67,10 +67,10 @@ func (s *Session) runBatch(from, cmds int) int {
 		if slots != nil && p.spec != nil && !s.blocked.arming {
 			s.countSlot(slots, p.spec, p.argv, mark, end-t)
 		}
-		if costs != nil && !s.tally.idle && p.spec != s.e.exec { // EXEC counts its commands one by one
+		if costs != nil && !s.tally.notRun && p.spec != s.e.exec { // EXEC counts its commands one by one
 			s.countCost(costs, p.argv, mark, end-t)
 		}
-		if big := s.e.volume.Load(); big != nil && (s.replied()-mark >= big.reply || s.input >= big.request) && !s.tally.idle {
+		if big := s.e.volume.Load(); big != nil && (s.replied()-mark >= big.reply || s.input >= big.request) && !s.tally.notRun {
 			s.noteVolume(big, p.spec, p.argv, s.replied()-mark)
 		}
 		s.measure(p, time.Duration(end-t))
@@ -168,9 +168,40 @@ func (s *Session) runOne(p *planned) {
 	s.execute(spec)
 }
 
+// runSpecial handles a command that cannot take the fast path, and reports whether it is
+// finished.
+func (s *Session) runSpecial(p *planned) (done bool) {
+	if s.special&specialAuth != 0 && s.tellsStuck(s.e.Gates.Load(), p.spec) {
+		s.refuseVerbatim(p.spec, errStuck)
+		return true
+	}
+	if text := s.gateSession(p.spec); text != "" {
+		s.refuse(p.spec, text)
+		return true
+	}
+	if s.special&specialWatched != 0 {
+		if text := s.e.Interceptor.Intercept(p.spec, p.argv); text != "" {
+			s.refuse(p.spec, text)
+			return true
+		}
+	}
+	if s.special&specialMulti == 0 {
+		return false
+	}
+	switch {
+	case p.hasFlag(command.NoMultiInValkey) && s.e.Env.Valkey:
+		s.refuseInMulti(p.spec)
+		return true
+	case p.hasFlag(command.NotQueued):
+		return false
+	}
+	s.queueCommand(p)
+	return true
+}
+
 // execute runs the planned command of s.ctx under its locks.
 func (s *Session) execute(spec *command.Spec) {
-	c, e, l := &s.ctx, s.e, &s.held
+	c, e, l := &s.ctx, s.e, &s.locks
 	for waited := false; ; {
 		if !s.admit(spec, false, waited) {
 			s.deferral.allowed = false
@@ -190,7 +221,7 @@ func (s *Session) execute(spec *command.Spec) {
 			e.serveWaiting(l, s.waiterTerms())
 		}
 		if c.Blocked == nil {
-			if e.monitors.Active() && !s.tally.idle {
+			if e.monitors.Active() && !s.tally.notRun {
 				s.showCommand(spec, c.Argv, false) // in the order of execution
 			}
 			l.unlock(e.Store)

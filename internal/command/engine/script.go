@@ -72,7 +72,7 @@ func (s *Session) BeginScript(c *command.Ctx) *Script {
 	}
 	r.spec, r.argv, r.to = c.Spec, c.Argv, c.Writer
 	r.keys = append(r.keys[:0], c.Keys...)
-	r.db, r.nested = s.dbIndex, s.multi.running
+	r.db, r.nested = s.dbIndex, s.multi.inAtomicUnit
 	r.startClock()
 	r.began, r.blind = r.last, len(r.keys) == 0
 	r.told, r.apart, r.spans, r.home = time.Time{}, false, false, -1
@@ -231,7 +231,7 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 			return text
 		}
 	}
-	c.MayBlock, c.Global = false, s.held.kind == heldGlobal
+	c.MayBlock, c.Global = false, s.locks.kind == heldGlobal
 	c.Expire = s.expireMode()
 	c.LogOn = e.logOn.Load() && !s.replaysLog()
 	s.multi.noteCommand(c)
@@ -322,7 +322,7 @@ func (r *Script) reach(spec *command.Spec) string {
 			}
 		}
 	}
-	if s.held.confined && r.leavesSlot(spec) {
+	if s.locks.confined && r.leavesSlot(spec) {
 		return errScriptCross
 	}
 	if !r.holdsOnlyKey(spec) {
@@ -377,7 +377,7 @@ func (r *Script) undeclaredPaused() bool {
 
 // holdsOnlyKey reports whether the call needs one slot lock, and that is the script's only one.
 func (r *Script) holdsOnlyKey(spec *command.Spec) bool {
-	l, keys := &r.s.held, r.s.ctx.Keys
+	l, keys := &r.s.locks, r.s.ctx.Keys
 	return l.kind == heldSlot && len(keys) == 1 && store.StripeOf(l.slot) == store.StripeOf(keys[0].Slot) &&
 		spec.Flags&(command.Global|command.OwnLocks) == 0 && spec.GlobalIf == nil
 }
@@ -385,7 +385,7 @@ func (r *Script) holdsOnlyKey(spec *command.Spec) bool {
 // lock takes the locks that a call needs and the script does not hold yet.
 func (r *Script) lock(spec *command.Spec) string {
 	s, e, c := r.s, r.s.e, &r.s.ctx
-	l := &s.held
+	l := &s.locks
 	if l.kind == heldGlobal {
 		return ""
 	}
@@ -452,9 +452,9 @@ func (r *Script) catchUp() {
 	}
 }
 
-// toldBusy reports whether the planned command gets a BUSY error even if no script holds its locks.
+// getsBusyError reports whether the planned command gets a BUSY error even if no script holds its locks.
 // PING does, so that Sentinels and health checks notice a slow script.
-func (s *Session) toldBusy(spec *command.Spec) bool {
+func (s *Session) getsBusyError(spec *command.Spec) bool {
 	e := s.e
 	switch {
 	case e.Watchdog == nil:

@@ -59,7 +59,7 @@ func (s *Session) carryOutScript(waited bool) (ran bool) {
 		return true
 	}
 
-	s.held.unlock(e.Store)
+	s.locks.unlock(e.Store)
 	s.BeforeWait()
 	e.scriptQueue.await(func() bool { return s.Killed() || e.ScriptBusy() })
 	return false

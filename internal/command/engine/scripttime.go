@@ -14,7 +14,7 @@ import (
 // startClock sets the time at which the script begins.
 func (r *Script) startClock() {
 	s, c := r.s, &r.s.ctx
-	if r.pinned = s.held.undeclared && s.held.kind != heldGlobal && !r.nested; !r.pinned {
+	if r.pinned = s.locks.undeclared && s.locks.kind != heldGlobal && !r.nested; !r.pinned {
 		r.last = s.lap()
 		return
 	}
@@ -47,10 +47,10 @@ func (e *Engine) ExpiryTime(now int64) int64 {
 // that is still alive at the time of the running script.
 func (s *Session) overtakesScript(spec *command.Spec, scriptTime int64) bool {
 	c, st := &s.ctx, s.e.Store
-	if s.held.undeclared {
+	if s.locks.undeclared {
 		return false
 	}
-	if s.held.global && spec.GlobalIf != nil { // it reads keys that no argument names
+	if s.locks.global && spec.GlobalIf != nil { // it reads keys that no argument names
 		return true
 	}
 	o, serves := c.Obj(0), s.mayServeWaiters(spec)
@@ -63,7 +63,7 @@ func (s *Session) overtakesScript(spec *command.Spec, scriptTime int64) bool {
 			return true
 		}
 		for _, k := range c.Keys {
-			if s.held.confined && db.DueSlot(k.Slot, c.Now) {
+			if s.locks.confined && db.DueSlot(k.Slot, c.Now) {
 				return true
 			}
 			if !db.Find(k.Slot, k.Hash, c.Argv[k.Arg], o) || o.Expired(scriptTime) {
@@ -97,7 +97,7 @@ func (s *Session) mayServeWaiters(spec *command.Spec) bool {
 
 // holdsDueSlot reports whether a key under the command's locks may have expired.
 func (s *Session) holdsDueSlot(db *store.DB) (due bool) {
-	locks := s.held.stripes()
+	locks := s.locks.stripes()
 	locks.Each(func(stripe int) {
 		for slot := stripe; slot < store.Slots && !due; slot += store.Stripes {
 			due = db.DueSlot(uint16(slot), s.ctx.Now)

@@ -55,7 +55,7 @@ const (
 	specialImport    // brings slots from another node; specialPrimary is set too
 	specialWatched   // Hooks.Interceptor sees the commands
 	specialReplica   // the peer is a replica: the feed owns the connection's output
-	specialInternal  // an internal connection of another node (internal.go)
+	specialInternal  // an internal connection of another node (nodelogin.go)
 	specialFunctions // an import session that may run FUNCTION RESTORE
 )
 
@@ -69,12 +69,12 @@ type Session struct {
 	parser  resp.Parser
 	out     resp.Writer // replies that have not been sent yet
 	ctx     command.Ctx
-	*plans           // nil except during Feed (idle.go)
+	*plans           // nil except during Feed (buffers.go)
 	argv    [][]byte // the arguments of all commands of the batch
 	scratch []byte
-	script  *Script // the state of the last script, kept for reuse
-	terms   terms   // under which the running command was admitted
-	held    held    // the slot locks that the running command holds
+	script  *Script   // the state of the last script, kept for reuse
+	terms   terms     // under which the running command was admitted
+	locks   heldLocks // the slot locks that the running command holds
 
 	dbIndex    int
 	flags      uint32        // the Flag constants
@@ -83,7 +83,7 @@ type Session struct {
 	era        uint32        // with safe writes, the engine's era when those commands ran; else 0 (confirm.go)
 	published  pubsub.Reach  // of the messages that the batch has sent over the bus
 	closing    bool          // close the connection after sending the replies
-	discarded  bool          // the writes of the running command will be dropped (discard.go)
+	discarded  bool          // the writes of the running command will be dropped (lostwrites.go)
 	dirtied    bool          // the batch has changed data, whether or not the change log is on
 	wrote      bool          // the batch has appended to the change log
 	askingNext bool          // ASKING was the last command
@@ -100,7 +100,7 @@ type Session struct {
 	until      int64         // the end of the lease, as read when the batch began
 	LogOffset  int64         // offset in the change log after this session's last write
 	flushed    int64         // total bytes of replies that have been sent from the buffer out
-	counted    int64         // the bytes that this session has added to Engine.held
+	counted    int64         // the bytes that this session has added to Engine.sessionBytes
 	stopwatch  clock.Stopwatch
 	tally      tally // statistics that are added to the engine's at the end of the batch
 
@@ -176,7 +176,7 @@ func (e *Engine) OpenAbove(base int64, conn Conn) *Session {
 	s.cache.Init(&e.Tracking, trackingConn{s}, s.ID)
 	e.clients.add(s)
 	s.recount()
-	e.held.Add(int64(unsafe.Sizeof(*s)))
+	e.sessionBytes.Add(int64(unsafe.Sizeof(*s)))
 	return s
 }
 
@@ -206,7 +206,7 @@ func (s *Session) Close() {
 	s.foldTally()
 	s.e.clients.remove(s)
 	s.countAs(kindGone)
-	s.e.held.Add(-s.counted - int64(unsafe.Sizeof(*s)))
+	s.e.sessionBytes.Add(-s.counted - int64(unsafe.Sizeof(*s)))
 	s.Link.closed()
 }
 
@@ -263,7 +263,7 @@ func (s *Session) Feed(in []byte) (used int) {
 	}
 	s.givePlans()
 	if s.showHeader(); len(in)-used >= bigArgument && s.e.clientLimit.Load() != 0 {
-		s.e.crowded(nil)
+		s.e.enforceClientMemory(nil)
 	}
 	return used
 }
@@ -291,7 +291,7 @@ func (s *Session) feed(in []byte) (used int) {
 		used += n
 		if cmds > 0 {
 			if s.e.clientLimit.Load() != 0 {
-				s.e.crowded(s)
+				s.e.enforceClientMemory(s)
 			}
 			s.input = int64(n)
 			if s.debugger != nil {
@@ -533,7 +533,7 @@ func (s *Session) endBatch() {
 	s.countHeld()
 	s.releasePushes()
 	if s.e.clientLimit.Load() != 0 {
-		s.e.crowded(nil)
+		s.e.enforceClientMemory(nil)
 	}
 	if s.e.Env.ContainerRoom.Load() != 0 {
 		s.e.LimitOutput()

@@ -70,7 +70,7 @@ func (s *Session) replied() int64 { return s.flushed + int64(len(s.out.Buf)) }
 // are answered.
 func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv [][]byte, mark, nanos int64) {
 	c := &s.ctx
-	if s.tally.idle {
+	if s.tally.notRun {
 		return
 	}
 	slot, in, effects := -1, commandSize(argv), 0

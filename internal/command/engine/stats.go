@@ -110,7 +110,7 @@ type tally struct {
 	callTally
 	commands, dirty, expired int64
 	ownNanos                 int64 // for CommandNanos
-	idle                     bool  // the command was refused, or queued: it did not run
+	notRun                   bool  // the command was refused, or queued: it did not run
 }
 
 // callTally holds the counts for one command.
@@ -124,8 +124,8 @@ type callTally struct {
 
 // measure records a call of a command and how long it took, unless the command did not run.
 func (s *Session) measure(p *planned, d time.Duration) {
-	if s.tally.idle {
-		s.tally.idle = false
+	if s.tally.notRun {
+		s.tally.notRun = false
 		return
 	}
 	s.measureCall(p.spec, p.argv, d)

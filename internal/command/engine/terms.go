@@ -17,7 +17,7 @@ import (
 // admission too.
 //
 // Whoever changes the state and must be sure that no command has older terms waits for the running
-// commands (barrier.go). If the cluster has replaced this node without waiting, see discard.go.
+// commands (barrier.go). If the cluster has replaced this node without waiting, see lostwrites.go.
 type terms struct {
 	view    *route.View
 	limits  *command.Limits
@@ -125,7 +125,7 @@ func (s *Session) runAdmin(spec *command.Spec) {
 // View returns the view for the running command. In a transaction or a script, that is the one with
 // which it was admitted.
 func (s *Session) View() *route.View {
-	if s.multi.running {
+	if s.multi.inAtomicUnit {
 		return s.terms.view
 	}
 	return s.e.view.Load()
@@ -134,7 +134,7 @@ func (s *Session) View() *route.View {
 // LeaseOver reports whether this node was paused for so long before the running command, transaction or
 // script that it may have been replaced (route.Lease).
 func (s *Session) LeaseOver() bool {
-	if s.multi.running {
+	if s.multi.inAtomicUnit {
 		return s.terms.leaseOver
 	}
 	return s.e.Lease.Lapsed(s.e.nanos())
@@ -142,7 +142,7 @@ func (s *Session) LeaseOver() bool {
 
 // Standalone reports whether this cluster node behaves like a standalone server for the running command.
 func (s *Session) Standalone() bool {
-	if s.multi.running && s.terms.fixed {
+	if s.multi.inAtomicUnit && s.terms.fixed {
 		return s.terms.standalone
 	}
 	return s.View().Standalone()
@@ -150,7 +150,7 @@ func (s *Session) Standalone() bool {
 
 // OneShard implements command.Client.
 func (s *Session) OneShard() bool {
-	if s.multi.running && s.terms.fixed {
+	if s.multi.inAtomicUnit && s.terms.fixed {
 		return s.terms.oneShard
 	}
 	d := s.dispatch.Load()

@@ -27,7 +27,7 @@ func (t *TrimStats) Running() bool { return t.Completed.Load() < t.Started.Load(
 // emptied in small steps, no faster than the replicas follow. Snapshots and the change log agree after each
 // step. ok is called under the slot's lock whenever that was taken, and returns false to leave the slot alone.
 func (e *Engine) Trim(slots *SlotSet, ok func(slot uint16) bool) {
-	(&trimmer{e: e, held: new(held), log: true, ok: ok}).run(slots)
+	(&trimmer{e: e, locks: new(heldLocks), log: true, ok: ok}).run(slots)
 }
 
 // DropSlot is Trim for one slot. It skips a slot into which a migration is importing keys, because that has
@@ -42,7 +42,7 @@ func (e *Engine) DropSlot(slot uint16) {
 // append-only file logs no DEL, because the command itself is in the log. It cannot fail, so it
 // waits even for a slow script.
 func (s *Session) Trim(slots *SlotSet, ok func(slot uint16) bool) {
-	(&trimmer{e: s.e, held: &s.held, log: s.special&specialPrimary == 0, ok: ok, before: s.Link.OnDropSlot}).run(slots)
+	(&trimmer{e: s.e, locks: &s.locks, log: s.special&specialPrimary == 0, ok: ok, before: s.Link.OnDropSlot}).run(slots)
 }
 
 const (
@@ -59,7 +59,7 @@ const (
 // trimmer is one run of Trim.
 type trimmer struct {
 	e      *Engine
-	held   *held // the locks that the caller has anyway
+	locks  *heldLocks // the locks that the caller has anyway
 	log    bool
 	ok     func(slot uint16) bool
 	before func(slot uint16) // may be nil
@@ -94,7 +94,7 @@ func (t *trimmer) run(slots *SlotSet) {
 // empty deletes the keys of one slot.
 func (t *trimmer) empty(slot uint16) {
 	st := t.e.Store
-	if !t.held.has(slot) {
+	if !t.locks.has(slot) {
 		st.Lock(slot)
 		defer st.Unlock(slot)
 	}
@@ -110,7 +110,7 @@ func (t *trimmer) empty(slot uint16) {
 	}
 	for pos := uint64(0); st.SlotKeys(slot) > 0; {
 		pos = t.step(slot, pos)
-		if t.held.kind != heldNone || time.Since(t.rested) < trimTurn && t.unconfirmed < trimWindow {
+		if t.locks.kind != heldNone || time.Since(t.rested) < trimTurn && t.unconfirmed < trimWindow {
 			continue
 		}
 		st.Unlock(slot)

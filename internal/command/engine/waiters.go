@@ -180,7 +180,7 @@ func (w *waiters) addCustom(p *parked) {
 // widen adds to l the locks needed by the commands that wait for keys under the locks in l.
 // When it returns, l holds them all, but it may have released l in between (again). If the
 // caller gives up (store.Store.LockUnless), ok is false and l holds no slot lock.
-func (w *waiters) widen(st *store.Store, l *held, giveUp func() bool) (again, ok bool) {
+func (w *waiters) widen(st *store.Store, l *heldLocks, giveUp func() bool) (again, ok bool) {
 	if l.kind == heldNone || l.kind == heldGlobal || l.kind == heldSlot && w.stripes[store.StripeOf(l.slot)].n.Load() == 0 {
 		return false, true
 	}
@@ -225,7 +225,7 @@ func (w *waiters) extend(set *store.StripeSet) (grew bool) {
 
 // signal marks a changed key ready if someone waits for it. l holds the locks of the
 // command that changed it, or is nil if no command did.
-func (w *waiters) signal(l *held, ch *command.Change) {
+func (w *waiters) signal(l *heldLocks, ch *command.Change) {
 	if w.stripes[store.StripeOf(ch.Slot)].n.Load() == 0 {
 		return
 	}
@@ -271,7 +271,7 @@ func (w *waiters) takeExpired(now int64) (lists []*waitList) {
 // signalDB marks all keys of a database ready that someone waits for, or of all databases
 // if db is negative. With gone set it marks only those where a waiting command wants to
 // know that the key is gone. l is as for signal.
-func (w *waiters) signalDB(l *held, db int, gone bool) {
+func (w *waiters) signalDB(l *heldLocks, db int, gone bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, list := range w.lists {
@@ -351,7 +351,7 @@ func (e *Engine) BlockingKeys() (all, gone int) {
 
 // serveWaiting runs the commands again that wait for the keys made ready under l, and then
 // those that wait for keys that these make ready. All run under the terms t.
-func (e *Engine) serveWaiting(l *held, t terms) {
+func (e *Engine) serveWaiting(l *heldLocks, t terms) {
 	t.gates &^= gate.Asleep // a command that has its locks does not wait for it
 	for i := 0; i < len(l.ready); i++ {
 		e.serveList(l, l.ready[i], &t)
@@ -360,7 +360,7 @@ func (e *Engine) serveWaiting(l *held, t terms) {
 	l.ready = l.ready[:0]
 }
 
-func (e *Engine) serveList(l *held, list *waitList, t *terms) {
+func (e *Engine) serveList(l *heldLocks, list *waitList, t *terms) {
 	key := []byte(list.id.key)
 	id := command.Key{Slot: list.slot, Hash: list.hash}
 	var o store.Obj
@@ -396,7 +396,7 @@ func (e *Engine) serveList(l *held, list *waitList, t *terms) {
 
 // serve runs a parked command again, under l, if it still waits and its client is neither being
 // disconnected nor behind a silent node.
-func (s *Session) serve(p *parked, l *held, t *terms) {
+func (s *Session) serve(p *parked, l *heldLocks, t *terms) {
 	bs := &s.blocked
 	bs.own.Lock()
 	defer bs.own.Unlock()
@@ -404,10 +404,10 @@ func (s *Session) serve(p *parked, l *held, t *terms) {
 		return
 	}
 	answered := s.retry(p, l, t)
-	for _, list := range s.held.ready {
+	for _, list := range s.locks.ready {
 		l.makeReady(list)
 	}
-	s.held.ready = s.held.ready[:0]
+	s.locks.ready = s.locks.ready[:0]
 	if answered {
 		l.publish(s.e.Store)
 		s.unpark()
@@ -430,7 +430,7 @@ func (e *Engine) serveReady() {
 			skipped = append(skipped, list)
 			continue
 		}
-		l := held{kind: heldSlot, slot: list.slot}
+		l := heldLocks{kind: heldSlot, slot: list.slot}
 		e.waiters.widen(e.Store, &l, nil)
 		l.makeReady(list)
 		e.serveWaiting(&l, e.presentTerms())

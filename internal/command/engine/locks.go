@@ -7,16 +7,16 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// held is what a command has locked, and the keys that it has made ready for waiting
+// heldLocks is what a command has locked, and the keys that it has made ready for waiting
 // clients, which it serves before it releases the locks.
-type held struct {
+type heldLocks struct {
 	kind       uint8
 	undeclared bool // it may take more locks: store.LockMore
 	confined   bool // a script that builds key names, but may not leave its slot
 	global     bool
 	stream     bool // store.Store.Stream; set only with undeclared
 	slot       uint16
-	loan       loan // what the handler has borrowed besides (borrow.go)
+	loan       loan // what the handler has borrowed besides (locks_borrowed.go)
 	set        store.StripeSet
 	ready      []*waitList
 	// scripts is the count of running scripts that this command is part of; nil if it runs
@@ -27,14 +27,14 @@ type held struct {
 }
 
 // makeReady notes a key whose waiting clients are to be served.
-func (l *held) makeReady(list *waitList) {
+func (l *heldLocks) makeReady(list *waitList) {
 	if n := len(l.ready); n == 0 || l.ready[n-1] != list {
 		l.ready = append(l.ready, list)
 	}
 }
 
 // covers reports whether l holds all locks of set.
-func (l *held) covers(set *store.StripeSet) bool {
+func (l *heldLocks) covers(set *store.StripeSet) bool {
 	switch l.kind {
 	case heldGlobal:
 		return true
@@ -47,7 +47,7 @@ func (l *held) covers(set *store.StripeSet) bool {
 }
 
 // has reports whether l holds the lock of a slot.
-func (l *held) has(slot uint16) bool {
+func (l *heldLocks) has(slot uint16) bool {
 	return l.kind == heldGlobal || l.kind == heldSet && l.set.Has(slot) || l.kind == heldSlot && store.StripeOf(l.slot) == store.StripeOf(slot)
 }
 
@@ -62,13 +62,13 @@ const (
 // such as a change of role, a load or SWAPDB, then cannot come between its admission and its first call.
 const anchorSlot = store.Slots - 1
 
-// lockFor takes the locks that the planned command needs and records them in held. If queue is set, it
+// lockFor takes the locks that the planned command needs and records them in s.locks. If queue is set, it
 // takes only those of the command's keys. If alone is set, it also takes the lock for undeclared keys.
-// It reports whether it had to wait. Unless the command is patient, it fails when a script that may
+// It reports whether it had to wait. Unless the command ignores BUSY, it fails when a script that may
 // hold one of the locks runs for too long. Scripts are counted before they take their first slot lock,
 // so that none is missed. The caller unlocks, also after a failure.
-func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waited, ok bool) {
-	e, l := s.e, &s.held
+func (s *Session) lockFor(spec *command.Spec, queue, ignoresBusy, alone bool) (waited, ok bool) {
+	e, l := s.e, &s.locks
 	st := e.Store
 	l.kind, l.global = heldNone, false
 	if spec.Program != nil {
@@ -85,7 +85,7 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 		l.name(s.ctx.Keys)
 	}
 	giveUp := e.busy
-	if patient {
+	if ignoresBusy {
 		giveUp = nil
 	}
 	own := int32(0)
@@ -127,7 +127,7 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 	if l.try(st) {
 		return waited, true
 	}
-	if !patient && e.lockPlainly(l, own) {
+	if !ignoresBusy && e.lockPlainly(l, own) {
 		return true, true
 	}
 	if !l.lockUnless(st, giveUp) {
@@ -153,7 +153,7 @@ func locksOnlyKeys(spec *command.Spec) bool {
 }
 
 // name notes in l which locks the keys need.
-func (l *held) name(keys []command.Key) {
+func (l *heldLocks) name(keys []command.Key) {
 	switch {
 	case len(keys) == 0:
 	case len(keys) == 1 || !command.InSeveralSlots(keys):
@@ -167,7 +167,7 @@ func (l *held) name(keys []command.Key) {
 }
 
 // unlock releases the locks for good.
-func (l *held) unlock(st *store.Store) {
+func (l *heldLocks) unlock(st *store.Store) {
 	if l.kind == heldSlot { // the usual case of release
 		st.Unlock(l.slot)
 	} else {
@@ -192,7 +192,7 @@ func (l *held) unlock(st *store.Store) {
 }
 
 // release releases the locks for a moment, until lock takes them again.
-func (l *held) release(st *store.Store) {
+func (l *heldLocks) release(st *store.Store) {
 	switch l.kind {
 	case heldSlot:
 		st.Unlock(l.slot)
@@ -204,10 +204,10 @@ func (l *held) release(st *store.Store) {
 }
 
 // lock takes the locks noted in l.
-func (l *held) lock(st *store.Store) { l.lockUnless(st, nil) }
+func (l *heldLocks) lock(st *store.Store) { l.lockUnless(st, nil) }
 
 // lockUnless takes the locks noted in l, but may give up waiting (store.Store.LockUnless).
-func (l *held) lockUnless(st *store.Store, giveUp func() bool) bool {
+func (l *heldLocks) lockUnless(st *store.Store, giveUp func() bool) bool {
 	switch l.kind {
 	case heldSlot:
 		return st.LockUnless(l.slot, giveUp)
@@ -221,7 +221,7 @@ func (l *held) lockUnless(st *store.Store, giveUp func() bool) bool {
 
 // publish lets DBSIZE and INFO see what was changed under l. It comes before another client
 // is told of the change.
-func (l *held) publish(st *store.Store) {
+func (l *heldLocks) publish(st *store.Store) {
 	switch l.kind {
 	case heldSlot:
 		st.Publish(l.slot)
@@ -235,7 +235,7 @@ func (l *held) publish(st *store.Store) {
 }
 
 // try takes the locks noted in l if all of them are free.
-func (l *held) try(st *store.Store) bool {
+func (l *heldLocks) try(st *store.Store) bool {
 	switch l.kind {
 	case heldSlot:
 		return st.TryLock(l.slot)

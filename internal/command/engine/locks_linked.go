@@ -7,10 +7,10 @@ import (
 
 // lockLinks adds the locks of the keys that the planned command's keys are linked to (command.Linked).
 // It may release all locks for a moment, and reports whether it did. If it gives up, it holds none.
-func (s *Session) lockLinks(spec *command.Spec, patient bool) (again, ok bool) {
-	c, e, l := &s.ctx, s.e, &s.held
+func (s *Session) lockLinks(spec *command.Spec, ignoresBusy bool) (again, ok bool) {
+	c, e, l := &s.ctx, s.e, &s.locks
 	giveUp := e.busy
-	if patient {
+	if ignoresBusy {
 		giveUp = nil
 	}
 	for l.kind == heldSlot || l.kind == heldSet {
@@ -49,7 +49,7 @@ func (s *Session) addQueuedLinks(set *store.StripeSet) {
 }
 
 // stripes returns the locks that l holds, unless that is the global lock.
-func (l *held) stripes() (set store.StripeSet) {
+func (l *heldLocks) stripes() (set store.StripeSet) {
 	switch l.kind {
 	case heldSlot:
 		set.Add(l.slot)
@@ -62,7 +62,7 @@ func (l *held) stripes() (set store.StripeSet) {
 // tryMore takes the locks of set that the command lacks, if all of them are free.
 func (s *Session) tryMore(set *store.StripeSet) bool {
 	s.flushDeferred() // only a command under one lock may defer its entry
-	l := &s.held
+	l := &s.locks
 	have, missing := l.stripes(), *set
 	for w := range missing {
 		missing[w] &^= have[w]
@@ -77,7 +77,7 @@ func (s *Session) tryMore(set *store.StripeSet) bool {
 
 // LockMore implements command.Client.
 func (s *Session) LockMore(set store.StripeSet) (ok bool) {
-	e, l := s.e, &s.held
+	e, l := s.e, &s.locks
 	have := l.stripes()
 	if l.kind == heldGlobal || have.Covers(&set) {
 		return true
@@ -101,7 +101,7 @@ func (s *Session) LockMore(set store.StripeSet) (ok bool) {
 // UnlockEarly implements command.Client. A transaction and a script keep their locks, and so does a client
 // with a cache, whose keys are noted after the command.
 func (s *Session) UnlockEarly() {
-	if l := &s.held; l.kind == heldSlot && s.special == 0 && !s.multi.running && s.ctx.MayBlock && len(s.ctx.Changes) == 0 {
+	if l := &s.locks; l.kind == heldSlot && s.special == 0 && !s.multi.inAtomicUnit && s.ctx.MayBlock && len(s.ctx.Changes) == 0 {
 		s.flushDeferred()
 		l.release(s.e.Store)
 		l.kind = heldNone

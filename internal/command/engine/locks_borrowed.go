@@ -27,13 +27,13 @@ func (s *Session) BorrowSlot(slot uint16) bool {
 	case !s.e.Store.LockUnless(slot, s.e.busy):
 		return false
 	}
-	s.held.loan = loanOne + loan(store.StripeOf(slot))
+	s.locks.loan = loanOne + loan(store.StripeOf(slot))
 	return true
 }
 
 // TryBorrowSlot implements command.Locker.
 func (s *Session) TryBorrowSlot(slot uint16) bool {
-	switch l := &s.held; {
+	switch l := &s.locks; {
 	case l.has(slot):
 	case l.loan == loanSet && l.set.Has(slot):
 		l.loan = loanInner
@@ -54,34 +54,34 @@ func (s *Session) BorrowAll() bool {
 	var all store.StripeSet
 	all.AddAll()
 	switch {
-	case s.held.loan != loanNone:
+	case s.locks.loan != loanNone:
 		panic(secondLoan)
 	case s.holdsLocks():
 		return s.LockMore(all)
 	case !s.e.Store.LockGlobalUnless(s.e.busy):
 		return false
 	}
-	s.held.loan, s.held.set = loanSet, all
+	s.locks.loan, s.locks.set = loanSet, all
 	return true
 }
 
 // BorrowSet implements command.Locker.
 func (s *Session) BorrowSet(set store.StripeSet) bool {
 	switch {
-	case s.held.loan != loanNone:
+	case s.locks.loan != loanNone:
 		panic(secondLoan)
 	case s.holdsLocks():
 		return s.LockMore(set)
 	case !s.e.Store.LockSetUnless(&set, s.e.busy):
 		return false
 	}
-	s.held.loan, s.held.set = loanSet, set
+	s.locks.loan, s.locks.set = loanSet, set
 	return true
 }
 
 // GiveBack implements command.Locker.
 func (s *Session) GiveBack(keep *store.StripeSet) {
-	switch l := &s.held; {
+	switch l := &s.locks; {
 	case l.loan == loanInner:
 		l.loan = loanSet
 	case l.loan >= loanOne:
@@ -101,4 +101,4 @@ func (s *Session) GiveBack(keep *store.StripeSet) {
 }
 
 // holdsLocks reports whether the running command may not simply wait for another slot lock.
-func (s *Session) holdsLocks() bool { return s.held.kind != heldNone || s.held.undeclared }
+func (s *Session) holdsLocks() bool { return s.locks.kind != heldNone || s.locks.undeclared }

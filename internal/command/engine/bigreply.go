@@ -13,7 +13,7 @@ type valueConn interface {
 // only reads. It is not possible where replies have to wait, or may yet be changed.
 func (s *Session) SendValue(v []byte) bool {
 	c, ok := s.conn.(valueConn)
-	if !ok || s.special != 0 || s.wrote || s.era != 0 || s.multi.running || s.e.holdAll.Load() != 0 {
+	if !ok || s.special != 0 || s.wrote || s.era != 0 || s.multi.inAtomicUnit || s.e.holdAll.Load() != 0 {
 		return false
 	}
 	mark := len(s.out.Buf)

@@ -51,7 +51,7 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 		f &^= s.multi.lacking & (command.Stale | command.Loading)
 	}
 	write, replica := f&command.Write != 0, g&gate.Replica != 0
-	postponed := g.PostponesReadOnly() && !s.multi.running
+	postponed := g.PostponesReadOnly() && !s.multi.inAtomicUnit
 
 	switch {
 	case s.tellsStuck(g, spec):
@@ -97,7 +97,7 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.refuse(ErrLoading)
 	case g&gate.Recovery != 0 && f&command.Loading == 0 && spec.Flags&command.AllowRecovery == 0:
 		return a.refuse(errRecovery)
-	case g.AnyPause() && !s.multi.running:
+	case g.AnyPause() && !s.multi.inAtomicUnit:
 		return a.waitIf(s.checkPauses(spec, f))
 	}
 	return admitted

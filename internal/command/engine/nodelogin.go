@@ -29,7 +29,7 @@ func (s *Session) logInPeer(c *command.Ctx) {
 	case s.e.Peers == nil:
 		c.Error(errInternalStandalone)
 		return
-	case s.multi.running: // the rest of the transaction was admitted with a user's rights
+	case s.multi.inAtomicUnit: // the rest of the transaction was admitted with a user's rights
 		c.Error(errNoMultiCmd)
 		return
 	case string(c.Arg(1)) == NodeUser:

@@ -26,12 +26,12 @@ func plainCommand(spec *command.Spec) bool {
 // deferEntry defers the log entry of the running command, and reports whether it has.
 func (s *Session) deferEntry(db int, cmd []byte) bool {
 	d, e := &s.deferral, s.e
-	if !d.allowed || !d.more && !d.open || len(cmd) > store.MaxDeferred || s.held.kind != heldSlot ||
+	if !d.allowed || !d.more && !d.open || len(cmd) > store.MaxDeferred || s.locks.kind != heldSlot ||
 		s.era != 0 || e.holdAll.Load() != 0 { // then readers wait for the end of the log without a slot lock
 		return false
 	}
 	d.open, s.wrote = true, true
-	e.Store.Defer(&s.plans.deferred, s.held.slot, db, cmd)
+	e.Store.Defer(&s.plans.deferred, s.locks.slot, db, cmd)
 	return true
 }
 
@@ -40,10 +40,10 @@ func (s *Session) endDeferring() {
 	d := &s.deferral
 	switch {
 	case !d.open:
-	case s.held.kind != heldSlot || len(s.held.ready) != 0: // blocked clients are served under this lock
+	case s.locks.kind != heldSlot || len(s.locks.ready) != 0: // blocked clients are served under this lock
 		s.flushDeferred()
 	case !d.marked:
-		s.e.Store.Defer(&s.plans.deferred, s.held.slot, 0, nil)
+		s.e.Store.Defer(&s.plans.deferred, s.locks.slot, 0, nil)
 	}
 	d.allowed, d.marked = false, false
 }

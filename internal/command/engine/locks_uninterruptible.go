@@ -20,7 +20,7 @@ type plainWaits struct {
 }
 
 // lockPlainly takes the locks noted in l, unless more scripts are running than the caller's own.
-func (e *Engine) lockPlainly(l *held, own int32) (locked bool) {
+func (e *Engine) lockPlainly(l *heldLocks, own int32) (locked bool) {
 	if e.scripts.Load() != own {
 		return false
 	}
@@ -46,7 +46,7 @@ func (e *Engine) lockPlainly(l *held, own int32) (locked bool) {
 
 // awaitPlainWaits returns when no plain wait is left for a lock that a script may take. The script
 // is counted in e.scripts, so no new ones begin, and it holds no locks yet.
-func (e *Engine) awaitPlainWaits(l *held, undeclared bool) {
+func (e *Engine) awaitPlainWaits(l *heldLocks, undeclared bool) {
 	w := &e.plain
 	inTheWay := func() bool {
 		switch {

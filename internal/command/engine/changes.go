@@ -31,7 +31,7 @@ func (e *Engine) setInterest(bit uint32, on bool) {
 func (s *Session) after() {
 	c, e := &s.ctx, s.e
 	s.tally.dirty += c.Dirty
-	if s.multi.running && c.Spec.Flags&command.Write != 0 {
+	if s.multi.inAtomicUnit && c.Spec.Flags&command.Write != 0 {
 		s.nested.note(c.Keys)
 	}
 	if c.ExpiredKeys|c.ExpiredFields != 0 {
@@ -51,8 +51,8 @@ func (s *Session) after() {
 			s.index()
 		}
 		if s.special&specialImport == 0 { // clients cannot see imported keys yet
-			if in&(interestNotify|interestTracking) != 0 && !s.multi.running {
-				s.held.publish(e.Store)
+			if in&(interestNotify|interestTracking) != 0 && !s.multi.inAtomicUnit {
+				s.locks.publish(e.Store)
 			}
 			e.carry(in, s, c.Changes)
 		}
@@ -95,7 +95,7 @@ func (s *Session) logEffects() (deferred bool) {
 	if c.NEffects == 0 {
 		return false
 	}
-	if s.multi.running {
+	if s.multi.inAtomicUnit {
 		if s.multi.file != nil {
 			s.multi.addParted(c)
 		} else {
@@ -151,9 +151,9 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 			e.Watches.Touch(ch.DB, ch.Key, ch.Event)
 		}
 		if in&interestBlock != 0 {
-			var l *held
+			var l *heldLocks
 			if by != nil {
-				l = &by.held
+				l = &by.locks
 			}
 			e.waiters.signal(l, ch)
 		}
@@ -169,7 +169,7 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 	}
 	switch {
 	case len(changed) == 0:
-	case by != nil && by.multi.running:
+	case by != nil && by.multi.inAtomicUnit:
 		for _, key := range changed {
 			by.changed = append(by.changed, bytes.Clone(key))
 		}

@@ -56,7 +56,7 @@ func (s *Session) replaced() bool {
 		return false
 	}
 	for slot := range uint16(store.Slots) {
-		if s.nested.has(slot) && s.held.has(slot) && now.Foreign(slot) && !then.Foreign(slot) {
+		if s.nested.has(slot) && s.locks.has(slot) && now.Foreign(slot) && !then.Foreign(slot) {
 			return true
 		}
 	}
