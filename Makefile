@@ -43,7 +43,7 @@ build: ## compile the optimized bin/skein, with a link by the name skein-server
 # All tests and linters compile with the same settings, so each package is compiled once. The profile
 # of `make build` would make the compiler repeat all of them. To compile faster, there is no debug
 # information, and the largest libraries are not optimized.
-TEST_TARGETS := test cover mutants sim-smoke smoke libraries lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all compile compile-rest
+TEST_TARGETS := test cover mutants sim-smoke smoke libraries style lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all compile compile-rest
 TEST_GOFLAGS := $(GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false \
 	$(foreach owner,redis valkey-io chromedp aws,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
 $(TEST_TARGETS): export GOFLAGS := $(TEST_GOFLAGS)
@@ -89,11 +89,18 @@ nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator
 .PHONY: lint lint-all
 lint: LINTED = $(filter-out test/package test/bench/search,$(MODULES))
 lint-all: LINTED = $(MODULES)
-lint: ## gofmt, go vet and staticcheck; lint-all includes test/package and test/bench/search
-lint lint-all:
-	@out=$$(gofmt -l *.go cmd internal skeintest test); if [ -n "$$out" ]; then echo "gofmt: not formatted:"; echo "$$out"; exit 1; fi
+lint: ## style, gofmt, go vet and staticcheck; lint-all includes test/package and test/bench/search
+lint lint-all: style
+	@out=$$(gofmt -l *.go cmd internal scripts skeintest test); if [ -n "$$out" ]; then echo "gofmt: not formatted:"; echo "$$out"; exit 1; fi
 	@for m in $(LINTED); do echo "vet and staticcheck: $$m"; \
 		(cd $$m && $(GO) vet ./... && GO=$(GO) $(CURDIR)/scripts/staticcheck.sh ./...) || exit 1; done
+
+# Release 0.6.0. Its lines are exempt.
+STYLE_BASE := 0062d0cda1b3eff2e520357a087c7a22666a7632
+
+.PHONY: style
+style: ## check new lines against the rules of docs/dev/style.md
+	@$(GO) run ./scripts/style $(STYLE_BASE)
 
 .PHONY: tools
 tools: # redis-server, redis-cli and redis-benchmark, which the tests drive and compare with
