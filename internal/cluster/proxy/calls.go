@@ -191,7 +191,7 @@ func (c *Client) settle(calls []*call) {
 				continue
 			}
 			c.noteSilence(head)
-			if hops = 0; !c.pause() {
+			if hops = 0; !c.backOff() {
 				missing := fmt.Sprint("slot ", head.slot)
 				if head.spec.Search != nil { // its own slot only says where it is sent
 					missing = "a slot"
@@ -350,9 +350,9 @@ func (c *Client) sent(l *link, one *call) {
 	}
 }
 
-// pause waits before another attempt, and returns false if there is to be none. The command of a client
+// backOff waits before another attempt, and returns false if there is to be none. The command of a client
 // that has left is not sent again: it could overwrite what the client writes on its next connection.
-func (c *Client) pause() bool {
+func (c *Client) backOff() bool {
 	if c.paused = time.Now(); c.troubled.IsZero() {
 		c.troubled = c.paused
 	}

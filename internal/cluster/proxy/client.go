@@ -272,7 +272,7 @@ func (c *Client) execute(r request) reply {
 	}
 	switch slot := c.slotOf(r); {
 	case p.fansOut:
-		return c.atHomeAlone(r)
+		return atHomeAlone(c, r)
 	case slot == noSlot:
 		return c.atHome(r)
 	case slot != manySlot:

@@ -93,7 +93,7 @@ func (c *Client) updateFeeds(r request) {
 		c.p.watchView(c.feeds)
 	}
 	for !c.feeds.update(wanted) {
-		if !c.pause() {
+		if !c.backOff() {
 			c.Kill()
 			return
 		}

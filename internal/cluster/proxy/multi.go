@@ -162,7 +162,7 @@ func (c *Client) exec(request) reply {
 	c.inlineScripts(t.queue, slot)
 	if slot != manySlot || c.OneShard() {
 		if whole := c.execWhole(slot, selects); !whole.crossed() {
-			return c.asStandalone(t.queue, whole.result())
+			return asStandalone(c, t.queue, whole.result())
 		}
 	}
 	switch split := c.p.o.Config.ProxySplitMulti.Get(); {

@@ -1,8 +1,6 @@
 package proxy
 
 import (
-	"bytes"
-	"math"
 	"slices"
 	"time"
 
@@ -89,43 +87,4 @@ func (c *Client) refusedElsewhere(r request) reply {
 		return got
 	}
 	return nil
-}
-
-// onAllNodes runs a command on all shards, and on the replicas that answer.
-func (c *Client) onAllNodes(r request) reply {
-	result := c.onAllShards(r)
-	if !result.failed() {
-		c.askSome(r, patience, func(n *model.NodeView) bool { return n.Flags.Has(model.FlagReplica) })
-	}
-	return result
-}
-
-// onAnyNode succeeds if the command does on some node.
-func (c *Client) onAnyNode(r request) reply {
-	untilSlow := time.Duration(min(c.p.o.Config.BusyReplyThreshold.Get(), math.MaxInt32)) * time.Millisecond // SCRIPT KILL waits for that
-	replies := c.askSome(r, c.p.timeout()+max(untilSlow, time.Second), func(*model.NodeView) bool { return true })
-	slices.SortFunc(replies, func(a, b reply) int { return bytes.Compare(a, b) }) // UNKILLABLE tells more than NOTBUSY
-	return pick(replies, false, errorReply("CLUSTERDOWN No node has answered"))
-}
-
-// atHomeAlone is atHome on a link of its own, where it neither waits for a script nor holds up other clients.
-func (c *Client) atHomeAlone(r request) reply {
-	one := &call{request: r, slot: c.home(), repeatable: r.repeatable() || r.spec.Proxy == command.BesideScripts, private: true}
-	if c.do(one); one.state == answered {
-		c.p.release(one.link)
-	}
-	return one.result()
-}
-
-// scriptExists counts a script that any node has, because inlineScript finds it there.
-func (c *Client) scriptExists(r request) reply {
-	found := slices.Repeat([]reply{intReply(0)}, len(r.argv)-2)
-	for _, one := range c.askNodes(r) {
-		for i, e := range one.elems() {
-			if i < len(found) && e.int() != 0 {
-				found[i] = e
-			}
-		}
-	}
-	return arrayReply(found...)
 }

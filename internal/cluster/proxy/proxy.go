@@ -18,9 +18,9 @@
 //   - A write that was given up does not run later. The owner enforces time limits and a lease (fence.go,
 //     contact.go), and a node that wakes from a stall drops what has waited in its sockets (stall.go).
 //
-// Read client.go, pipeline.go, calls.go (sending and resending), link.go, owner.go (the other end of a link,
-// and the protocol), callers.go (whose command it is), policy.go (how each command is treated), drain.go.
-// The other files each serve some commands.
+// Read client.go, pipeline.go, calls.go (sending and resending), link.go, protocol.go, owner.go (the other end of
+// a link), callers.go (whose command it is), policy.go (how each command is treated), drain.go.
+// The files cmd_*.go have the handlers of commands that need several nodes.
 //
 // A Client belongs to its connection's goroutine, which waits for the replies. While a command blocks on a link, it
 // belongs to that command (blocking.go). A link has a reader and at most one writer. No lock of this

@@ -58,7 +58,7 @@ func (c *Client) namesClient(r request) bool {
 func (c *Client) startRelay() bool {
 	r := c.connectRelay()
 	for ; r == nil; r = c.connectRelay() {
-		if !c.pause() {
+		if !c.backOff() {
 			return false
 		}
 	}

@@ -2,14 +2,9 @@ package proxy
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"strconv"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
-	"github.com/skeindb/skein/internal/data/store"
 )
 
 // Commands without keys are not redirected, so the proxy checks that their replies cover every slot.
@@ -108,7 +103,7 @@ func (c *Client) readAll(r request) (shares []*share, moving bool, failure reply
 		if steady && left.Empty() && covered == model.SlotCount {
 			return shares, moving, nil
 		}
-		if !c.pause() {
+		if !c.backOff() {
 			return nil, false, c.notServed(max(left.Next(0), 0) % model.SlotCount)
 		}
 	}
@@ -130,7 +125,7 @@ func (c *Client) writeAll(r request) (replies []reply, failure reply) {
 		if left.Empty() {
 			return replies, nil
 		}
-		if !c.pause() {
+		if !c.backOff() {
 			return nil, errorReply(fmt.Sprintf("CLUSTERDOWN The command may have run on some shards only, because slot %d was not served %s", left.Next(0), c.inTime()))
 		}
 	}
@@ -154,55 +149,6 @@ func pick(replies []reply, failed bool, none reply) reply {
 	return none
 }
 
-func (c *Client) onAllShards(r request) reply {
-	replies, failure := c.changeAll(r)
-	return pick(replies, true, failure)
-}
-
-func (c *Client) dbSize(r request) reply {
-	if !c.OneShard() { // on one shard, DBSIZE sees a transaction whole or not at all
-		r = c.p.request("cluster", "forward", "count")
-	}
-	shares, _, failure := c.readAll(r)
-	if shares == nil {
-		return failure
-	}
-	var sum int64
-	for _, s := range shares {
-		sum += s.reply.int()
-	}
-	return intReply(sum)
-}
-
-func (c *Client) randomKey(r request) reply {
-	shares, _, key := c.readAll(r)
-	for _, i := range rand.Perm(len(shares)) {
-		if key = shares[i].reply; !key.null() {
-			break
-		}
-	}
-	return key
-}
-
-func (c *Client) keys(r request) reply {
-	shares, moving, failure := c.readAll(r)
-	if moving { // a key that was missed on both of its nodes has arrived by now
-		var again []*share
-		if again, _, failure = c.readAll(r); again == nil {
-			return failure
-		}
-		shares = append(shares, again...)
-	}
-	if shares == nil {
-		return failure
-	}
-	var lists []reply
-	for _, s := range shares {
-		lists = append(lists, s.reply)
-	}
-	return arrayReply(union(lists)...)
-}
-
 // union returns the distinct elements of arrays.
 func union(arrays []reply) (all []reply) {
 	seen := map[string]bool{}
@@ -214,84 +160,4 @@ func union(arrays []reply) (all []reply) {
 		}
 	}
 	return all
-}
-
-// scan asks the owner of the slot in the cursor. That node goes on to its next slots, also past those of
-// other shards, so its reply is cut at the end of its run of slots.
-func (c *Client) scan(r request) reply {
-	cursor, err := strconv.ParseUint(string(r.argv[1]), 10, 64)
-	if err != nil {
-		return errorReply("ERR invalid cursor")
-	}
-	for {
-		at, _ := store.SplitCursor(cursor)
-		slot, s := int(at), &share{call: new(call)}
-		if n := c.p.o.View().Owner(slot); c.reaches(n) {
-			s = c.askShard(n.ID, withCursor(r, cursor))
-		}
-		if failure, ends := c.failure(s.call); ends {
-			return failure
-		}
-		var keys []reply
-		ok, end := s.served.Has(slot), slot+1
-		if ok && s.open.Has(slot) {
-			if keys, ok = c.scanMoving(r, slot, s.node); ok {
-				cursor = uint64(end % model.SlotCount)
-			}
-		} else if ok {
-			for end < model.SlotCount && s.served.Has(end) && !s.open.Has(end) {
-				end++
-			}
-			keys, cursor = cutScan(s.reply, slot, end)
-		}
-		if !ok && !c.pause() {
-			return c.notServed(slot)
-		}
-		if ok && (len(keys) > 0 || cursor != uint64(end)) {
-			return arrayReply(resp.AppendBulkInt(nil, int64(cursor)), arrayReply(keys...))
-		}
-	}
-}
-
-func withCursor(r request, cursor uint64) request {
-	return request{r.spec, append([][]byte{r.argv[0], strconv.AppendUint(nil, cursor, 10)}, r.argv[2:]...)}
-}
-
-// cutScan returns the keys of a reply to SCAN that are in the slots from first up to end, and the next cursor.
-func cutScan(r reply, first, end int) (keys []reply, cursor uint64) {
-	if parts := r.elems(); len(parts) == 2 {
-		cursor = uint64(parts[0].int())
-		for _, key := range parts[1].elems() {
-			if slot := int(hashslot.Slot(key.text())); first <= slot && slot < end {
-				keys = append(keys, key)
-			}
-		}
-	}
-	if slot, _ := store.SplitCursor(cursor); cursor == 0 || int(slot) >= end {
-		cursor = uint64(end % model.SlotCount)
-	}
-	return keys, cursor
-}
-
-// scanMoving returns all keys of a slot that moves key by key. A key reaches its new node before it leaves
-// the old one, so it is found at the owner, at the other primaries, or at the owner again.
-func (c *Client) scanMoving(r request, slot int, owner model.NodeID) (keys []reply, ok bool) {
-	nodes := []model.NodeID{owner}
-	for _, n := range c.p.o.View().Nodes {
-		if n.ID != owner && n.Flags.Has(model.FlagPrimary) && !n.Witness && peers.Reachable(n) {
-			nodes = append(nodes, n.ID)
-		}
-	}
-	for _, node := range append(nodes, owner) {
-		for cursor := uint64(slot); cursor%model.SlotCount == uint64(slot); {
-			s := c.askShard(node, withCursor(r, cursor))
-			if s.state != answered || s.reply.failed() {
-				return nil, false
-			}
-			var part []reply
-			part, cursor = cutScan(s.reply, slot, slot+1)
-			keys = append(keys, part...)
-		}
-	}
-	return union([]reply{arrayReply(keys...)}), true
 }

@@ -14,7 +14,7 @@ const savePatience = 2 * time.Second
 
 // saveFiles runs CONFIG REWRITE or ACL SAVE on every node. The reply is that of the node which answers the other
 // subcommands of CONFIG or ACL, so the command succeeds while another node is down.
-func (c *Client) saveFiles(r request) reply {
+func saveFiles(c *Client, r request) reply {
 	r.argv = cloneArgs(r.argv) // a call may outlast the command
 	var result reply
 	first := c.p.o.View().Myself()
@@ -28,14 +28,14 @@ func (c *Client) saveFiles(r request) reply {
 		result = c.atHome(r)
 	}
 	if !result.failed() {
-		c.saveOnOthers(r, first)
+		saveOnOthers(c, r, first)
 	}
 	return result
 }
 
 // saveOnOthers runs r on all nodes but first, which may be nil. It logs each node that may have kept its old file,
 // because ACL LOAD at that node would bring the old users back.
-func (c *Client) saveOnOthers(r request, first *model.NodeView) {
+func saveOnOthers(c *Client, r request, first *model.NodeView) {
 	nodes := slices.DeleteFunc(slices.Clone(c.p.o.View().Nodes), func(n *model.NodeView) bool {
 		return n.Flags.Has(model.FlagHandshake) || first != nil && n.ID == first.ID
 	})

@@ -6,21 +6,22 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 )
 
-// info returns the INFO of the primary of this node's shard, with the keys of all shards.
-func (c *Client) info(r request) reply {
+// serverInfo returns the INFO of the primary of this node's shard, with the keys of all shards.
+func serverInfo(c *Client, r request) reply {
 	switch {
 	case len(r.argv) == 2 && command.Word(r.argv[1], "proxy"):
-		return c.entrance()
+		return proxyInfo(c)
 	case len(r.argv) == 2 && bytes.EqualFold(r.argv[1], []byte("proxy-health")):
 		return c.health()
 	}
-	return c.standaloneInfo(c.atHome(r))
+	return standaloneInfo(c, c.atHome(r))
 }
 
-func (c *Client) standaloneInfo(home reply) reply {
+func standaloneInfo(c *Client, home reply) reply {
 	if home.failed() {
 		return home
 	}
@@ -34,7 +35,7 @@ func (c *Client) standaloneInfo(home reply) reply {
 			line = []byte("cluster_enabled:0\r\n")
 		case "# Keyspace\r\n":
 			if inKeyspace = c.p.o.View().SoleOwner() == nil; inKeyspace {
-				text = c.appendKeyspace(append(text, line...))
+				text = appendKeyspace(c, append(text, line...))
 			}
 		case "\r\n":
 			inKeyspace = false
@@ -46,10 +47,10 @@ func (c *Client) standaloneInfo(home reply) reply {
 	return c.textReply(withUsableReplicas(c.p.o.View(), text))
 }
 
-func (c *Client) role(r request) reply { return standaloneRole(c.p.o.View(), c.atHome(r)) }
+func serverRole(c *Client, r request) reply { return standaloneRole(c.p.o.View(), c.atHome(r)) }
 
 // asStandalone treats INFO and ROLE within the reply to a transaction in the same way.
-func (c *Client) asStandalone(queue []request, whole reply) reply {
+func asStandalone(c *Client, queue []request, whole reply) reply {
 	if !slices.ContainsFunc(queue, func(r request) bool { return c.p.policies[r.spec.ID].standalone }) {
 		return whole
 	}
@@ -60,7 +61,7 @@ func (c *Client) asStandalone(queue []request, whole reply) reply {
 	for i, r := range queue {
 		switch r.spec.Proxy {
 		case command.DescribesServer:
-			results[i] = c.standaloneInfo(results[i])
+			results[i] = standaloneInfo(c, results[i])
 		case command.DescribesRole:
 			results[i] = standaloneRole(c.p.o.View(), results[i])
 		}
@@ -68,7 +69,7 @@ func (c *Client) asStandalone(queue []request, whole reply) reply {
 	return arrayReply(results...)
 }
 
-func (c *Client) appendKeyspace(dst []byte) []byte {
+func appendKeyspace(c *Client, dst []byte) []byte {
 	type count struct{ keys, expires, ttl float64 }
 	sums := map[int]count{}
 	for _, one := range c.askSome(c.p.request("info", "keyspace"), patience, hasSlots) {
@@ -85,4 +86,11 @@ func (c *Client) appendKeyspace(dst []byte) []byte {
 		dst = fmt.Appendf(dst, "db%d:keys=%.0f,expires=%.0f,avg_ttl=%.0f\r\n", db, n.keys, n.expires, n.ttl/max(n.expires, 1))
 	}
 	return dst
+}
+
+// proxyInfo answers INFO proxy, which leads tools to this node's ordinary port. It asks no other node,
+// because the tools are needed most while a primary is down.
+func proxyInfo(c *Client) reply {
+	me := c.p.o.View().Myself()
+	return resp.AppendBulk(nil, fmt.Appendf(nil, "# Proxy\r\nproxy_node:id=%s,ip=%s,port=%d,tls_port=%d\r\n", me.ID, me.Addr.IP, me.Addr.Port, me.Addr.TLSPort))
 }

@@ -9,10 +9,8 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clientinfo"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // CLIENT LIST, KILL and UNBLOCK cover the proxy clients of all nodes, and the other clients of this one. Each
@@ -61,7 +59,7 @@ func (c *Client) Describe(i *clientinfo.Info, atProxyPort bool) {
 
 // askAboutClients returns the replies of the nodes at which a command succeeds. If there are none, or the user
 // may not run it everywhere, failure is the client's reply.
-func (c *Client) askAboutClients(r request) (replies []reply, failure reply) {
+func askAboutClients(c *Client, r request) (replies []reply, failure reply) {
 	failure = errorReply("CLUSTERDOWN No node has answered")
 	for _, one := range c.askSome(r, clientsPatience, func(*model.NodeView) bool { return true }) {
 		if !one.failed() {
@@ -73,8 +71,8 @@ func (c *Client) askAboutClients(r request) (replies []reply, failure reply) {
 	return replies, failure
 }
 
-func (c *Client) listClients(r request) reply {
-	replies, failure := c.askAboutClients(r)
+func listClients(c *Client, r request) reply {
+	replies, failure := askAboutClients(c, r)
 	if replies == nil {
 		return failure
 	}
@@ -86,8 +84,8 @@ func (c *Client) listClients(r request) reply {
 	return c.textReply(slices.Concat(lists...))
 }
 
-func (c *Client) endClients(r request) reply {
-	replies, failure := c.askAboutClients(r)
+func endClients(c *Client, r request) reply {
+	replies, failure := askAboutClients(c, r)
 	if replies == nil || replies[0][0] != byte(resp.Integer) {
 		return pick(replies, false, failure)
 	}
@@ -99,7 +97,7 @@ func (c *Client) endClients(r request) reply {
 }
 
 // pauseClients runs CLIENT PAUSE or UNPAUSE on all nodes. Every primary with slots that has not failed must confirm it.
-func (c *Client) pauseClients(r request) reply {
+func pauseClients(c *Client, r request) reply {
 	asked := map[model.NodeID]bool{}
 	replies := c.askSome(r, c.p.timeout(), func(n *model.NodeView) bool {
 		if hasSlots(n) {
@@ -112,39 +110,4 @@ func (c *Client) pauseClients(r request) reply {
 		return errorReply("ERR The command has run on some nodes only, because a primary has not answered")
 	}
 	return pick(replies, true, okReply())
-}
-
-// pausedHere reports whether CLIENT PAUSE holds a command back. It then waits on this node, and not on a link.
-func (c *Client) pausedHere(r request) bool {
-	g := c.p.o.Engine.Gates.Load()
-	if !g.ForwardingPaused() {
-		return false
-	}
-
-	stopped := func(r request) bool {
-		flags := r.spec.Flags
-		if r.spec.Program != nil {
-			flags = r.spec.CallFlags(r.spec.Program(r.argv))
-		}
-		return g.Stops(gate.AccessOf(flags))
-	}
-	return stopped(r) || (r.spec.Proxy == command.CommitsMulti && slices.ContainsFunc(c.tx.queue, stopped))
-}
-
-// sitOutPause is pause without a limit, because proxy-timeout does not apply to CLIENT PAUSE.
-func (c *Client) sitOutPause() bool {
-	c.heldBack.Store(true)
-	defer c.heldBack.Store(false)
-	time.Sleep(20 * time.Millisecond)
-	c.troubled, c.gaveUp = time.Time{}, time.Time{}
-	return c.pause() && !c.leaving()
-}
-
-// findCursor runs a command where its search cursor is. That may have been opened through another node.
-func (c *Client) findCursor(r request) reply {
-	home := c.atHomeAlone(r)
-	if home.missing() || !home.failed() {
-		return home
-	}
-	return pick(append(c.askSome(r, c.p.timeout(), func(n *model.NodeView) bool { return n.Flags.Has(model.FlagPrimary) }), home), false, home)
 }
