@@ -30,7 +30,8 @@ func (s *Server) watchLocks(ctx context.Context) {
 		case <-time.After(every):
 		}
 		stripe, looks := watch.Look()
-		if held += every; looks == 0 || limit == 0 || e.Gates.Closed(gate.Loading) { // a load holds a lock while it reads a value
+		held += every
+		if looks == 0 || limit == 0 || e.Gates.Closed(gate.Loading) { // a load holds a lock while it reads a value
 			held = 0
 		}
 		stuck := held > 0 && held >= limit

@@ -17,7 +17,8 @@ func TestRecoveringNodeSavesNothingAtShutdown(t *testing.T) {
 		dir, port := t.TempDir(), freePort(t)
 		t.Run(fmt.Sprintf("%+v", tt), func(t *testing.T) { // its end stops the node
 			s := startNode(t, "cluster-enabled", "no", "dir", dir, "port", port, "save", "3600 1")
-			if s.engine.Gates.Set(gate.Recovery, tt.recovering); tt.byCommand {
+			s.engine.Gates.Set(gate.Recovery, tt.recovering)
+			if tt.byCommand {
 				c, err := net.Dial("tcp", "127.0.0.1:"+port)
 				if err != nil {
 					t.Fatal(err)

@@ -175,7 +175,7 @@ func mayFollowSetSlot(v *model.View) bool {
 func (cl *Cluster) setSlotForAbsent(c *command.Ctx, cmd model.SetSlot, opens bool) {
 	// The offset must not change while it is compared with a replica's.
 	recovering := cl.bus.View().Recovery.Active
-	if recovering && opens || cl.opt.Engine.Gates.Load().LogPaused() {
+	if (recovering && opens) || cl.opt.Engine.Gates.Load().LogPaused() {
 		c.Error(errNoReplicas)
 		return
 	}

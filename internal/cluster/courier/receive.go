@@ -80,7 +80,8 @@ func (c *Courier) receive(args [][]byte, abandoned func() bool) (answer header, 
 		b = batch{}
 	}
 	gap = gap || (overtaken && len(b.messages) > 0)
-	if p.told.batch, answer = max(p.told.batch, h.batch), p.header(); b.whole {
+	p.told.batch, answer = max(p.told.batch, h.batch), p.header()
+	if b.whole {
 		p.interest, p.known = interest{}, true
 		c.progress.Broadcast()
 	}

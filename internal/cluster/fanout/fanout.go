@@ -211,7 +211,8 @@ func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all 
 	}
 	if i := slices.IndexFunc(nodes, func(n *model.NodeView) bool { return silent != nil && n.ID == *silent }); i >= 0 {
 		q.slots = p[nodes[i]]
-		if all, errText = s.ask(nodes[i], &q); errText != "" {
+		all, errText = s.ask(nodes[i], &q)
+		if errText != "" {
 			return all, errText
 		}
 		s.silent.CompareAndSwap(silent, nil)

@@ -191,7 +191,8 @@ func (c *Client) settle(calls []*call) {
 				continue
 			}
 			c.noteSilence(head)
-			if hops = 0; !c.backOff() {
+			hops = 0
+			if !c.backOff() {
 				missing := fmt.Sprint("slot ", head.slot)
 				if head.spec.Search != nil { // its own slot only says where it is sent
 					missing = "a slot"

@@ -19,7 +19,7 @@ func configSet(c *Client, r request) reply {
 	toAll := untrusted || c.p.o.View().HasOlderSkein()
 	for i := 2; i < len(r.argv) && toAll; i += 2 {
 		d := c.p.o.Config.Directive(string(r.argv[i]))
-		toAll = d != nil && (d.Has(config.Uniform) || untrusted && d.Shared() && !d.Has(config.Sensitive))
+		toAll = d != nil && (d.Has(config.Uniform) || (untrusted && d.Shared() && !d.Has(config.Sensitive)))
 	}
 	if toAll {
 		return onAllNodes(c, r)

@@ -29,7 +29,8 @@ func dbSize(c *Client, r request) reply {
 func randomKey(c *Client, r request) reply {
 	shares, _, key := c.readAll(r)
 	for _, i := range rand.Perm(len(shares)) {
-		if key = shares[i].reply; !key.null() {
+		key = shares[i].reply
+		if !key.null() {
 			break
 		}
 	}
@@ -40,7 +41,8 @@ func listKeys(c *Client, r request) reply {
 	shares, moving, failure := c.readAll(r)
 	if moving { // a key that was missed on both of its nodes has arrived by now
 		var again []*share
-		if again, _, failure = c.readAll(r); again == nil {
+		again, _, failure = c.readAll(r)
+		if again == nil {
 			return failure
 		}
 		shares = append(shares, again...)
@@ -74,7 +76,8 @@ func scanKeys(c *Client, r request) reply {
 		var keys []reply
 		ok, end := s.served.Has(slot), slot+1
 		if ok && s.open.Has(slot) {
-			if keys, ok = scanMoving(c, r, slot, s.node); ok {
+			keys, ok = scanMoving(c, r, slot, s.node)
+			if ok {
 				cursor = uint64(end % model.SlotCount)
 			}
 		} else if ok {

@@ -35,7 +35,8 @@ func onAnyNode(c *Client, r request) reply {
 // atHomeAlone is atHome on a link of its own, where it neither waits for a script nor holds up other clients.
 func atHomeAlone(c *Client, r request) reply {
 	one := &call{request: r, slot: c.home(), repeatable: r.repeatable() || r.spec.Proxy == command.BesideScripts, private: true}
-	if c.do(one); one.state == answered {
+	c.do(one)
+	if one.state == answered {
 		c.p.release(one.link)
 	}
 	return one.result()

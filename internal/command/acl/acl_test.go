@@ -299,7 +299,8 @@ func TestRewrittenLine(t *testing.T) {
 	if err := cfg.Set([]string{"requirepass", "new"}, true); err != nil {
 		t.Fatal(err)
 	}
-	if a.change(nil, command.UserKind, "default", func(u *User) error { *u = *a.byRequirePass(); return nil }); cfg.Rewrite() != nil {
+	a.change(nil, command.UserKind, "default", func(u *User) error { *u = *a.byRequirePass(); return nil })
+	if cfg.Rewrite() != nil {
 		t.Fatal("CONFIG REWRITE failed")
 	}
 	if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), "user ") || !strings.Contains(string(text), `requirepass "new"`) {

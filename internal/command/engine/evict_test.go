@@ -222,7 +222,8 @@ func TestEvictionStopsWithoutRefusing(t *testing.T) {
 			interrupt(e)
 			return evict.Settings{Limit: 1, Order: evict.LRU, Samples: 5}
 		}}
-		if v.Tick(); e.Stats.Evicted() != 0 || e.Gates.Closed(gate.OOM) {
+		v.Tick()
+		if e.Stats.Evicted() != 0 || e.Gates.Closed(gate.OOM) {
 			t.Errorf("%s: %d keys were evicted, writes are refused: %v", name, e.Stats.Evicted(), e.Gates.Closed(gate.OOM))
 		}
 	}

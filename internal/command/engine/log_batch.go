@@ -26,7 +26,7 @@ func plainCommand(spec *command.Spec) bool {
 // deferEntry defers the log entry of the running command, and reports whether it has.
 func (s *Session) deferEntry(db int, cmd []byte) bool {
 	d, e := &s.deferral, s.e
-	if !d.allowed || !d.more && !d.open || len(cmd) > store.MaxDeferred || s.locks.kind != heldSlot ||
+	if !d.allowed || (!d.more && !d.open) || len(cmd) > store.MaxDeferred || s.locks.kind != heldSlot ||
 		s.era != 0 || e.holdAll.Load() != 0 { // then readers wait for the end of the log without a slot lock
 		return false
 	}

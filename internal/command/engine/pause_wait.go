@@ -99,6 +99,6 @@ func (s *Session) await(w gate.Wait, hangup <-chan struct{}) {
 	}
 
 	if w.Blocked {
-		e.PauseTick() // blocked clients that were postponed have waited longer, and go first
+		e.PauseTick() // the cron may itself be waiting for a lock
 	}
 }

@@ -14,7 +14,8 @@ import (
 // startClock sets the time at which the script begins.
 func (r *Script) startClock() {
 	s, c := r.s, &r.s.ctx
-	if r.pinned = s.locks.undeclared && s.locks.kind != heldGlobal && !r.nested; !r.pinned {
+	r.pinned = s.locks.undeclared && s.locks.kind != heldGlobal && !r.nested
+	if !r.pinned {
 		r.last = s.lap()
 		return
 	}

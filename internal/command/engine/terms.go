@@ -41,7 +41,8 @@ type terms struct {
 func (e *Engine) readTerms(t *terms) {
 	t.era = e.era.Load()
 	t.view, t.limits, t.demands = e.view.Load(), e.Env.Limits(), e.Store.Demands()
-	if t.gates = e.Gates.Load(); t.gates&(gate.Replica|gate.Misconf) != 0 {
+	t.gates = e.Gates.Load()
+	if t.gates&(gate.Replica|gate.Misconf) != 0 {
 		t.settleGates(e.Gates.MisconfText())
 	}
 }

@@ -110,7 +110,7 @@ func (t *trimmer) empty(slot uint16) {
 	}
 	for pos := uint64(0); st.SlotKeys(slot) > 0; {
 		pos = t.step(slot, pos)
-		if t.locks.kind != heldNone || time.Since(t.rested) < trimTurn && t.unconfirmed < trimWindow {
+		if t.locks.kind != heldNone || (time.Since(t.rested) < trimTurn && t.unconfirmed < trimWindow) {
 			continue
 		}
 		st.Unlock(slot)

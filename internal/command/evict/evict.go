@@ -89,7 +89,7 @@ func (v *Evictor) Run() (room int64) {
 	set := v.settings()
 	room = v.run(&set)
 	replaying := set.replica || v.Engine.Gates.Closed(gate.Loading)
-	if v.Await == nil || !replaying && v.Engine.Gates.Closed(gate.OOM) {
+	if v.Await == nil || (!replaying && v.Engine.Gates.Closed(gate.OOM)) {
 		return room
 	}
 	more, ok := v.Await(replaying)
@@ -171,7 +171,7 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 		if e.Store.ReclaimKept() {
 			continue
 		}
-		if set.evicts() && (e.Gates.Load().LogPaused() || v.Futile != nil && v.Futile()) {
+		if set.evicts() && (e.Gates.Load().LogPaused() || (v.Futile != nil && v.Futile())) {
 			giveUp(false) // writes wait for the end of that, and make room then
 			return 0
 		}

@@ -13,7 +13,8 @@ func (x *Expirer) expireLocal(stop func() bool) {
 	c.Env = e.Env
 	late := false
 	for k := range e.LocalKeys.Take() {
-		if late = late || stop(); late || x.expireLocalKey(&c, k) {
+		late = late || stop()
+		if late || x.expireLocalKey(&c, k) {
 			e.LocalKeys.Put(k)
 		}
 	}

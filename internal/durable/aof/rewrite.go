@@ -96,7 +96,7 @@ func (a *AOF) controlOnce() bool {
 		a.holdReplies()
 		return true
 	}
-	if c.copying || a.e.Gates.Closed(gate.Loading) || a.e.Store.Incomplete() || !(c.due() || c.scheduled && !saving) {
+	if c.copying || a.e.Gates.Closed(gate.Loading) || a.e.Store.Incomplete() || !(c.due() || (c.scheduled && !saving)) {
 		a.mu.Unlock()
 		return false
 	}

@@ -184,7 +184,8 @@ func (l *link) beginSwap(id string) (end func()) {
 	}
 	r.e.Gates.Set(closes, true)
 	return sync.OnceFunc(func() {
-		if r.e.Gates.Set(closes, false); progress.Done != nil {
+		r.e.Gates.Set(closes, false)
+		if progress.Done != nil {
 			progress.Done(nil)
 		}
 	})

@@ -168,7 +168,8 @@ func TestResigningPrimaryDoesNotLackReplicas(t *testing.T) {
 		{insync.State{On: true}, false},
 		{insync.State{On: true, Leads: true}, true},
 	} {
-		if n.repl.SetSafe(step.state); n.e.Gates.Closed(gate.MinReplicas) != step.refuses {
+		n.repl.SetSafe(step.state)
+		if n.e.Gates.Closed(gate.MinReplicas) != step.refuses {
 			t.Errorf("in the state %+v, want NOREPLICAS: %v", step.state, step.refuses)
 		}
 	}

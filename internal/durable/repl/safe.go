@@ -266,7 +266,7 @@ func (w *safeWrites) await(r *Repl, s *engine.Session, target int64) bool {
 		w.mu.Unlock()
 		return true
 	}
-	if r.ctx.Err() != nil || r.IsReplica() && r.e.Gates.Closed(gate.Unconfirmed) {
+	if r.ctx.Err() != nil || (r.IsReplica() && r.e.Gates.Closed(gate.Unconfirmed)) {
 		w.mu.Unlock()
 		return false
 	}

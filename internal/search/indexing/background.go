@@ -48,7 +48,8 @@ func (cat *Catalog) carryOut(ctx context.Context, chores []chore) {
 	for steps := 0; len(chores) > 0 && ctx.Err() == nil; chores = cat.plan(ctx) {
 		for end := time.Now().Add(planEvery); len(chores) > 0 && time.Now().Before(end); {
 			chores = slices.DeleteFunc(chores, func(do chore) bool {
-				if steps++; steps%stepsPerCheck == 0 && cat.e.Gates.Closed(gate.CheckOOM) && !cat.e.Gates.Closed(gate.Recovery) && !cat.unverified() {
+				steps++
+				if steps%stepsPerCheck == 0 && cat.e.Gates.Closed(gate.CheckOOM) && !cat.e.Gates.Closed(gate.Recovery) && !cat.unverified() {
 					cat.e.Evictor.Run()
 				}
 				turns.Pass()

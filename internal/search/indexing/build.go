@@ -88,7 +88,7 @@ func (s *scan) share() float64 { return float64(s.scanned.Load()) / float64(s.to
 // Starved reports whether the scan of x is waiting for memory. An index that fitted before a restart is rebuilt whatever
 // maxmemory says, as its keys are loaded.
 func (cat *Catalog) Starved(x *Index) bool {
-	return !x.Complete() && (cat.e.Store.Full() || x.created && cat.e.Gates.Closed(gate.OOM))
+	return !x.Complete() && (cat.e.Store.Full() || (x.created && cat.e.Gates.Closed(gate.OOM)))
 }
 
 // Build works on x until it is complete or the time is up, and links its vectors if they are few. The caller holds the global lock.
