@@ -18,7 +18,8 @@ func TestFaultSchedulesParse(t *testing.T) {
 			s = WithBackup(s)
 		}
 		if seed%8 == 3 {
-			s = Generate(seed, []string{OneMachine})
+			mode := []string{OneMachine, OneReplica, Overload}[seed%3]
+			s = Generate(seed, []string{mode})
 		}
 		if parsed, err := Parse(s.String()); err != nil || parsed.String() != s.String() {
 			t.Fatalf("Parse of\n%s= %v\n%s", s, err, parsed)
