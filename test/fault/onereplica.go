@@ -56,6 +56,7 @@ type pairWatch struct {
 	faulty, healthy *node
 	owner           *node         // at the last look
 	alone           bool          // the faulty machine is the only member of the in-sync set
+	inCircle        bool          // see noteCircle
 	brokenFor       time.Duration // how long the link between the two has been broken, in total
 }
 
@@ -72,6 +73,7 @@ func (w *pairWatch) watch() {
 			w.alone = w.safe // the former primary has yet to join its successor's set
 		}
 		w.owner = w.g.owner
+		w.noteCircle()
 
 		switch view := w.faulty.state.View; {
 		case !w.safe || w.owner != w.faulty:
@@ -86,6 +88,16 @@ func (w *pairWatch) watch() {
 			w.alone = alone
 		}
 	}
+}
+
+// noteCircle counts it as a further fault when a primary returns from a disk image in which it is a replica.
+// Without safe writes, the two nodes then follow each other for two node timeouts (docs/dev/protocol.md).
+func (w *pairWatch) noteCircle() {
+	circle := !w.safe && !w.cut && w.faulty.up() && w.faulty.replica() && w.healthy.replica()
+	if circle && !w.inCircle {
+		w.lastFault = Step{At: w.now(), Verb: "restore"}
+	}
+	w.inCircle = circle
 }
 
 // absent reports whether the faulty machine is down, silent for too long to stay a member, or has a hung disk.
