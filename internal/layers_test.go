@@ -110,7 +110,8 @@ const layers = `
 	hotkeys: command
 	clientinfo:
 	gate: command hashslot
-	engine: clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
+	outage: resp stats
+	engine: outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	defrag: config engine gate stats store yield
@@ -149,7 +150,7 @@ const layers = `
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
 	courier: clock command engine glob model pubsub resp peers
 	proxy/lease:
-	proxy: rawio proxy/lease courier client clientinfo tracking acl clock command config engine gate hashslot model nodelogin peers pubsub resp store progress
+	proxy: outage rawio proxy/lease courier client clientinfo tracking acl clock command config engine gate hashslot model nodelogin peers pubsub resp store progress
 	commands: bus model command config engine gate insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	definitions/kinds: acl command config definitions definitions/legacy engine gate function model search/* unshard

@@ -72,9 +72,11 @@ type Limits struct {
 	AnyDumpVersion           bool   // rdb-version-check relaxed
 	Zone                     string // availability-zone
 	ClusterMode              bool
-	SlotCPU, SlotNet         bool // what cluster-slot-stats-enabled selects
-	CrossSlotPercent         int  // percent of the commands that CountCrossSlot counts
-	ScriptsOneSlot           bool // cluster-scripts-one-slot
+	SlotCPU, SlotNet         bool  // what cluster-slot-stats-enabled selects
+	CrossSlotPercent         int   // percent of the commands that CountCrossSlot counts
+	ScriptsOneSlot           bool  // cluster-scripts-one-slot
+	HideClusterErrors        bool  // hide-cluster-errors
+	ProxyTimeoutMs           int64 // proxy-timeout, or what 0 stands for
 	Modules                  ModuleSettings
 }
 

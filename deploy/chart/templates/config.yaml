@@ -32,6 +32,9 @@ data:
     {{- if (.Values.proxy).enabled }}
     {{ if .Values.tls.secret }}tls-{{ end }}proxy-port 6380
     {{- end }}
+    {{- if (.Values.proxy).hideClusterErrors }}
+    hide-cluster-errors yes
+    {{- end }}
     {{- if .Values.metrics.enabled }}
     metrics-port 9121
     {{- end }}

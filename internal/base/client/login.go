@@ -105,3 +105,12 @@ func (c *boundConn) Close() error {
 	c.unbind()
 	return c.Conn.Close()
 }
+
+// KeepClusterErrors exempts the connection from hide-cluster-errors. Call it before using keys. It has no
+// effect on other servers.
+func (c *Conn) KeepClusterErrors(limit time.Duration) error {
+	if _, err := c.Ask(limit, "INFO", "proxy"); !Refused(err) {
+		return err
+	}
+	return nil
+}

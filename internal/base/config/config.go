@@ -236,6 +236,7 @@ type Config struct {
 	ClusterBusTrusted                                                                      Bool
 	ClusterSentinelName, ClusterSecret, ClusterSecretAlso                                  Text
 	ClusterSentinelPassword                                                                Text
+	HideClusterErrors                                                                      Bool
 	ProxyPort, TLSProxyPort, ProxyTimeout                                                  Int
 	ProxySplitMulti                                                                        Enum[MultiSplit]
 	ClusterSentinelPort                                                                    Int
@@ -332,6 +333,17 @@ func (c *Config) NodeTimeout() time.Duration {
 	const tenYearsMs = 10 * 365 * 24 * 3600 * 1000
 	return time.Duration(min(c.ClusterNodeTimeout.Get(), tenYearsMs)) * time.Millisecond
 }
+
+// ProxyWait returns proxy-timeout. Its default outlasts a failover.
+func (c *Config) ProxyWait() time.Duration {
+	if ms := c.ProxyTimeout.Get(); ms > 0 {
+		return time.Duration(ms) * time.Millisecond
+	}
+	return FailoverTime(c.NodeTimeout())
+}
+
+// FailoverTime returns how long it may take to replace a primary that has failed.
+func FailoverTime(nodeTimeout time.Duration) time.Duration { return 2*nodeTimeout + 5*time.Second }
 
 // SkipModules reports whether a load leaves out module data (rdb-module-data).
 func (c *Config) SkipModules() bool { return c.RDBModuleData.Get() == ModulesSkip }

@@ -200,7 +200,9 @@ func (a *applier) show(v *model.View) {
 		}
 		ev.Refusal = NotLeading(v)
 	}
-	ev.Safe = v.Safe.Holds()
+	ev.Safe, ev.Starting = v.Safe.Holds(), v.Safe.Starting
+	// During a failover the slots may have two owners for a moment.
+	ev.OneShard = v.SoleOwner() != nil || (eng.View().OneShard && (v.Size == 1 || (v.Size > 1 && v.State != model.StateOK)))
 	if a.serves && (ev.Replica || v.Safe.Idle) {
 		// Writes that still await confirmation belong to slots that this node has lost. The view is set before
 		// the era ends, so that no command of the next era uses these slots.

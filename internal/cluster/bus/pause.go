@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 )
 
@@ -34,7 +35,10 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 	abandons := func() bool { return e.Abandon && b.trouble().Any(model.HealthBlocked) }
 	b.wg.Go(func() {
 		for patience := pausePatience; ; patience *= 2 {
-			if !p.during(e.ID, func() { eng.BeginPause(gate.Failover, eng.Now()+int64(e.Until-b.now().Mono), e.All) }) {
+			release := eng.HoldWatches(nil, min(engine.WatchTime, time.Duration(e.Spare)*time.Millisecond))
+			begun := p.during(e.ID, func() { eng.BeginPause(gate.Failover, eng.Now()+int64(e.Until-b.now().Mono), e.All) })
+			release()
+			if !begun {
 				return
 			}
 			quiet := eng.Running()

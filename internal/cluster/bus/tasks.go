@@ -86,6 +86,7 @@ func (a *applier) runRecheck() {
 		if closed {
 			return
 		}
+		a.b.opt.Engine.CloseOverdueClients()
 		a.b.opt.Engine.RecheckBlocked(false)
 	}
 }

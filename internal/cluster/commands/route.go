@@ -185,7 +185,7 @@ func (r *router) route(q *route.Query) string {
 	}
 	// A Sentinel client may have been sent here by a node that had not heard of the failover yet. It
 	// does not understand MOVED, and asks again only when it connects.
-	q.HangUp = plain && r.cl.demoted.Load()
+	q.Moved, q.HangUp = true, plain && r.cl.demoted.Load()
 	return r.redirect("MOVED", slot, owner, q, set)
 }
 

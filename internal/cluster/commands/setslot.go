@@ -95,45 +95,67 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 	if v.Safe.Idle && cmd.Action == model.SlotImporting && c.MayBlock && me.Flags.Has(model.FlagPrimary) {
 		cl.bus.PrepareImport()
 	}
+	if cmd.Action == model.SlotMigrating && c.MayBlock {
+		var slots engine.SlotSet
+		slots[cmd.Slot>>6] = 1 << (cmd.Slot & 63)
+		release := cl.opt.Engine.HoldWatches(&slots, engine.WatchTime)
+		cl.replicateSetSlot(c, cmd, timeout, release)
+	} else {
+		cl.replicateSetSlot(c, cmd, timeout, func() {})
+	}
+}
+
+// replicateSetSlot carries out a valid cmd, on the replicas first. It calls done afterwards, without locks, unless the client has left.
+func (cl *Cluster) replicateSetSlot(c *command.Ctx, cmd model.SetSlot, timeout int64, done func()) {
+	s, v := engine.SessionOf(c), cl.bus.View()
+	me, opens := v.Myself(), cmd.Action == model.SlotMigrating || cmd.Action == model.SlotImporting
 	r := cl.opt.Repl
 	n := r.SlotReplicas()
 	// A primary that gives its last slot away becomes a replica when the new owner's claim
 	// arrives. That ends the wait for its replicas, which learn of the move from the same
 	// claim.
 	last := cmd.Action == model.SlotNode && cmd.Node != me.ID.String() && me.Slots != nil && me.Slots.Len() == 1 && me.Slots.Has(cmd.Slot)
-	if n == 0 && !last && mayFollowSetSlot(v) {
-		cl.setSlotForAbsent(c, cmd, opens)
-		return
-	}
-	if n == 0 || last {
-		cl.applySetSlot(c, cmd)
-		return
-	}
-	if cl.opt.Engine.Gates.Load().LogPaused() {
-		c.Error(errNoReplicas) // the offset must not change: one of them is taking over
-		return
-	}
 	stream := resp.AppendCommand(nil, c.Argv...)
-	if !c.MayBlock { // a transaction goes on without waiting for the replicas
-		if cl.applySetSlot(c, cmd) {
+	switch {
+	case n == 0 && !last && mayFollowSetSlot(v):
+		cl.setSlotForAbsent(c, cmd, opens)
+	case n == 0 || last:
+		cl.applySetSlot(c, cmd)
+	case cl.opt.Engine.Gates.Load().LogPaused():
+		c.Error(errNoReplicas) // the offset must not change: one of them is taking over
+	case !c.MayBlock: // a transaction goes on without waiting for the replicas
+		applied := cl.applySetSlot(c, cmd)
+		if applied {
 			r.Append(stream)
 		}
+	default:
+		r.Confirm(s, stream, n, timeout, func(ok bool, late func() bool) {
+			cl.finishSetSlot(c, cmd, stream, ok, late)
+			s.AfterLocks(done)
+		})
 		return
 	}
-	r.Confirm(s, stream, n, timeout, func(ok bool, late func() bool) {
-		// This runs under the lock of the parked session, which a change of role needs too.
-		if c.MayBlock = false; !ok {
-			c.Error(errNoReplicas)
+	done()
+}
+
+// finishSetSlot ends the wait for the replicas. It runs under the lock of the parked session, which a change of role needs too.
+func (cl *Cluster) finishSetSlot(c *command.Ctx, cmd model.SetSlot, stream []byte, confirmed bool, late func() bool) {
+	s := engine.SessionOf(c)
+	c.MayBlock = false
+	if !confirmed {
+		c.Error(errNoReplicas)
+	}
+
+	applied := confirmed && cl.applySetSlot(c, cmd)
+	if !applied {
+		cl.withdrawSetSlot(s, cmd)
+		return
+	}
+	s.AfterLocks(func() {
+		cl.bus.AwaitInForce()
+		if late() {
+			cl.opt.Repl.Append(stream)
 		}
-		if !ok || !cl.applySetSlot(c, cmd) {
-			cl.withdrawSetSlot(s, cmd)
-			return
-		}
-		s.AfterLocks(func() {
-			if cl.bus.AwaitInForce(); late() {
-				r.Append(stream)
-			}
-		})
 	})
 }
 

@@ -54,11 +54,11 @@ func (cl *Cluster) Shown(v *model.View, demoted bool) {
 	cutOff := cl.served && v.Myself().Health.Any(model.HealthCutOff)
 	cl.served = v.State == model.StateOK || cl.served && !cutOff
 	if (demoted || cutOff) && cl.oneShard && v.Voters.Mode.Auto() && cl.opt.Config.ClusterStandalone.Get() {
-		cl.demoted.Store(demoted || cl.demoted.Load())
+		cl.demoted.Store((demoted && cl.hadSlots) || cl.demoted.Load())
 		cl.opt.Engine.KillPlainClients(SwitchChannel)
 	}
-	// During a failover the slots may have two owners for a moment.
-	cl.oneShard = v.SoleOwner() != nil || cl.oneShard && (v.Size <= 1 || v.State != model.StateOK)
+	cl.hadSlots = cl.hadSlots || !v.Mine.Empty()
+	cl.oneShard = cl.opt.Engine.View().OneShard
 }
 
 // ReportsStandalone implements route.Router.

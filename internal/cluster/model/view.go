@@ -253,6 +253,8 @@ type SafeLead struct {
 	Barred  []NodeID // replicas that must not synchronize yet
 	// Unconfirmed says that this leader has had no write confirmed for a node timeout.
 	Unconfirmed bool
+	// Starting says that a new primary is about to be confirmed, and that clients wait for that.
+	Starting bool
 }
 
 // Holds reports whether writes are safe.

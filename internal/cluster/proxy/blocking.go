@@ -54,9 +54,20 @@ func (c *Client) block(batch engine.Batch, i int) {
 	r := request{spec, cloneArgs(argv)}
 	limit := c.p.timeLimit(r)
 	if c.waitsHere(r) && !batch.Quiet() {
+		// With safe writes, the client may leave while the reply waits for the replicas.
+		undoable := c.p.policies[spec.ID].pop != nil && c.p.o.Engine.View().Safe
+		if undoable {
+			batch.Flush()
+		}
+		if batch.Stopped() {
+			return
+		}
+
 		_, why := batch.Try(i, i+1, false)
 		if batch.Parked() {
 			c.newBlocked(r, limit, inSession)
+		} else if undoable && why == "" && batch.HasUnsent() {
+			c.deliverPop(r)
 		}
 		if why == "" {
 			return
@@ -64,6 +75,21 @@ func (c *Client) block(batch engine.Batch, i int) {
 	}
 	batch.Suspend()
 	c.blockOverLinks(r, limit)
+}
+
+// deliverPop waits until a pop that has not blocked is confirmed. If its client has left by then, it is undone.
+func (c *Client) deliverPop(r request) {
+	began := time.Now()
+	got := reply(c.TakeReply())
+	switch {
+	case len(got) == 0:
+		c.CloseAfterReply()
+	case time.Since(began) > checkEvery && c.conn.Gone():
+		c.putBack(r, got)
+		c.CloseAfterReply()
+	default:
+		c.answer(r.spec, got)
+	}
 }
 
 // waitsHere reports whether a blocking command can do without a link. XREAD needs one for resolveLastIDs.
@@ -215,7 +241,7 @@ func (c *Client) Feed(in []byte) (used int) {
 		b.mu.Unlock()
 		c.answer(b.spec, b.reply)
 	}
-	if (len(in) == 0 && c.outdated() || c.leaving()) && !c.Session.Parked() {
+	if ((len(in) == 0 && c.outdated()) || (c.leaving() && !c.finishesWatch())) && !c.Session.Parked() {
 		c.leave()
 		return 0
 	}
@@ -225,7 +251,7 @@ func (c *Client) Feed(in []byte) (used int) {
 	return used
 }
 
-// undoes reports whether b only stands in while abandonBlocked puts elements back.
+// undoes reports whether b only stands in during putBack.
 func (b *blocked) undoes() bool { return b.spec == nil }
 
 func (b *blocked) took() bool { return len(b.reply.elems()) >= 2 }
@@ -257,11 +283,20 @@ func (c *Client) abandonBlocked() {
 		c.collect(b)
 	}
 	<-b.done
-	if pop := c.p.policies[b.spec.ID].pop; pop != nil && b.took() {
-		c.blocked.Store(&blocked{ctx: c.p.ctx, cancel: func() {}}) // so that pause does not ask for the client
-		c.troubled, c.gaveUp = time.Time{}, time.Time{}
-		c.execute(c.p.request(pop.undo(b.argv, b.reply.elems())...))
+	c.putBack(b.request, b.reply)
+}
+
+// putBack undoes a pop whose client has left. It does nothing for other commands.
+func (c *Client) putBack(r request, got reply) {
+	pop := c.p.policies[r.spec.ID].pop
+	if pop == nil || len(got.elems()) < 2 {
+		return
 	}
+
+	old := c.blocked.Swap(&blocked{ctx: c.p.ctx, cancel: func() {}}) // so that backOff does not ask for the client
+	defer c.blocked.Store(old)
+	c.troubled, c.gaveUp = time.Time{}, time.Time{}
+	c.execute(c.p.request(pop.undo(r.argv, got.elems())...))
 }
 
 // enter notes that the command is about to wait on a link. To end the wait, the owner is asked to unblock

@@ -166,14 +166,17 @@ func (c *Client) settle(calls []*call) {
 			return
 		case c.timedOut(head):
 			c.gaveUp, c.silent = time.Now(), head.link.key.node
-			head.fail("CLUSTERDOWN The command has had no effect, and got no reply within proxy-timeout: " + head.why())
+			c.giveUp(head, "CLUSTERDOWN The command has had no effect, and got no reply within proxy-timeout: "+head.why())
 			return
 		case code == "CROSSSLOT":
 			head.fail(errCrossSlot)
 			return
+		case code == engine.CodeHidden:
+			c.giveUp(head, rest)
+			return
 		case code == engine.CodePaused:
 			if !c.sitOutPause() {
-				head.fail("CLUSTERDOWN The command was not run, because its shard is paused")
+				c.giveUp(head, "CLUSTERDOWN The command was not run, because its shard is paused")
 				return
 			}
 		case code == "NOSCRIPT" && len(head.before) > 0:
@@ -193,11 +196,7 @@ func (c *Client) settle(calls []*call) {
 			c.noteSilence(head)
 			hops = 0
 			if !c.backOff() {
-				missing := fmt.Sprint("slot ", head.slot)
-				if head.spec.Search != nil { // its own slot only says where it is sent
-					missing = "a slot"
-				}
-				head.fail(fmt.Sprintf("CLUSTERDOWN The command was not run, because %s was not served %s: %s", missing, c.inTime(), head.why()))
+				c.giveUp(head, c.whyUnserved(head))
 				return
 			}
 			v = c.p.o.View()

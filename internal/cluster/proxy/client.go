@@ -216,7 +216,7 @@ func (c *Client) single(b engine.Batch, i int) {
 		c.noteLocalWrites(b)
 		if b.Flush(); !b.Stopped() && !c.startRelay() && !b.Stopped() {
 			c.tx.spoiled = c.tx.open
-			c.answer(spec, errorReply("CLUSTERDOWN The command was not run, because the primary could not be reached "+c.inTime()))
+			c.answer(spec, c.unserved("CLUSTERDOWN The command was not run, because the primary could not be reached "+c.inTime()))
 		}
 	case p.refuse != "":
 		c.tx.spoiled = c.tx.open
@@ -307,7 +307,7 @@ func (c *Client) atHome(r request) reply { return c.do(newCall(r, c.home())) }
 // So it does for an error after a stall of this node: the stall may be the cause, and another node may serve the client.
 func (c *Client) answer(spec *command.Spec, r reply) {
 	if r.missing() || r.failed() && c.outdated() {
-		c.CloseAfterReply()
+		c.closeInstead(r)
 	} else {
 		c.Answer(spec, r)
 		c.awaitReader()

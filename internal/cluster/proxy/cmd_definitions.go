@@ -35,7 +35,7 @@ func changeFunctions(c *Client, r request) reply {
 	if !toAll {
 		for shardIsPaused(c) { // it would put the change off
 			if !c.sitOutPause() {
-				return errorReply("CLUSTERDOWN The command was not run, because a shard is paused")
+				return c.unserved("CLUSTERDOWN The command was not run, because a shard is paused")
 			}
 		}
 		if home := atHomeAlone(c, r); !home.failed() || !client.Is(resp.ReplyError(home.text()), client.NoSuchLibrary) { // another shard may have it

@@ -14,6 +14,7 @@ import (
 func serverInfo(c *Client, r request) reply {
 	switch {
 	case len(r.argv) == 2 && command.Word(r.argv[1], "proxy"):
+		c.KeepErrors()
 		return proxyInfo(c)
 	case len(r.argv) == 2 && bytes.EqualFold(r.argv[1], []byte("proxy-health")):
 		return c.health()

@@ -29,7 +29,7 @@ func (p *Proxy) Drain() (resume func()) {
 	for end, left := time.Now().Add(limit), true; left && time.Now().Before(end); {
 		left = false
 		for _, s := range p.o.Engine.Clients() {
-			if c, ok := s.Dispatcher().(*Client); ok && !c.relayed && (!s.Parked() || c.blocked.Load() != nil) { // any other parked one has sent SHUTDOWN
+			if c, ok := s.Dispatcher().(*Client); ok && !c.relayed && !s.Killed() && (!s.Parked() || c.blocked.Load() != nil) { // any other parked one has sent SHUTDOWN
 				found, left = true, true
 				c.conn.Kick()
 			}
@@ -67,6 +67,12 @@ func (p *Proxy) turnsAway(b engine.Batch) bool {
 
 // leaving reports whether the client is to be closed once its running commands have their replies.
 func (c *Client) leaving() bool { return c.dismissed.Load() || c.p.draining.Load() > 0 }
+
+// finishesWatch reports whether a drain waits for the client's EXEC. Libraries take a connection that closes
+// after WATCH for a changed key.
+func (c *Client) finishesWatch() bool {
+	return c.tx.watcher != nil && !c.dismissed.Load() && time.Since(c.tx.watchedAt) < engine.WatchTime
+}
 
 // leave closes a client that runs no command.
 func (c *Client) leave() {

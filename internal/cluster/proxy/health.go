@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/cluster/proxy/lease"
@@ -63,7 +64,7 @@ func judge(v *model.View, nodeTimeout time.Duration, unreached func(*model.NodeV
 		switch d, failed := unreached(n), n.Flags.Has(model.FlagFail); {
 		case !failed && d > 2*max(nodeTimeout, lease.Lapse): // if the others missed it too, it would have been declared failed
 			return cutOff
-		case failed && d > failoverTime(nodeTimeout):
+		case failed && d > config.FailoverTime(nodeTimeout):
 			lost++
 		case d > 0 && n.ID == v.Myself().Primary:
 			state = failingOver

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // step is what a command does to a transaction.
@@ -28,9 +30,10 @@ type transaction struct {
 	queue   []request
 	bytes   int64
 
-	watcher *link // private; nil without WATCH
-	watched int   // the slot
-	changed bool  // the watches were lost, so EXEC fails as if a key had changed
+	watcher   *link // private; nil without WATCH
+	watched   int   // the slot
+	watchedAt time.Time
+	changed   bool // the watches were lost, so EXEC fails as if a key had changed
 }
 
 const errSplitMulti = errCrossSlot + ". If the transaction is only a batch, set proxy-split-multi"
@@ -107,7 +110,7 @@ func (c *Client) watch(r request) reply {
 	case t.watcher == nil:
 		one.private = true
 		if c.do(one); one.state == answered {
-			t.watcher, t.watched = one.link, slot
+			t.watcher, t.watched, t.watchedAt = one.link, slot, time.Now()
 			c.watchedKeys.Store(int32(len(r.argv) - 1))
 		}
 		return one.result()
@@ -276,9 +279,12 @@ func (c *Client) execWhole(slot int, selects bool) *call {
 	whole := c.newTransaction(slot, t.queue...)
 	whole.private = selects || t.watcher != nil
 	if t.watcher != nil && (!c.onWatcher(whole) || !whole.settled()) {
-		if code, _ := whole.refusal(); code == "CROSSSLOT" {
+		switch code, rest := whole.refusal(); code {
+		case "CROSSSLOT":
 			whole.fail(errCrossSlot)
-		} else {
+		case engine.CodeHidden:
+			c.giveUp(whole, rest)
+		default:
 			whole.state, whole.reply = failed, c.nullArray()
 		}
 	}

@@ -145,15 +145,8 @@ func (p *Proxy) spawn(f func()) {
 	}
 }
 
-// timeout returns how long a command waits for its shard. The default outlasts a failover.
-func (p *Proxy) timeout() time.Duration {
-	if ms := p.o.Config.ProxyTimeout.Get(); ms > 0 {
-		return time.Duration(ms) * time.Millisecond
-	}
-	return failoverTime(p.o.Config.NodeTimeout())
-}
-
-func failoverTime(nodeTimeout time.Duration) time.Duration { return 2*nodeTimeout + 5*time.Second }
+// timeout returns how long a command waits for its shard.
+func (p *Proxy) timeout() time.Duration { return p.o.Config.ProxyWait() }
 
 // oneShard reports whether a command may use several slots. A migration copies the writes of some slots
 // only, so none may be under way.

@@ -73,7 +73,7 @@ func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) []*sh
 func hasSlots(n *model.NodeView) bool { return !n.Slots.Empty() }
 
 func (c *Client) notServed(slot int) reply {
-	return errorReply(fmt.Sprintf("CLUSTERDOWN The command needs all shards, but slot %d was not served %s", slot, c.inTime()))
+	return c.unserved(fmt.Sprintf("CLUSTERDOWN The command needs all shards, but slot %d was not served %s", slot, c.inTime()))
 }
 
 func allSlots() *model.SlotSet {
@@ -126,7 +126,7 @@ func (c *Client) writeAll(r request) (replies []reply, failure reply) {
 			return replies, nil
 		}
 		if !c.backOff() {
-			return nil, errorReply(fmt.Sprintf("CLUSTERDOWN The command may have run on some shards only, because slot %d was not served %s", left.Next(0), c.inTime()))
+			return nil, c.unserved(fmt.Sprintf("CLUSTERDOWN The command may have run on some shards only, because slot %d was not served %s", left.Next(0), c.inTime()))
 		}
 	}
 }

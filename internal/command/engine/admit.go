@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/command/route"
 )
 
@@ -21,7 +22,6 @@ const (
 	dropped                        // it does not run, and needs no further reply
 	refused                        // with admission.text
 	refusedVerbatim                // the same, but EXEC gets that text too instead of EXECABORT
-	keysMoving                     // refusedVerbatim, because some of its keys may be on another node
 	needsLocks                     // it has taken the wrong ones
 	needsRights                    // users or functions have changed since it was planned
 	needsMemory
@@ -39,6 +39,7 @@ type admission struct {
 
 	settled *route.View // no script uses an older view than this
 	text    string
+	outage  outage.Kind // the cause of a refusal, if that is the state of the cluster
 	wait    gate.Wait
 }
 
@@ -91,7 +92,7 @@ func (s *Session) admit(spec *command.Spec, queue, waited bool) bool {
 		if !again {
 			return false
 		}
-		a.waited = true
+		a.waited, a.outage = true, outage.None
 	}
 }
 
@@ -100,21 +101,12 @@ func (s *Session) follow(v verdict, spec *command.Spec, a *admission) (again boo
 	switch v {
 	case dropped:
 		s.tally.notRun = true
-	case refused:
-		s.refuse(spec, a.text)
-	case keysMoving:
-		again = s.awaitOlderScripts(a)
-		if again {
-			return true
+	case refused, refusedVerbatim:
+		if a.outage == outage.KeysMoving {
+			again = s.awaitOlderScripts(a)
+			s.touched |= command.ReadOnly // the reply reveals that keys are gone, so it waits like a read
 		}
-		s.touched |= command.ReadOnly // the reply reveals that keys are gone, so it waits like a read
-		fallthrough
-	case refusedVerbatim:
-		if spec == s.e.exec {
-			s.discardMulti()
-		}
-		s.refuseVerbatim(spec, a.text)
-
+		return again || s.turnAway(v, spec, a)
 	case needsLocks:
 		return true
 	case needsRights:
@@ -139,6 +131,27 @@ func (s *Session) follow(v verdict, spec *command.Spec, a *admission) (again boo
 	return false
 }
 
+// turnAway acts on a refusal, and reports whether the command has waited instead.
+func (s *Session) turnAway(v verdict, spec *command.Spec, a *admission) (again bool) {
+	action := outage.Reply
+	if a.outage != outage.None {
+		action = s.decide(spec, a.outage, true)
+	}
+
+	switch {
+	case action != outage.Reply:
+		return s.withhold(spec, action, a.text)
+	case v == refused:
+		s.refuse(spec, a.text)
+	default:
+		if spec == s.e.exec {
+			s.discardMulti()
+		}
+		s.refuseVerbatim(spec, a.text)
+	}
+	return false
+}
+
 // awaitOlderScripts waits for a script that began before the slot started to move, and may yet create the
 // missing key here. It reports whether the command must be routed again.
 func (s *Session) awaitOlderScripts(a *admission) bool {
@@ -149,7 +162,7 @@ func (s *Session) awaitOlderScripts(a *admission) bool {
 	a.settled = s.terms.view
 	ended := s.e.awaitUndeclared(s.e.busy)
 	if !ended {
-		a.text = errBusy
+		a.text, a.outage = errBusy, outage.None
 	}
 	return ended
 }
@@ -268,15 +281,13 @@ func (s *Session) judge(spec *command.Spec, a *admission) verdict {
 		}
 	}
 	if view.Cluster && (len(s.ctx.Keys) > 0 || a.pinned || view.Replica) && s.special&specialPrimary == 0 {
-		text, moving := s.route(spec, s.ctx.Keys)
+		text, why := s.route(spec, s.ctx.Keys)
 		switch {
 		case text == "":
 		case text == route.Later:
 			return a.waitFor(s.e.Gates.WaitForOwner())
-		case moving:
-			a.text = text
-			return keysMoving
 		default:
+			a.outage = why
 			return a.refuseVerbatim(text)
 		}
 	}
@@ -303,7 +314,7 @@ func (s *Session) judgeParked(p *parked, a *admission) verdict {
 		text = s.lacks(p.spec, p.argv)
 	}
 	if text == "" && s.terms.view.Cluster {
-		text, _ = s.route(p.spec, s.ctx.Keys)
+		text, a.outage = s.route(p.spec, s.ctx.Keys)
 	}
 
 	switch {

@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/command/route"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -376,7 +377,7 @@ func (s *Session) retry(p *parked, l *heldLocks, t *terms) bool {
 	switch s.judgeParked(p, &a) {
 	case refused, refusedVerbatim:
 		p.refused, s.era = true, 0
-		s.refuse(p.spec, a.text)
+		s.turnAway(refused, p.spec, &a)
 		s.tally.notRun = false
 	case paused:
 		c.Blocked = &command.Block{} // checked again after the pause
@@ -439,14 +440,24 @@ func (s *Session) recheck() {
 	c.PlanKeys()
 	s.terms = e.presentTerms()
 	s.flags |= flagAsking // commands that wait for an importing slot may stay
-	text := ""
+	text, why := "", outage.None
 	for i, k := range c.Keys { // the only shard lets a command wait for keys in several slots
 		if (i == 0 || k.Slot != c.Keys[0].Slot) && (text == "" || text == route.Later) {
-			text, _ = s.route(p.spec, c.Keys[i:i+1])
+			text, why = s.route(p.spec, c.Keys[i:i+1])
 		}
 	}
 	s.flags &^= flagAsking
-	if text != "" && text != route.Later {
+	if text == "" || text == route.Later || why == outage.Starting {
+		return
+	}
+
+	switch s.decide(p.spec, why, true) {
+	case outage.ReplyReadOnly:
+		s.endLocked(s.roleEnding())
+	case outage.Close:
+		e.NoteHidden(text)
+		s.endLocked(ending{how: endGone, closing: true})
+	default:
 		s.endLocked(ending{how: endError, text: text})
 	}
 }

@@ -55,6 +55,9 @@ func (s *Session) checkSafeWrites(spec *command.Spec, a *admission) verdict {
 	s.noteEra()
 	if len(s.ctx.Keys) == 0 && !a.queue {
 		if text := s.refuseKeyless(spec); text != "" {
+			if !s.terms.view.Replica {
+				a.outage = s.terms.whyUnserved()
+			}
 			return a.refuseVerbatim(text)
 		}
 	}
@@ -100,6 +103,9 @@ func (s *Session) awaitConfirmed(wrote bool) bool {
 	if !wrote && !s.usedData() {
 		return true
 	}
+	s.beginHeld()
+	defer s.endHeld()
+
 	// The deletion of an expired key needs no minimum of replicas: any successor would repeat it.
 	if !s.e.Ack.AwaitReplicas(s, wrote && s.touched&command.Write != 0) {
 		return false

@@ -47,7 +47,6 @@ type dispatch struct {
 	suspended bool
 	marked    bool  // the batch has used Receipts.Mark
 	retried   bool  // see Batch.ActFor
-	watchedAt int64 // when the first of the present watches began
 	worked    int64 // nanoseconds of commands whose replies a link has not sent yet
 }
 
@@ -211,6 +210,9 @@ func (b Batch) Try(from, to int, asking bool) (next int, why string) {
 
 // Replied returns the size of all replies of the session so far.
 func (b Batch) Replied() int64 { return b.s.replied() }
+
+// HasUnsent reports whether some replies have yet to be sent.
+func (b Batch) HasUnsent() bool { return len(b.s.out.Buf) > 0 }
 
 // Discard ends the session's transaction and its watches.
 func (b Batch) Discard() {

@@ -132,6 +132,8 @@ type Engine struct {
 	_        cacheLine
 	Watches  watch.Table
 
+	readOnlySince   atomic.Int64 // nanos at which gate.MinReplicas last closed
+	watchHolds      atomic.Int64 // calls of HoldWatches
 	flushes         atomic.Int64 // calls of FlushLocked
 	flushAlls       atomic.Int64 // calls of FLUSHALL
 	primaryLinks    atomic.Int64 // sessions that apply a primary's stream

@@ -14,6 +14,7 @@ import (
 // them may close the link or make it wait, so such a command is Declined with one of these codes.
 const (
 	CodePaused  = "PAUSED"  // by CLIENT PAUSE
+	CodeHidden  = "HIDDEN"  // precedes an error that hide-cluster-errors covers; the command must not be sent again
 	CodeTooLong = "TOOLONG" // the command has run, but its reply is over the output limit
 )
 
@@ -60,7 +61,9 @@ func (s *Session) isLink() bool {
 
 func (s *Session) declineWith(text string) {
 	s.out.Buf = append(append(append(s.out.Buf, Declined), text...), "\r\n"...)
-	s.dispatch.Load().declined = len("?\r\n") + len(text)
+	if !s.Parked() {
+		s.dispatch.Load().declined = len("?\r\n") + len(text)
+	}
 }
 
 // declinePaused declines a command that would hold up a shared link for a whole pause, and reports whether it has.
@@ -190,11 +193,13 @@ func (s *Session) ParkedWithCopy() bool {
 	return s.isLink() && bs.cmd != nil && bs.cmd.custom == nil
 }
 
-// TakeReply returns the reply of a command that Batch.Try has left parked, and that has ended, instead of sending it.
+// TakeReply returns the reply of a command that Batch.Try has run or left parked, and that has ended, instead of sending it.
 // It waits as a link would, and like a link's reply it may be Declined. It is empty if the outcome is unknown.
 func (s *Session) TakeReply() []byte {
 	closing := s.closing
+	s.traits.Or(traitUndoes)
 	s.awaitReplies(true)
+	s.traits.And(^uint32(traitUndoes))
 	reply := s.out.Buf
 	s.out.Buf = nil
 	s.closing, s.blocked.thenClose = closing, false

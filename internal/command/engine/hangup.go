@@ -13,7 +13,7 @@ func (e *Engine) Announce(channel string, text func(localIP string, tls bool) st
 }
 
 // SetClusterAware notes that the client has asked about the cluster, and so finds a new primary by itself.
-func (s *Session) SetClusterAware() { s.clusterAware.Store(true) }
+func (s *Session) SetClusterAware() { s.traits.Or(traitClusterAware) }
 
 // KillPlainClients closes the connections of the clients that take this node for a standalone server.
 // Subscribers of the channel spared stay connected, and so do the clients of the proxy port.
@@ -25,7 +25,7 @@ func (e *Engine) KillPlainClients(spared string) {
 		}
 	})
 	for _, s := range e.Clients() {
-		if !s.shownAs(specialPrimary|specialReplica|specialInternal) && !s.isExport() && !s.clusterAware.Load() && !listens[s] && s.dispatch.Load() == nil {
+		if !s.shownAs(specialPrimary|specialReplica|specialInternal) && !s.isExport() && !s.hasTrait(traitClusterAware) && !listens[s] && s.dispatch.Load() == nil {
 			s.sever()
 		}
 	}

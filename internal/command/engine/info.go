@@ -78,6 +78,9 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Gauge("tracking_total_items", stats.Int(items), "Pairs of a client and a key that it caches.")
 	s.Gauge("tracking_total_prefixes", stats.Int(prefixes), "Prefixes that clients cache.")
 	s.Counter("unexpected_error_replies", stats.Int(st.Unexpected.Load()), "Errors of commands from a primary or a file.")
+	if e.View().Cluster {
+		st.hidden.Collect(s, e.since(0))
+	}
 	s.Counter("total_error_replies", stats.Int(st.sum(func(l *lane) *atomic.Int64 { return &l.errorReplies })), "Error replies.")
 	if e.Env.Limits().CrossSlotPercent > 0 {
 		s.Counter("cluster_incompatible_ops", stats.Int(e.Env.CrossSlot.Load()), "Commands that a cluster would refuse, if cluster-compatibility-sample-ratio is set.")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -30,9 +31,11 @@ type multiState struct {
 	replyAt int           // where the reply to EXEC begins in the buffer
 
 	gathered
-	file *gathered // if not nil, what the append-only file gets instead (log_targets.go)
-	slot int16     // of the queued commands' keys, -1 if none has one
-	db   int32     // where the next command to be queued will run
+	file      *gathered   // if not nil, what the append-only file gets instead (log_targets.go)
+	published bool        // the last transaction or script has caused messages
+	outage    outage.Kind // has refused a part of the running command (outage.go)
+	slot      int16       // of the queued commands' keys, -1 if none has one
+	db        int32       // where the next command to be queued will run
 
 	*execPlan // see borrowQueue; usually nil
 }
@@ -117,14 +120,12 @@ func watchRun(c *command.Ctx) {
 	if s.watcher.Changed() {
 		return // EXEC will fail anyway
 	}
-	if d := s.dispatch.Load(); d != nil && s.watcher.Len() == 0 {
-		d.watchedAt = s.began
-	}
+	now := max(s.lap(), s.began)
 	// The slots of the keys are locked, so no change can be missed.
 	for _, k := range c.Keys {
 		o := c.Obj(0)
 		expired := c.DB.Find(k.Slot, k.Hash, c.Argv[k.Arg], o) && o.Expired(c.Now)
-		s.e.Watches.Add(&s.watcher, watch.Key{DB: s.dbIndex, Name: string(c.Argv[k.Arg])}, expired)
+		s.e.Watches.Add(&s.watcher, watch.Key{DB: s.dbIndex, Name: string(c.Argv[k.Arg])}, expired, now)
 	}
 }
 
@@ -284,6 +285,9 @@ func execRun(c *command.Ctx) {
 			q.spec.Run(c)
 		}
 		s.after()
+		if c.Failed {
+			s.noteFailure(q.spec)
+		}
 		if big := e.volume.Load(); big != nil {
 			s.noteVolume(big, q.spec, q.argv, s.replied()-mark)
 		}
@@ -318,8 +322,8 @@ func (s *Session) endTransaction() {
 		s.dropMessages()
 		s.discarded = true
 	}
-	publishes := m.kept != nil
-	if publishes {
+	m.published = m.kept != nil
+	if m.published {
 		s.e.PubSub.Publishing.Lock()
 	}
 	if m.neffects > 0 || m.file != nil {
@@ -328,7 +332,7 @@ func (s *Session) endTransaction() {
 	if s.e.indexed() {
 		s.indexTransaction()
 	}
-	if publishes {
+	if m.published {
 		s.locks.publish(s.e.Store)
 		s.sendMessages()
 		s.e.PubSub.Publishing.Unlock()
@@ -371,11 +375,10 @@ func (s *Session) InTransaction() bool { return s.multi.inAtomicUnit }
 // watchedMoved reports whether this node has lost the slot of a watched key since WATCH. Even if the slot
 // is back, the key may have changed on another node. It is known only for clients of the proxy port.
 func (s *Session) watchedMoved() bool {
-	d := s.dispatch.Load()
-	if d == nil {
+	if s.dispatch.Load() == nil || s.watcher.Len() == 0 {
 		return false
 	}
-	lost, since := &s.e.lost, d.watchedAt
+	lost, since := &s.e.lost, s.e.Watches.Began(&s.watcher)
 	return lost.After(since) && slices.ContainsFunc(s.watcher.Keys(), func(w watch.Key) bool {
 		return lost.Since(s.e.Store.DB(w.DB).SlotOf([]byte(w.Name)), since)
 	})

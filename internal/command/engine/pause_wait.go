@@ -25,6 +25,9 @@ func (s *Session) checkPauses(spec *command.Spec, f command.Flags) (w gate.Wait,
 	if logsInNode(spec, s.ctx.Argv) {
 		q.Access |= gate.Exempt
 	}
+	if s.beginsWatch(spec) {
+		q.Access |= gate.BeginsWatch
+	}
 	if s.ctx.Retry {
 		q.Access |= gate.Blocked
 	}

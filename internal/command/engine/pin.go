@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -159,31 +160,31 @@ func (s *Session) pinRefusal(spec *command.Spec) (text string) {
 }
 
 // routeKeyless is route for a command or transaction of the proxy port that uses a database without naming keys.
-func (s *Session) routeKeyless(spec *command.Spec) (text string, moving bool) {
+func (s *Session) routeKeyless(spec *command.Spec) (text string, why outage.Kind) {
 	d := s.dispatch.Load()
 	switch {
 	case d == nil:
 	case spec == s.e.exec && !s.multi.dirty:
 		s.eachQueued(func(q queued, db int) {
 			if text == "" && d.OnDatabase(q.spec) {
-				text, moving = s.routeDatabase(spec, s.e.Store.DB(db))
+				text, why = s.routeDatabase(spec, s.e.Store.DB(db))
 			}
 		})
 	case d.OnDatabase(spec):
-		text, moving = s.routeDatabase(spec, s.ctx.DB)
+		text, why = s.routeDatabase(spec, s.ctx.DB)
 	}
-	return text, moving
+	return text, why
 }
 
 // routeDatabase returns an error reply unless this node is a primary and, if db is unsharded, serves it.
-func (s *Session) routeDatabase(spec *command.Spec, db *store.DB) (text string, moving bool) {
+func (s *Session) routeDatabase(spec *command.Spec, db *store.DB) (text string, why outage.Kind) {
 	switch {
 	case s.terms.view.Replica:
-		return errReadOnly, false
+		return errReadOnly, outage.NotPrimary
 	case s.terms.demands.Pin(db) == store.NoPin:
-		return "", false
+		return "", outage.None
 	case db.Pin() != s.terms.demands.Pin(db):
-		return s.DBRefusal(db), false
+		return s.DBRefusal(db), outage.Down
 	}
 	return s.route(spec, []command.Key{{Slot: uint16(db.Pin())}})
 }

@@ -79,7 +79,8 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.refuse(errOOM)
 	case g&gate.Misconf != 0 && !replica && (write || spec.Flags&command.HealthCheck != 0):
 		return a.refuse(*s.terms.misconf)
-	case g&gate.MinReplicas != 0 && !replica && write:
+	case g&(gate.MinReplicas|gate.ReplicasDue) != 0 && !replica && s.needsReplicas(spec, f, a.queue):
+		a.outage = s.replicaOutage()
 		if s.era != 0 {
 			return a.refuse(errNoReplicas + adviceNoReplicas)
 		}
@@ -187,6 +188,9 @@ func (r *Script) refusal(spec *command.Spec) string {
 		return command.ErrNoRoom
 	case r.Wrote(): // a script or transaction that has begun to write may finish
 	case write && t.unsafeToWrite() != "":
+		if g&gate.Misconf == 0 {
+			s.multi.outage = s.replicaOutage()
+		}
 		return t.unsafeToWrite()
 	case g&gate.OOM != 0 && spec.Flags&command.DenyOOM != 0 && !r.AllowOOM:
 		return errOOM

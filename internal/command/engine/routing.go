@@ -4,6 +4,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -97,15 +98,14 @@ func (s *Session) lostSince(began int64, ran []planned) bool {
 }
 
 // route returns the error reply for a command whose keys are planned, or "" to serve it.
-// moving is route.Query.Moving.
-func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, moving bool) {
+func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, why outage.Kind) {
 	t, v := &s.terms, s.terms.view
 	if len(keys) == 0 {
 		return s.routeKeyless(spec)
 	}
 	if t.demands != nil {
 		if text := s.pinRefusal(spec); text != "" {
-			return text, false
+			return text, outage.Down
 		}
 	}
 	checked := keys
@@ -113,9 +113,9 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, m
 	switch {
 	case d == nil:
 	case !d.trying: // the Dispatcher has chosen this node
-		return "", false
+		return "", outage.None
 	case v.Replica:
-		return errReadOnly, false
+		return errReadOnly, outage.NotPrimary
 	case len(keys) > 1 && (t.fixed && t.oneShard || !t.fixed && d.OneShard()):
 		checked = keys[:1]
 	}
@@ -126,7 +126,10 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, m
 		} else if reply == "" && spec == s.e.exec && s.OneShard() && s.watchesOtherSlot(keys[0].Slot) {
 			s.CountNeedsOneShard()
 		}
-		return reply, false
+		if reply == "" || reply == command.ErrCrossSlot {
+			return reply, outage.None
+		}
+		return reply, t.whyUnserved()
 	}
 	slot, leaseOver := keys[0].Slot, t.leaseOver && !v.Replica
 	flags := spec.CallFlags(s.ctx.Program)
@@ -163,12 +166,24 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, m
 		}
 		return existing, missing
 	}
-	q.ClusterAware = s.clusterAware.Load() || s.dispatch.Load() != nil
+	q.ClusterAware = s.hasTrait(traitClusterAware) || s.dispatch.Load() != nil
+	q.MayWrite = q.MayWrite && !s.hidesErrors(spec) // a standalone replica runs a script up to its first write
 	reply = v.Router.Route(&q)
 	if q.HangUp {
 		s.CloseAfterReply()
 	}
-	return reply, q.Moving
+
+	switch {
+	case reply == "":
+		return "", outage.None
+	case v.Replica && q.Write:
+		return reply, outage.WriteAtReplica
+	case q.HangUp || q.Moved:
+		return reply, outage.NotPrimary
+	case q.Moving:
+		return reply, outage.KeysMoving
+	}
+	return reply, t.whyUnserved()
 }
 
 // CountNeedsOneShard implements command.Client.

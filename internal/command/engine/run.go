@@ -6,6 +6,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/outage"
 )
 
 // runBatch runs the planned commands from the index from up to cmds, and returns the index after the last
@@ -207,6 +208,7 @@ func (s *Session) execute(spec *command.Spec) {
 			s.deferral.allowed = false
 			return
 		}
+		mark := s.replied()
 		if spec.Program == nil {
 			s.carryOut()
 		} else {
@@ -225,8 +227,17 @@ func (s *Session) execute(spec *command.Spec) {
 				s.showCommand(spec, c.Argv, false) // in the order of execution
 			}
 			l.unlock(e.Store)
-			s.endAsking()
-			break
+			if c.Failed {
+				s.noteFailure(spec)
+			}
+			again := s.multi.outage != outage.None && s.takeBackReply(spec, mark)
+			if !again {
+				s.endAsking()
+				break
+			}
+			waited = true
+			c.Reset(spec, c.Argv)
+			continue
 		}
 		parked := s.park(c.Blocked)
 		l.unlock(e.Store)

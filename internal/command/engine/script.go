@@ -331,7 +331,11 @@ func (r *Script) reach(spec *command.Spec) string {
 		}
 	}
 	if r.blind = false; routed {
-		switch refusal, _ := s.route(spec, c.Keys); {
+		refusal, why := s.route(spec, c.Keys)
+		if refusal != "" && s.terms.view.Held == nil && s.hidesErrors(r.spec) { // the node serves no slot at all
+			s.multi.outage = why
+		}
+		switch {
 		case refusal == "":
 		case refusal == route.ErrClusterDown+" and only accepts read commands":
 			return errScriptReads

@@ -59,6 +59,17 @@ const (
 	specialFunctions // an import session that may run FUNCTION RESTORE
 )
 
+// Traits of a session that other goroutines read.
+const (
+	traitClusterAware = 1 << iota // see SetClusterAware
+	traitKeepsErrors              // see KeepErrors
+	traitHeld                     // its replies have been waiting for confirmation since shown.active (heldreplies.go)
+	traitHeldBlocking             // ... and one of the commands is a blocking one, so its client expects to wait
+	traitUndoes                   // see NeedsOutcome
+)
+
+func (s *Session) hasTrait(traits uint32) bool { return s.traits.Load()&traits != 0 }
+
 // Session is the command side of one connection. Unless a method says
 // otherwise it belongs to the connection's goroutine.
 type Session struct {
@@ -123,8 +134,8 @@ type Session struct {
 	kill  atomic.Bool   // the connection has been killed
 	kind  atomic.Uint32 // how the census counts it
 
-	clusterAware atomic.Bool // see SetClusterAware
-	busy         atomic.Bool // a batch is running; see begin
+	traits atomic.Uint32 // the trait constants
+	busy   atomic.Bool   // a batch is running; see begin
 }
 
 // planned is one command of a batch.
@@ -551,4 +562,9 @@ func (s *Session) SetFlag(flag uint32, on bool) {
 }
 
 // SetAsking runs ASKING: the next command may use a slot that is being imported.
-func (s *Session) SetAsking() { s.askingNext = true }
+func (s *Session) SetAsking() {
+	s.askingNext = true
+	if s.dispatch.Load() == nil {
+		s.KeepErrors()
+	}
+}

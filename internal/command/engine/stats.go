@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/hotkeys"
 	"github.com/skeindb/skein/internal/command/monitor"
+	"github.com/skeindb/skein/internal/command/outage"
 )
 
 // Stats are the counters of one server. Sessions count for themselves (tally) and add their
@@ -25,6 +26,7 @@ type Stats struct {
 	_                          [64]byte
 
 	Expired                                 atomic.Int64
+	hidden                                  outage.Record
 	Unexpected                              atomic.Int64 // errors of commands from a primary or a log
 	Connections, Rejected                   atomic.Int64
 	ExpiredFields, ExpireCapped             atomic.Int64 // fields of hashes; cycles that ran out of time
@@ -90,6 +92,7 @@ func (e *Engine) ResetStats() {
 
 // Reset zeroes the counters of the server.
 func (st *Stats) Reset() {
+	st.hidden.Reset()
 	for _, c := range []*atomic.Int64{&st.Expired, &st.Unexpected,
 		&st.Connections, &st.Rejected, &st.PubSubMessages, &st.ExpiredFields, &st.ExpireCapped, &st.ExpireNanos, &st.EvictedClients,
 		&st.ActiveExpired, &st.ActiveExpiredFields, &st.overNanos, &st.Snapshots, &st.CronNanos, &st.LongestBatch, &st.LargestBatch} {

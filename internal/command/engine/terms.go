@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -85,6 +86,17 @@ func (t *terms) spansSlots() bool {
 // readOnly reports whether the node is a replica that takes no writes.
 func (t *terms) readOnly() bool {
 	return t.gates&(gate.Replica|gate.ReadOnly) == gate.Replica|gate.ReadOnly
+}
+
+// whyUnserved returns the kind of outage of a node that serves no data now.
+func (t *terms) whyUnserved() outage.Kind {
+	switch {
+	case t.view.Starting:
+		return outage.Starting
+	case t.view.Replica || t.leaseOver:
+		return outage.NotPrimary
+	}
+	return outage.Down
 }
 
 // unsafeToWrite returns the error of a primary that cannot save or replicate a write, or "".

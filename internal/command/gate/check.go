@@ -7,7 +7,7 @@ import (
 )
 
 // Access says what a command may do.
-type Access uint8
+type Access uint16
 
 const (
 	UsesData     Access = 1 << iota // it needs the data set, and so the node's definitions
@@ -16,6 +16,7 @@ const (
 	UpdatesCache                    // it is a read that may log, as PFCOUNT
 	AnyKey                          // it may use keys that it does not name
 	PausesSlots                     // it begins a KeyMigration
+	BeginsWatch                     // it is a connection's first WATCH
 	Exempt                          // it runs while all commands are paused
 	Blocked                         // it is a blocked command whose turn has come, and which only Table.OnResume can wake
 
@@ -49,6 +50,7 @@ func AccessOf(f command.Flags) (a Access) {
 func (g Set) Stops(a Access) bool {
 	return (g&allPaused != 0 && a&Exempt == 0) ||
 		(g&writesPaused != 0 && a&logs != 0) ||
+		(g&watchesPaused != 0 && a&BeginsWatch != 0) ||
 		(g&dataPaused != 0 && a&UsesData != 0)
 }
 

@@ -44,6 +44,8 @@ const (
 	Unconfirmed
 	// Stuck: a lock has been held for far too long. It refuses only PING.
 	Stuck
+	// ReplicasDue: with safe writes, too few replicas are connected, but they are expected. Writes wait.
+	ReplicasDue
 
 	// The remaining gates follow from the pauses in force (reason.go). Other packages ask the questions below.
 
@@ -52,6 +54,7 @@ const (
 	dataPaused     // commands that use data wait
 	databasePaused // writes to some databases wait
 	slotsPaused    // writes to some slots wait, and their keys do not expire
+	watchesPaused  // new watches wait
 	replayPaused
 	forwardingPaused
 	offsetFixed

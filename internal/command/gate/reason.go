@@ -12,6 +12,7 @@ const (
 	KeyMigration                         // MIGRATE is sending keys of some slots
 	SlotMigration                        // some slots are moving as a whole
 	Definitions                          // a restarted node is fetching the definitions that it has missed
+	OpenWatches                          // a planned hand-over or move lets watched transactions finish; one for each caller
 	endOfReasons
 )
 
@@ -41,10 +42,11 @@ const none = "none"
 var rules = [endOfReasons]rule{
 	ClientPause:        {writesPaused | replayPaused | forwardingPaused, LinkDeclinesPaused, true, true, "client_pause"},
 	PendingClientPause: {writesPaused, LinkWaits, true, true, "client_pause"},
-	Failover:           {writesPaused | offsetFixed | roleUndecided, LinkWaits, true, true, "failover_in_progress"},
-	Shutdown:           {writesPaused | offsetFixed, LinkDeclinesDown, true, true, "shutdown_in_progress"},
+	Failover:           {writesPaused | watchesPaused | offsetFixed | roleUndecided, LinkWaits, true, true, "failover_in_progress"},
+	Shutdown:           {writesPaused | watchesPaused | offsetFixed, LinkDeclinesDown, true, true, "shutdown_in_progress"},
 	DatabasePause:      {databasePaused, LinkDeclinesPaused, true, true, "database_pause"},
 	KeyMigration:       {slotsPaused, LinkWaits, false, false, none},
 	SlotMigration:      {slotsPaused, LinkWaits, false, false, none}, // INFO asks package byslot about a handover
+	OpenWatches:        {watchesPaused, LinkWaits, true, false, none},
 	Definitions:        {dataPaused, LinkWaits, false, true, none},
 }

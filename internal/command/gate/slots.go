@@ -160,7 +160,7 @@ func (s *slotPauses) stops(p *slotPause, q *Request) bool {
 		return false
 	case q.Access&AnyKey != 0:
 		return q.Access&Writes != 0 || p.reads != Slots{}
-	case q.Access&Writes == 0:
+	case q.Access&(Writes|BeginsWatch) == 0:
 		return hasAny(&p.reads, q.Keys)
 	case q.Access&PausesSlots != 0 && s.anyKeyWaits && p.reason == KeyMigration:
 		return true // or overlapping MIGRATE commands could keep a script waiting for ever

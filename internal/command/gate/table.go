@@ -100,6 +100,7 @@ func (t *Table) Expire(nowNanos int64) {
 func (t *Table) end(matches func(Pause) bool) {
 	t.mu.Lock()
 	found := slices.ContainsFunc(t.pauses, matches)
+	postponed := slices.ContainsFunc(t.pauses, func(p Pause) bool { return matches(p) && p.gates() != watchesPaused })
 	if found {
 		t.pauses = slices.DeleteFunc(t.pauses, matches)
 		t.publish()
@@ -107,7 +108,7 @@ func (t *Table) end(matches func(Pause) bool) {
 	}
 	t.mu.Unlock()
 
-	if found {
+	if postponed {
 		t.OnResume()
 	}
 }

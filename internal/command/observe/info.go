@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // visibility says which arguments of INFO, other than its name, select a section.
@@ -135,6 +136,10 @@ func (ob *Observer) print(p *infoPage, db int, globalLock bool) []byte {
 }
 
 func (ob *Observer) info(c *command.Ctx) {
+	if len(c.Argv) == 2 && command.Word(c.Arg(1), "proxy") { // Skein's tools ask so at any port
+		engine.SessionOf(c).KeepErrors()
+	}
+
 	p, _ := ob.pages.Get().(*infoPage)
 	if p == nil {
 		p = new(infoPage)

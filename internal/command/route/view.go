@@ -40,6 +40,10 @@ type View struct {
 	// then the error reply of a primary that may not use its data at all.
 	Safe    bool
 	Refusal string
+	// Starting says that this primary, or the successor to which it has handed over, is about to be confirmed.
+	Starting bool
+	// OneShard says that one shard has all slots.
+	OneShard bool
 }
 
 // Owns reports whether this node serves slot unconditionally.
@@ -82,6 +86,7 @@ type Query struct {
 	Present func() (existing, missing int)
 
 	HangUp bool // set by the Router: close the connection after the error reply
+	Moved  bool // set by the Router: the reply is MOVED
 	Moving bool // set by the Router: the reply is ASK or TRYAGAIN, because keys may be on another node
 }
 

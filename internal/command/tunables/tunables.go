@@ -40,6 +40,7 @@ func Limits(c *config.Config) *command.Limits {
 		l.CrossSlotPercent = int(c.ClusterCompatibilitySampleRatio.Get())
 	}
 	l.ScriptsOneSlot = c.ClusterScriptsOneSlot.Get()
+	l.HideClusterErrors, l.ProxyTimeoutMs = l.ClusterMode && c.HideClusterErrors.Get(), c.ProxyWait().Milliseconds()
 	l.Modules = moduleSettings(c)
 	return l
 }

@@ -3,6 +3,7 @@ package watch
 
 import (
 	"hash/maphash"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -22,10 +23,10 @@ type Table struct {
 	filter [4096]atomic.Int32
 	seed   maphash.Seed
 
-	mu       sync.Mutex
-	keys     map[Key]map[*Watcher]bool // whether the key had expired when it was watched
-	spare    []map[*Watcher]bool
-	watchers int
+	mu    sync.Mutex
+	keys  map[Key]map[*Watcher]bool // whether the key had expired when it was watched
+	spare []map[*Watcher]bool
+	began map[*Watcher]int64 // when each that has keys watched the first
 }
 
 // Watcher holds the keys that one connection watches. It belongs to the connection's goroutine;
@@ -55,6 +56,7 @@ func (w *Watcher) MemUsed() int64 { return w.bytes.Load() }
 // Init prepares an empty table. setActive is told whether any key is watched.
 func (t *Table) Init(setActive func(on bool)) {
 	t.keys, t.setActive, t.seed = map[Key]map[*Watcher]bool{}, setActive, maphash.MakeSeed()
+	t.began = map[*Watcher]int64{}
 }
 
 func (t *Table) count(hash uint64) *atomic.Int32 { return &t.filter[hash%uint64(len(t.filter))] }
@@ -67,11 +69,11 @@ func (t *Table) Len() int {
 }
 
 // Add makes w watch a key. The caller holds the key's slot lock, so that no change is missed.
-func (t *Table) Add(w *Watcher, key Key, expired bool) {
+func (t *Table) Add(w *Watcher, key Key, expired bool, now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(w.keys) == 0 {
-		t.watchers++
+		t.began[w] = now
 	}
 	watchers := t.keys[key]
 	if watchers == nil {
@@ -99,7 +101,7 @@ const keptForReuse = 8
 func (t *Table) Watchers() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.watchers
+	return len(t.began)
 }
 
 // Remove ends all watches of w.
@@ -122,7 +124,7 @@ func (t *Table) Remove(w *Watcher) {
 	if len(t.keys) == 0 {
 		t.setActive(false)
 	}
-	t.watchers--
+	delete(t.began, w)
 	clear(w.keys)
 	if w.keys = w.keys[:0]; cap(w.keys) > keptForReuse {
 		w.keys = nil
@@ -176,4 +178,23 @@ func (t *Table) TouchDB(db int, look func(db int, name string) (was, alive, expi
 			watchers[w] = expired
 		}
 	}
+}
+
+// AnySince reports whether a watch that began after a time, and can still succeed, has a key that matches.
+func (t *Table) AnySince(began int64, matches func(Key) bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for w, at := range t.began {
+		if at > began && !w.Changed() && slices.ContainsFunc(w.keys, matches) {
+			return true
+		}
+	}
+	return false
+}
+
+// Began returns when w watched the first of its keys.
+func (t *Table) Began(w *Watcher) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.began[w]
 }

@@ -133,7 +133,25 @@ func (t *Tracker) Ack(id [40]byte, off int64) {
 // Lead takes what the cluster says: whether this node leads its shard, whose word it needs,
 // and which report was taken account of.
 func (t *Tracker) Lead(leads bool, must []Member, heeded uint64) {
+	if leads && !t.leads {
+		for _, p := range t.peers {
+			if !p.up {
+				p.ack = -1 // it may have restarted since the last term
+			}
+		}
+	}
 	t.leads, t.must, t.heeded = leads, must, heeded
+}
+
+// Present returns how many members can be expected to confirm a new write. end is the end of the stream. A member
+// without a connection counts until it has missed a write, because only a waiting write makes the cluster look for the cause.
+func (t *Tracker) Present(end int64) (members int) {
+	for _, m := range t.must {
+		if p := t.peers[m.ID]; p != nil && p.life == m.Life && (p.up || p.ack >= end) {
+			members++
+		}
+	}
+	return members
 }
 
 // Confirmed returns how much of the stream every node that counts has, -1 for nothing.

@@ -11,7 +11,6 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
@@ -430,10 +429,12 @@ func (r *Repl) countGood(s *Settings, now time.Time) {
 		}
 	}
 	few := s.MinReplicas > 0 && s.MinReplicasMaxLag > 0 && r.goodReplica < s.MinReplicas
+	due := false
 	if safe := r.safe.state.Load(); safe.Holds() {
 		r.goodReplica = len(safe.Must)
 		// A node that does not lead has no set. Its view makes clients wait or go elsewhere.
 		few = safe.Leads && !r.safeEnough(r.goodReplica)
+		due = safe.Leads && r.replicasDue(few)
 	}
-	r.e.Gates.Set(gate.MinReplicas, few)
+	r.e.SetReplicaGates(few, due)
 }

@@ -29,6 +29,9 @@ type safeWrites struct {
 	applying      atomic.Bool  // the goroutine of that link is not waiting for input
 	unconfirmedMs atomic.Int64 // as of the last tick
 
+	present    atomic.Int32 // insync.Tracker.Present
+	followedAt atomic.Int64 // when this node was last a replica, in nanoseconds since its start; 0: never
+
 	readOnlyTicks int // for the ticking goroutine
 
 	mu        sync.Mutex
@@ -64,7 +67,7 @@ func (r *Repl) SetSafe(s insync.State) {
 }
 
 func (r *Repl) setSafe(s insync.State) {
-	w := &r.safe
+	w, end := &r.safe, r.log.Offset()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.state.Load().On != s.On {
@@ -73,9 +76,10 @@ func (r *Repl) setSafe(s insync.State) {
 			p.greet(w)
 		}
 	}
+	w.t.Lead(s.Leads, s.Must, s.Heeded)
+	w.present.Store(int32(w.t.Present(end)))
 	w.state.Store(&s)
 	w.wasOn.Store(s.On || w.wasOn.Load())
-	w.t.Lead(s.Leads, s.Must, s.Heeded)
 	r.updateConfirmed()
 }
 
@@ -123,7 +127,8 @@ func (r *Repl) dropUnconfirmed() {
 
 // AwaitConfirmed returns when every member of the in-sync set has all that was written here
 // before the call, by anybody: what a client has read must not be lost either. It returns false
-// if this node loses its role first, or, after a client's write, too many replicas. s may be nil.
+// if this node loses its role first. A client's write also waits for the set to have enough members,
+// for as long as s needs the outcome. s may be nil.
 func (r *Repl) AwaitConfirmed(s *engine.Session, write bool) bool {
 	w := &r.safe
 	switch {
@@ -132,7 +137,32 @@ func (r *Repl) AwaitConfirmed(s *engine.Session, write bool) bool {
 	case r.IsReplica():
 		return w.await(r, s, r.lastChange())
 	}
-	return w.await(r, s, r.log.Offset()) && (!write || !w.state.Load().Holds() || r.safeEnough(len(w.state.Load().Must)))
+
+	for target := r.log.Offset(); ; {
+		confirmed := w.await(r, s, target)
+		if state := w.state.Load(); !confirmed || !write || !state.Holds() || r.safeEnough(len(state.Must)) {
+			return confirmed
+		}
+		if s == nil || !s.NeedsOutcome() {
+			return false
+		}
+
+		s.BeforeWait()
+		<-r.clock.After(tickEvery)
+		if r.IsReplica() || r.ctx.Err() != nil {
+			return false
+		}
+	}
+}
+
+// replicasDue reports whether a leader's writes wait for replicas that are about to connect: members of the set, or
+// after a failover the former primary. If they ran, their replies might have to be dropped. few says that the set is too small.
+func (r *Repl) replicasDue(few bool) bool {
+	if !few {
+		return !r.safeEnough(int(r.safe.present.Load()))
+	}
+	followedAt := time.Duration(r.safe.followedAt.Load())
+	return followedAt != 0 && r.clock.Since(r.born)-followedAt < engine.RejoinTime
 }
 
 // lastChange returns the offset of the last write that a replica has applied.
@@ -342,6 +372,9 @@ func (r *Repl) tickSafe() {
 		w.failWaits()
 		w.mu.Unlock()
 	}
+	if node.Replica() {
+		w.followedAt.Store(int64(r.clock.Since(r.born)))
+	}
 	if node.Replica() || !w.wasOn.Load() {
 		return
 	}
@@ -352,6 +385,7 @@ func (r *Repl) tickSafe() {
 		w.t.SetPatience(timeout.Milliseconds())
 		now := r.clock.Now().Sub(r.born).Milliseconds()
 		w.t.Tick(now, end)
+		w.present.Store(int32(w.t.Present(end)))
 		w.unconfirmedMs.Store(w.t.Unconfirmed(now, end, stored))
 		r.updateConfirmed()
 		w.mu.Unlock()
@@ -373,12 +407,13 @@ func (r *Repl) noteReadOnly(is bool) {
 
 // counted makes the tracker look at a replica that is online now.
 func (p *peer) counted() {
-	w := &p.r.safe
+	w, end := &p.r.safe, p.r.log.Offset()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.told, w.toldAll = min(w.told, 0)-1, false // a new value, so that tellConfirmed notices
 	if w.state.Load().On {
 		p.greet(w)
+		w.present.Store(int32(w.t.Present(end)))
 	}
 }
 
@@ -398,7 +433,7 @@ func (p *peer) alive(life uint64) {
 	p.r.mu.Lock()
 	p.life = life
 	p.r.mu.Unlock()
-	p.counted()
+	p.cameOnline()
 }
 
 // confirm takes a replica's acknowledgement. safe is the offset that it confirms by its own

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/admin"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
@@ -28,6 +29,10 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 		timeout -= lagTime
 	} else if ctx.Err() == nil && !willRefuse {
 		drain()
+	}
+	if how.Failover && !how.Now && c.o.Bus != nil && c.o.Bus.Leads() {
+		release := c.o.Engine.HoldWatches(nil, engine.WatchTime)
+		defer release()
 	}
 	c.o.Engine.BeginPause(gate.Shutdown, 1<<62, false) // first: a load or a recovery may end at any moment
 	whole := c.o.Repl.BeginStop()

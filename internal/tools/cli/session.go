@@ -39,6 +39,7 @@ type session struct {
 	tx   transaction
 	used time.Time // when the last reply arrived
 
+	fresh    bool // keepClusterErrors has not seen this connection
 	answered bool // some command has got a reply
 }
 
@@ -128,7 +129,28 @@ func (s *session) connect() error {
 		}
 		s.onRefusal(err)
 	}
-	return conn.SetDeadline(time.Time{}) // a command may take as long as it likes
+	if err := conn.SetDeadline(time.Time{}); err != nil { // a command may take as long as it likes
+		return err
+	}
+	s.fresh = true
+	return nil
+}
+
+// keepClusterErrors exempts a new connection from hide-cluster-errors, so that it gets redirects. A named user is left
+// out: it may lack the right, and would find a command in ACL LOG that it has not sent.
+func (s *session) keepClusterErrors() error {
+	due := s.fresh && s.follow && (s.state.user == "" || s.state.user == "default")
+	s.fresh = false
+	if !due {
+		return nil
+	}
+
+	v, err := s.send("INFO", "proxy")
+	if client.Is(v.Err(), client.TooManyClients) || client.HasCode(v.Err(), "DENIED") {
+		s.hangUp() // as the server has done; the user's command is to get that reply
+		return s.connect()
+	}
+	return err
 }
 
 // dropIfClosed hangs up if the server has closed the connection while it was idle. That has to be
@@ -252,6 +274,11 @@ func (s *session) ask(args []string) (v resp.Reply, err error) {
 		if err := s.connect(); err != nil {
 			return v, err
 		}
+		if mayUseKeys(args) {
+			if err := s.keepClusterErrors(); err != nil {
+				return v, err
+			}
+		}
 		for _, command := range first {
 			if v, err = s.send(command); err != nil {
 				return v, err
@@ -288,6 +315,17 @@ func (s *session) ask(args []string) (v resp.Reply, err error) {
 		}
 	}
 	return v, errors.New("redirected too often")
+}
+
+// mayUseKeys is false for the commands with which people examine or rescue a server, and which must reach it alone.
+func mayUseKeys(args []string) bool {
+	switch strings.ToLower(args[0]) {
+	case "acl", "auth", "client", "cluster", "command", "config", "debug", "function", "hello", "info", "latency", "script", "sentinel", "shutdown", "slowlog":
+		return false
+	case "multi", "dbsize", "flushall", "flushdb", "randomkey":
+		return true
+	}
+	return len(args) > 1
 }
 
 // remember notes what a command changed about the connection, to restore it on the next one.

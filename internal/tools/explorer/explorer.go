@@ -239,6 +239,9 @@ func (l *link) logIn(conn net.Conn, addr string) (err error) {
 			err = nil // the server works without the name
 		}
 	}
+	if err == nil {
+		err = l.conn.KeepClusterErrors(connectTime)
+	}
 	if err == nil && l.db != 0 {
 		_, err = l.conn.Ask(connectTime, "SELECT", strconv.Itoa(l.db))
 	}

@@ -29,6 +29,7 @@ func (p *Picture) takeDiagnosis(n *Node, s *source) {
 	if h := s.cluster["cluster_my_health"]; h != "" {
 		n.health = strings.Split(h, ",")
 	}
+	n.hidden = hiddenErrors{number(s.info["hidden_cluster_errors"]), number(s.info["hidden_cluster_error_seconds_ago"]), s.info["hidden_cluster_error_last"]}
 	n.gaps, n.lastGap = number(s.cluster["cluster_safe_gaps"]), number(s.cluster["cluster_safe_last_gap_time"])
 	n.stalled = s.cluster["cluster_safe_stalled"] == "1"
 	n.suspectsPrimary = slices.ContainsFunc(s.table, func(o client.Node) bool { return o.ID == n.Primary && o.Suspect })

@@ -74,3 +74,20 @@ func (p *Picture) certificates() (notices []string) {
 	}
 	return notices
 }
+
+// hiddenErrors is what a node has withheld from its clients with hide-cluster-errors.
+type hiddenErrors struct {
+	count, secondsAgo int64
+	last              string
+}
+
+// hiddenErrors tells why clients were disconnected in the last day. A cause that lasts has a finding of its own.
+func (p *Picture) hiddenErrors() (notices []string) {
+	for _, n := range p.Nodes {
+		if age := time.Duration(n.hidden.secondsAgo) * time.Second; n.hidden.count > 0 && age < 24*time.Hour {
+			notices = append(notices, fmt.Sprintf("%s has closed %s in place of an error (hide-cluster-errors), the last %s ago: %s",
+				n.title(), Plural(int(n.hidden.count), "connection"), age, n.hidden.last))
+		}
+	}
+	return notices
+}

@@ -108,6 +108,7 @@ type Node struct {
 	openBus      bool // clients need a password, but strangers can join the bus
 	password     bool // it requires one
 
+	hidden          hiddenErrors
 	gaps, lastGap   int64 // cluster_safe_gaps, and the Unix time of the last one; 0: unknown
 	stalled         bool  // cluster_safe_stalled
 	suspectsPrimary bool  // its primary does not answer it on the bus

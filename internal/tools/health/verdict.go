@@ -50,7 +50,7 @@ func (p *Picture) judge(flags string) {
 	p.Unsharded = p.databases()
 	found := (&examination{p: p, flags: flags}).run()
 	slices.SortStableFunc(found, func(a, b Finding) int { return int(b.severity - a.severity) })
-	p.Findings, p.Advice, p.Notes = found, nil, slices.Concat(p.gaps(), p.certificates(), p.notes(), p.setAside())
+	p.Findings, p.Advice, p.Notes = found, nil, slices.Concat(p.gaps(), p.hiddenErrors(), p.certificates(), p.notes(), p.setAside())
 	for _, f := range found {
 		p.Advice = append(p.Advice, f.Remedy())
 	}

@@ -51,6 +51,9 @@ func (t *tally) scanNode(ctx context.Context, login client.Login, addr, pattern 
 		return err
 	}
 	defer c.Close()
+	if err := c.KeepClusterErrors(client.ReplyTime); err != nil {
+		return err
+	}
 	info, err := c.Info("keyspace")
 	if err != nil {
 		return fmt.Errorf("INFO: %w", err)

@@ -125,6 +125,9 @@ func (b *brake) endPulse() {
 
 // stop stops writers for the hand-over, and calls cut when none is running.
 func (b *brake) stop(cut func()) {
+	release := b.e.HoldWatches(b.slots, engine.WatchTime)
+	defer release()
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.over {

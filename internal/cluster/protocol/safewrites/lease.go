@@ -46,6 +46,16 @@ func (ld *Leader) leaseTime() model.Millis {
 
 func usableLease(length model.Millis) model.Millis { return length - length/leaseMargin }
 
+// starting reports whether a new term is about to begin. Either self has just replaced its primary and waits for the
+// voters to record its first set, or it has handed over and waits for its successor's claim.
+func (ld *Leader) starting() bool {
+	l := &ld.lead
+	if l.released {
+		return ld.self.IsPrimary()
+	}
+	return ld.former != nil && l.term != 0 && l.set == nil && !ld.shard.mixed && ld.env.Since(l.since) <= ld.env.Cfg.NodeTimeout/2
+}
+
 // ReleaseLead gives up the lease, once clients are paused for a manual failover.
 func (ld *Leader) ReleaseLead() { ld.lead.released = true }
 

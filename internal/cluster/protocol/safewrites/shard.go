@@ -46,7 +46,7 @@ func (sh *Shard) View() model.SafeLead {
 	unchecked := sh.self.IsReplica() && (sh.oldPrimary || sh.OwnSet() == nil) && !sh.env.Local.Unsynced
 	s := model.SafeLead{On: true, Idle: idle, Loose: idle && sh.self.IsPrimary() && (!sh.dropsKeys || sh.env.Cfg.KeyCount() == 0) || sh.loose() || unchecked, Mixed: sh.mixed && sh.self.IsPrimary() || sh.status.primaryMixedAt != 0, Life: sh.life, Leads: sh.leads(),
 		Behind: sh.self.IsPrimary() && !idle && !sh.Complete() && !sh.loose(), Heeded: sh.leader.heeded, Gaps: sh.gaps, LastGap: sh.lastGap,
-		Refusal: sh.status.refusalReason(), Barred: sh.copies.barred(), Unconfirmed: sh.stall.long}
+		Refusal: sh.status.refusalReason(), Barred: sh.copies.barred(), Unconfirmed: sh.stall.long, Starting: sh.leader.starting()}
 	s.Stuck = !s.Refusal.IsZero() && s.Refusal == sh.status.waiting
 	if sh.self.IsPrimary() {
 		s.Moves = sh.mover.Moves()

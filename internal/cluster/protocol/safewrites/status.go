@@ -183,6 +183,8 @@ func (st *Status) refusalReason() model.Reason {
 		return st.primaryRefuses
 	case st.shard.mixed:
 		return model.Reason{Code: reasons.SafeWritesMixed, Text: "Writes are not safe, because " + st.whyMixed() + ". Set it on all primaries, or set cluster-safe-mixed yes"}
+	case st.leader.starting():
+		return model.Reason{}
 	case !st.shard.leads() || st.lapsed:
 		return model.NotConfirmed
 	}

@@ -1,0 +1,54 @@
+package engine
+
+import (
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
+)
+
+// Replies wait for their confirmation (confirm.go) however long a busy replica takes. But they wait only for a limited
+// time while the primary lacks replicas or a majority.
+
+func (s *Session) beginHeld() {
+	traits := uint32(traitHeld)
+	if s.touched&command.Blocking != 0 {
+		traits |= traitHeldBlocking
+	}
+	s.shown.active.Store(s.e.nanos())
+	s.traits.Or(traits)
+}
+
+func (s *Session) endHeld() { s.traits.And(^uint32(traitHeld | traitHeldBlocking)) }
+
+// NeedsOutcome reports whether it is still worth waiting for the confirmation of the session's writes. The proxy
+// port waits even without its client, to put back what that has popped.
+func (s *Session) NeedsOutcome() bool { return !s.Killed() || s.hasTrait(traitUndoes) }
+
+// CloseOverdueClients disconnects the clients whose replies have waited too long for a replica or a majority.
+// It takes no slot locks.
+func (e *Engine) CloseOverdueClients() {
+	cutOff, readOnly := e.Lease.Over(), e.Gates.Closed(gate.MinReplicas)
+	if !e.View().Safe || (!cutOff && !readOnly) {
+		return
+	}
+
+	limits := e.Env.Limits()
+	for _, s := range e.Clients() {
+		if !s.hasTrait(traitHeld) || s.Killed() {
+			continue
+		}
+
+		since, d := s.shown.active.Load(), s.dispatch.Load()
+		hides := limits.HideClusterErrors && e.View().OneShard && !s.hasTrait(traitClusterAware) && !s.KeepsErrors()
+		standalone := d != nil || hides
+		patience := proxyTimeout(limits)
+		if (d != nil && d.NoBlock) || (!standalone && !s.hasTrait(traitHeldBlocking)) {
+			patience = RejoinTime // the reads of others may share the connection
+		}
+
+		lacksReplica := readOnly && e.since(max(since, e.readOnlySince.Load())) > patience
+		lacksMajority := cutOff && standalone && e.since(since) > proxyTimeout(limits)
+		if lacksReplica || lacksMajority {
+			s.sever()
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/outage"
+	"github.com/skeindb/skein/internal/command/route"
+)
+
+// This file carries out what package outage decides about a command that the state of the cluster refuses.
+
+const (
+	// minStartWait keeps a short proxy-timeout from cutting the wait of cluster clients for a new primary.
+	minStartWait = 5 * time.Second
+	// maxRetryDelay is the longest time between two attempts at a waiting command.
+	maxRetryDelay = 25 * time.Millisecond
+	// RejoinTime lets a running replica, which tries to connect once a second, join the in-sync set.
+	RejoinTime = 2 * time.Second
+)
+
+// KeepErrors exempts the connection from hide-cluster-errors. A link is never exempt, since it serves many clients.
+func (s *Session) KeepErrors() {
+	if !s.isLink() {
+		s.traits.Or(traitKeepsErrors)
+	}
+}
+
+// KeepsErrors reports whether the connection is exempt. Any goroutine may call it.
+func (s *Session) KeepsErrors() bool { return s.hasTrait(traitKeepsErrors) }
+
+// hidesErrors reports whether hide-cluster-errors covers a command of this session.
+func (s *Session) hidesErrors(spec *command.Spec) bool {
+	switch {
+	case !s.terms.limits.HideClusterErrors || s.KeepsErrors() || spec.Flags&(command.Freezes|command.Asking) != 0:
+		return false
+	case s.dispatch.Load() != nil:
+		return true
+	}
+	knowsClusters := s.hasTrait(traitClusterAware) || s.login.peer || spec.Flags&command.Peers != 0 || s.special&(specialPrimary|specialReplica) != 0
+	return s.terms.view.OneShard && !knowsClusters
+}
+
+// decide returns what happens to a refused command. repeatable says that it has had no effect.
+func (s *Session) decide(spec *command.Spec, kind outage.Kind, repeatable bool) outage.Action {
+	limit := proxyTimeout(s.terms.limits)
+	if kind == outage.Starting {
+		limit = max(limit, minStartWait)
+	}
+
+	r := outage.Request{Hides: s.hidesErrors(spec), Repeatable: repeatable, MayWait: !s.Parked() && s.e.since(s.began) < limit}
+	if d := s.dispatch.Load(); d != nil && d.trying {
+		r.Proxied = true
+		r.Resent = s.watcher.Len() == 0 && (!d.Forwarded || d.NoBlock || d.retried)
+	}
+	return outage.Decide(kind, r)
+}
+
+func proxyTimeout(l *command.Limits) time.Duration {
+	return time.Duration(l.ProxyTimeoutMs) * time.Millisecond
+}
+
+func (e *Engine) since(nanos int64) time.Duration { return time.Duration(e.nanos() - nanos) }
+
+// withhold carries out an action other than outage.Reply, and reports whether the command is to be tried again.
+// Before outage.Wait, the caller must release its locks.
+func (s *Session) withhold(spec *command.Spec, action outage.Action, text string) (again bool) {
+	switch {
+	case action == outage.Wait:
+		due := make(chan struct{})
+		s.e.Nodes.AfterFunc(min(time.Millisecond+s.e.since(s.began)/8, maxRetryDelay), func() { close(due) })
+		return s.sitOutPause(gate.Wait{Changed: due, Drops: true, Blocked: true})
+	case action == outage.ReplyReadOnly:
+		s.refuse(spec, errReadOnly)
+	case action == outage.Decline:
+		s.declineWith(text)
+	case s.isLink():
+		s.declineWith(CodeHidden + " " + text)
+	default:
+		s.e.NoteHidden(text)
+		if s.Parked() {
+			s.blocked.thenClose = true
+		} else {
+			s.closing = true
+		}
+	}
+
+	s.endAsking()
+	s.tally.notRun = true
+	return false
+}
+
+// NoteHidden records that a client is disconnected in place of an error. Any goroutine may call it.
+func (e *Engine) NoteHidden(errText string) { e.Stats.hidden.Add(e.Log, e.since(0), errText) }
+
+// noteFailure remembers whether the handler that has just failed has done so because of the cluster.
+func (s *Session) noteFailure(spec *command.Spec) {
+	usesData := spec.Flags&(command.ReadOnly|command.Write) != 0
+	if usesData && spec.Program == nil && s.hidesErrors(spec) && s.multi.outage == outage.None {
+		s.multi.outage = outage.KindOf(resp.ReplyError(s.ctx.ErrorText))
+	}
+}
+
+// takeBackReply handles a command that was admitted, and then refused while it ran: a script at its first write,
+// or a search. Its reply begins at mark. The result is that of withhold. The caller holds no locks.
+func (s *Session) takeBackReply(spec *command.Spec, mark int64) (again bool) {
+	kind, text := s.multi.outage, route.ErrClusterDown
+	s.multi.outage = outage.None
+	repeatable := spec.Flags&command.ReadOnly != 0
+	if spec.Program != nil {
+		repeatable = !s.multi.wrote && !s.multi.published
+	}
+
+	switch {
+	case kind == outage.NoReplica || kind == outage.ReadOnlyShard:
+		text = errNoReplicas
+	case spec.Program == nil && spec != s.e.exec:
+		text = s.ctx.ErrorText
+	}
+
+	action, d := s.decide(spec, kind, repeatable), s.dispatch.Load()
+	if action == outage.Reply || mark < s.flushed || mark > s.replied() || (d != nil && d.declined != 0) {
+		return false
+	}
+	s.out.Buf = s.out.Buf[:mark-s.flushed]
+	return s.withhold(spec, action, text)
+}
+
+// SetReplicaGates closes or opens gate.MinReplicas and gate.ReplicasDue. Only one goroutine may call it at a time.
+func (e *Engine) SetReplicaGates(few, due bool) {
+	if few && !e.Gates.Closed(gate.MinReplicas) {
+		e.readOnlySince.Store(e.nanos())
+	}
+	if due { // first, so that no write slips between the two gates
+		e.Gates.Set(gate.ReplicasDue, true)
+	}
+	e.Gates.Set(gate.MinReplicas, few)
+	e.Gates.Set(gate.ReplicasDue, due)
+}
+
+// replicaOutage returns why a write cannot run while one of those gates is closed.
+func (s *Session) replicaOutage() outage.Kind {
+	switch t := &s.terms; {
+	case !t.view.Safe:
+		return outage.None // a standalone server obeys min-replicas-to-write too
+	case t.gates&gate.ReplicasDue != 0:
+		return outage.Starting
+	case s.e.since(s.e.readOnlySince.Load()) < proxyTimeout(t.limits):
+		return outage.NoReplica
+	}
+	return outage.ReadOnlyShard
+}
+
+// needsReplicas reports whether those gates stop the planned command. f holds the flags of this call.
+func (s *Session) needsReplicas(spec *command.Spec, f command.Flags, queue bool) bool {
+	kind := s.replicaOutage()
+	switch {
+	case f&command.Write != 0:
+		return s.terms.gates&gate.MinReplicas != 0 || !s.Parked() // nothing would wake a parked command again
+	case kind == outage.None || queue:
+		return false
+	case s.beginsWatch(spec): // libraries take a failure after WATCH for a changed key
+		return s.hidesErrors(spec)
+	}
+
+	// A script usually runs, since it may only read. It waits beforehand if takeBackReply could not repeat it.
+	early := spec == s.e.exec && s.multi.scripts && s.multi.writes
+	if spec.Program != nil && s.ctx.Program != nil && f&command.MayReplicate != 0 {
+		early = kind == outage.Starting || s.ctx.Program.Publishes
+	}
+	action := s.decide(spec, kind, true)
+	return early && (action == outage.Wait || action == outage.Decline)
+}
