@@ -165,6 +165,9 @@ func (g *generator) layOut() {
 		g.config("all", g.setting())
 	}
 	for _, name := range slices.Sorted(maps.Keys(workloads)) {
+		if name == "queue" { // only for runs that may lose no write
+			continue
+		}
 		if name == "history" && g.safe || name != "history" && (name == "strings" || g.rnd.IntN(3) > 0) {
 			g.Clients = append(g.Clients, name)
 		}

@@ -15,7 +15,7 @@ const OneMachine = "one-machine"
 func (g *generator) oneMachine() Schedule {
 	g.Shards = [][]string{{g.newNode(), g.newNode(), g.newNode()}}
 	g.Voters, g.NoExcuses, g.timeout = true, true, 5*time.Second
-	g.Clients = []string{"history", "strings", g.one("lists", "multi", "scripts", "expiry")}
+	g.Clients = []string{"history", "strings", "queue", g.one("lists", "multi", "scripts", "expiry")}
 	for _, line := range []string{fmt.Sprint("cluster-node-timeout ", g.timeout.Milliseconds()), "cluster-safe-writes yes", "cluster-secret secret-0",
 		"notify-keyspace-events E$", "appendonly yes", "appendfsync " + g.one("everysec", "everysec", "always")} {
 		g.config("all", line)

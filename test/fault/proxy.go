@@ -27,6 +27,9 @@ func (r *run) startProxyClients() {
 	if i < 0 {
 		return
 	}
+	if slices.Contains(r.Clients, "queue") {
+		r.startWorkers(r.Config[i].Value)
+	}
 	if r.NoExcuses {
 		r.startImpatientClients(r.Config[i].Value)
 		for _, n := range r.nodes {

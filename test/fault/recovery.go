@@ -45,6 +45,7 @@ func (r *run) recover() {
 	}
 	r.note("", "the cluster has converged: %s", r.describe())
 	r.auditSafe()
+	r.auditQueues()
 	for _, g := range r.groups {
 		readAt := r.now()
 		data, register := r.readGroup(g)

@@ -111,6 +111,7 @@ type run struct {
 	history
 	safety
 	triggers
+	queues  queues
 	wake    wake
 	watches []*replicaWatch
 

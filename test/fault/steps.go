@@ -96,6 +96,7 @@ func (r *run) take(step Step) {
 func (r *run) carryOut(step Step) {
 	r.note("", "> %s", step)
 	r.noteStep(step)
+	r.queues.note(step, r.now())
 	verbs[step.Verb].do(r, step.Args)
 	r.noteFaults()
 	if step.beginsFault() {

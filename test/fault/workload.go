@@ -34,6 +34,7 @@ var workloads = map[string]func(*client){
 	"multi":    (*client).useTransaction,
 	"slow":     (*client).useSlowCall, // slow.go
 	"expiry":   (*client).useExpiry,
+	"queue":    (*client).readKey, // beside the workers of queue.go
 	"pubsub":   (*client).publish,
 	"history":  (*client).useHistory, // observers.go
 }
