@@ -204,7 +204,7 @@ func (s *Server) clusterSettings() model.Settings {
 	set.TLSCluster, set.TLSReplication = c.TLSCluster.Get(), c.TLSReplication.Get()
 	set.ReplicaValidityFactor = min(c.ClusterReplicaValidityFactor.Get(), (1<<62)/max(int64(set.NodeTimeout), 1)) // it multiplies the timeout
 	set.ReplPingPeriod = model.Millis(c.ReplPingReplicaPeriod.Get() * 1000)
-	set.ReplicaNoFailover = c.ClusterReplicaNoFailover.Get()
+	set.ReplicaNoFailover = c.ClusterReplicaNoFailover.Get() == config.NoFailoverYes
 	set.MigrationBarrier = int(c.ClusterMigrationBarrier.Get())
 	set.AllowReplicaMigration = c.ClusterAllowReplicaMigration.Get()
 	set.RequireFullCoverage = c.ClusterRequireFullCoverage.Get()
@@ -218,7 +218,8 @@ func (s *Server) clusterSettings() model.Settings {
 	delay, fixed := electionDelay(c.ClusterElectionDelay.Get(), &set)
 	set.SetElectionDelay(delay)
 	set.EarlyElection = !fixed
-	set.WakeGuard, set.SyncGuard = c.ClusterWakeGuard.Get(), c.ClusterSyncGuard.Get()
+	set.WakeGuard = c.ClusterWakeGuard.Get()
+	set.SyncGuard = c.ClusterSyncGuard.Get() || c.ClusterReplicaNoFailover.Get() == config.NoFailoverIfEmpty
 	set.WatchPrimary, set.CompactBus, set.Witness = true, true, c.ClusterWitness.Get()
 	set.ShareHealth, set.HealthFailover = true, c.ClusterHealthFailover.Get()
 	set.BusyTimeout, set.SoleBusyTimeout = busyTimeouts(c)

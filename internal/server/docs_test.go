@@ -186,6 +186,8 @@ func directivesDoc(t *testing.T, c *config.Config) string {
 		}
 		switch inRedis, inValkey := slices.Contains(redis, d.Name), slices.Contains(valkey, d.Name); {
 		case section == "Built-in modules":
+		case d.Name == "cluster-bus-port-protected-mode": // newer than the list of Redis
+			description += " *Not in Valkey, or in Redis 8.8.0.*"
 		case !inRedis && !inValkey:
 			description += skeinOnly
 		case !inRedis:

@@ -45,6 +45,7 @@ func TestClusterDirectives(t *testing.T) {
 		{"cluster-sentinel-name", "orders", ""}, {"cluster-standalone", "no", "maybe"}, {"cluster-witness", "yes", "maybe"},
 		{"cluster-sentinel-port", strconv.Itoa(testport.Free(t)), "70000"}, {"cluster-sentinel-password", "a-password", ""},
 		{"cluster-scripts-one-slot", "yes", "maybe"}, {"cluster-bus-trusted", "yes", "maybe"},
+		{"cluster-bus-port-protected-mode", "yes", "maybe"}, {"cluster-replica-priority", "3", "-1"},
 		{"cluster-port", strconv.Itoa(testport.Free(t)), "70000"},
 	}
 	get := func(n *proc.Node, name string) string { return fmt.Sprint(n.Must("CONFIG", "GET", name).([]any)[1]) }

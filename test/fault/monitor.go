@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/server"
 )
@@ -286,7 +287,7 @@ func (r *run) judgePromotion(n *node) {
 	if i < 0 || r.ordered(n) || r.safe && n.state.View.Myself().ConfigEpoch < r.groups[i].epoch { // its votes came too late to count
 		return
 	}
-	if n.cfg.ClusterReplicaNoFailover.Get() && n.changedAt < r.now()-2*n.timeout() {
+	if n.cfg.ClusterReplicaNoFailover.Get() == config.NoFailoverYes && n.changedAt < r.now()-2*n.timeout() {
 		r.fail(checkElected, "%s was promoted without an operator, although it has cluster-replica-no-failover yes", n)
 	}
 	if n.lacksWrite {

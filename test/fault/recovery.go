@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -143,7 +144,7 @@ func (r *run) help() (helped bool) {
 		switch {
 		case old.member: // its files were replaced, or it waits for a replica that must not take over by itself
 			replaced := old.tampered && r.logged(old, "data files of this primary were replaced")
-			if !replaced && !slices.ContainsFunc(candidates, func(n *node) bool { return n.cfg.ClusterReplicaNoFailover.Get() }) {
+			if !replaced && !slices.ContainsFunc(candidates, func(n *node) bool { return n.cfg.ClusterReplicaNoFailover.Get() == config.NoFailoverYes }) {
 				continue
 			}
 			if replaced && r.logged(old, "CLUSTER FAILOVER TAKEOVER") {
@@ -187,7 +188,7 @@ func (r *run) helpCircle() bool {
 
 // mustBeElected reports whether Redis would have elected a replica of a primary that is gone.
 func (r *run) mustBeElected(n, old *node, g *group) bool {
-	if n.cfg.ClusterReplicaNoFailover.Get() || n.lacksWrite || n.has[g.index] == 0 {
+	if n.cfg.ClusterReplicaNoFailover.Get() == config.NoFailoverYes || n.lacksWrite || n.has[g.index] == 0 {
 		return false
 	}
 	factor := time.Duration(n.cfg.ClusterReplicaValidityFactor.Get())

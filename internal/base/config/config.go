@@ -253,7 +253,8 @@ type Config struct {
 	ClusterAnnounceBusPort                                                                 Int
 	ClusterPreferredEndpointType                                                           Enum[EndpointType]
 	ClusterReplicaValidityFactor, ClusterMigrationBarrier                                  Int
-	ClusterReplicaNoFailover, ClusterAllowReplicaMigration                                 Bool
+	ClusterReplicaNoFailover                                                               Enum[NoFailover]
+	ClusterAllowReplicaMigration                                                           Bool
 	ClusterRequireFullCoverage, ClusterAllowReadsWhenDown                                  Bool
 	ClusterSlotStatsEnabled                                                                Value[SlotStats]
 	ClusterAllowPubsubshardWhenDown, ClusterSafeWrites, ClusterSafeMixed, ClusterSafeAlone Bool

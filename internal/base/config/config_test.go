@@ -269,7 +269,7 @@ func TestGet(t *testing.T) {
 		{"MAXMEMORY maxmemory", "MAXMEMORY"},
 		{"hz port", "hz port"},
 		{"*time-limit busy-reply-threshold", "busy-reply-threshold lua-time-limit"},
-		{"maxmemory* MaxMemory", "MaxMemory maxmemory-clients maxmemory-eviction-tenacity maxmemory-policy maxmemory-samples"},
+		{"maxmemory* MaxMemory", "MaxMemory maxmemory-clients maxmemory-eviction-tenacity maxmemory-policy maxmemory-samples maxmemory-scripts"},
 		{"key-load-delay", "key-load-delay"},
 		{"key-load-*", ""},
 		{"nothing", ""},

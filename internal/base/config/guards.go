@@ -60,6 +60,15 @@ var guards = []struct {
 		"tls-auth-clients-user is set but tls-auth-clients is no, so no client would be asked for the certificate that names its user. Set tls-auth-clients to yes or optional"},
 	{[]string{"database-maxmemory-policy"}, settings.namesMissingDatabase, func(settings) bool { return true },
 		"database-maxmemory-policy names a database that this server cannot have. Correct the number, or raise databases"},
+	{[]string{"cluster-bus-port-protected-mode", "tls-cluster", "cluster-secret", "cluster-secret-also"}, settings.lacksBusProtection, func(settings) bool { return true },
+		"cluster-bus-port-protected-mode is yes, but anyone who reaches the bus port could join the cluster. Set tls-cluster yes or a cluster-secret that all nodes must have, or set cluster-bus-port-protected-mode no"},
+}
+
+// lacksBusProtection reports whether cluster-bus-port-protected-mode demands a protection that the bus does not have.
+func (s settings) lacksBusProtection() bool {
+	demanded := s.get("cluster-enabled") == "yes" && s.get("cluster-bus-port-protected-mode") == "yes"
+	needsSecret := s.get("cluster-secret") != "" && s.get("cluster-secret-also") != noSecret
+	return demanded && !needsSecret && s.get("tls-cluster") != "yes"
 }
 
 // WatchGuards completes the check of the guards once the users are loaded. It warns of those that
@@ -79,7 +88,25 @@ func (c *Config) WatchGuards(loginRequired func() bool, warn func(text string)) 
 		look(nil)
 		c.OnChanges(look, g.names...)
 	}
+	c.watchIgnored(warn)
 	return nil
+}
+
+// watchIgnored warns of the directives with WarnIfSet that are set, now and after each change.
+func (c *Config) watchIgnored(warn func(text string)) {
+	for _, d := range c.table {
+		if !d.Has(WarnIfSet) {
+			continue
+		}
+		look := func([]Change) error {
+			if d.Value() != d.Default() {
+				warn(d.Name + " is set, but has no effect. " + d.Description)
+			}
+			return nil
+		}
+		look(nil)
+		c.OnChanges(look, d.Name)
+	}
 }
 
 // checkGuards returns an error if a guard would leave a port open after the changes, with the

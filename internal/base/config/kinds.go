@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -21,6 +23,7 @@ const (
 	PerNode                     // it belongs to one node, so CONFIG SET at the proxy port changes only one
 	Uniform                     // applications notice if nodes differ in it: skein status compares it
 	Deployment                  // it depends on the machines, the layout or the security of one cluster
+	WarnIfSet                   // with NoEffect: its user would miss the effect, so a value other than the default is logged
 )
 
 // Shared reports whether CONFIG SET at the proxy port changes the directive on all nodes.
@@ -143,16 +146,31 @@ func boolean(b *Bool, def bool) kind {
 	}}
 }
 
+// alsoYes lets a switch take more words that mean yes.
+func alsoYes(of kind, words ...string) kind {
+	k := of.(*setting[bool])
+	k.accepts += "; " + strings.Join(words, ", ") + " mean yes"
+	k.read = one(func(s string) (bool, error) {
+		if slices.Contains(words, strings.ToLower(s)) {
+			return true, nil
+		}
+		return parseBool(s)
+	})
+	return k
+}
+
 // only is a word that can only have one value: the others would need what Skein does not
 // have.
 func only(t *Text, value, why string) kind {
-	return accepting(value, text(t, value, func(s string) error {
+	return accepting(cmp.Or(value, "empty"), text(t, value, func(s string) error {
 		if !strings.EqualFold(s, value) {
 			return errors.New(why)
 		}
 		return nil
 	}))
 }
+
+var errNotBool = errors.New("argument must be 'yes' or 'no'")
 
 func parseBool(s string) (bool, error) {
 	switch {
@@ -161,7 +179,7 @@ func parseBool(s string) (bool, error) {
 	case strings.EqualFold(s, "no"):
 		return false, nil
 	}
-	return false, errors.New("argument must be 'yes' or 'no'")
+	return false, errNotBool
 }
 
 // The upper limits of Redis's number types.

@@ -39,13 +39,18 @@ type LoadError struct {
 	Line   int
 	Text   string // the line, without surrounding white space
 	Reason error
+	More   []*LoadError // the bad lines after this one
 }
 
 func (e *LoadError) Error() string {
 	if e.Line == 0 {
 		return fmt.Sprintf("config: %v", e.Reason)
 	}
-	return fmt.Sprintf("config: %sline %d %q: %v", strings.TrimLeft(e.File+" ", " "), e.Line, e.Text, e.Reason)
+	text := fmt.Sprintf("config: %sline %d %q: %v", strings.TrimLeft(e.File+" ", " "), e.Line, e.Text, e.Reason)
+	for _, next := range e.More {
+		text += "\n" + next.Error()
+	}
+	return text
 }
 
 func (e *LoadError) Unwrap() error { return e.Reason }
@@ -53,16 +58,23 @@ func (e *LoadError) Unwrap() error { return e.Reason }
 // Block returns what Redis prints on standard error before it exits with 1. Tools look
 // for the first words.
 func (e *LoadError) Block(version string) string {
-	where := ""
-	if e.Line > 0 {
-		of := ""
-		if e.File != "" {
-			of = " of " + e.File
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n*** FATAL CONFIG FILE ERROR (Redis %s) ***\n", version)
+	for _, bad := range e.All() {
+		if bad.Line > 0 {
+			of := ""
+			if bad.File != "" {
+				of = " of " + bad.File
+			}
+			fmt.Fprintf(&b, "Reading the configuration file, at line %d%s\n>>> '%s'\n", bad.Line, of, bad.Text)
 		}
-		where = fmt.Sprintf("Reading the configuration file, at line %d%s\n>>> '%s'\n", e.Line, of, e.Text)
+		fmt.Fprintln(&b, bad.Reason)
 	}
-	return fmt.Sprintf("\n*** FATAL CONFIG FILE ERROR (Redis %s) ***\n%s%v\n", version, where, e.Reason)
+	return b.String()
 }
+
+// All returns e and the bad lines after it.
+func (e *LoadError) All() []*LoadError { return append([]*LoadError{e}, e.More...) }
 
 // OpenError is a configuration file that cannot be read. Its text is the line that Redis
 // logs.
@@ -158,7 +170,8 @@ func (l Loader) Load(c *Config, cl CommandLine, stdin io.Reader) error {
 		all = append(append(all, '\n'), cl.Options...)
 	}
 	r := reader{Loader: l, c: c, seen: make(map[*Directive]int), given: make(map[string]Startup), fileLines: fileLines}
-	if err := r.read(all, 0); err != nil {
+	r.read("", all, 0)
+	if err := r.err(); err != nil {
 		return err
 	}
 	c.followDialect(r.seen)
@@ -186,6 +199,9 @@ type reader struct {
 	given       map[string]Startup // by directive; without the values until the end
 	fileLines   int                // of the main file, after which standard input and the options follow
 	fromProcess bool               // Startup.FromProcess for the present line
+
+	bad     []*LoadError
+	tooDeep bool // no more files are included: several includes in a circle would multiply
 }
 
 // note records a line that gives a directive.
@@ -194,7 +210,22 @@ func (r *reader) note(d *Directive, values ...string) {
 	r.given[d.Name] = Startup{Lines: append(r.given[d.Name].Lines, JoinArgs(values...)), FromProcess: r.fromProcess}
 }
 
-func (r *reader) read(text []byte, depth int) error {
+// err returns the bad lines as one error, or nil.
+func (r *reader) err() error {
+	if len(r.bad) == 0 {
+		return nil
+	}
+
+	first := r.bad[0]
+	first.More = r.bad[1:]
+	if unreadable, ok := errors.AsType[*OpenError](first.Reason); ok && len(first.More) == 0 {
+		return unreadable
+	}
+	return first
+}
+
+// read applies the lines of a file, and collects the bad ones. file is as in LoadError.
+func (r *reader) read(file string, text []byte, depth int) {
 	n := 0
 	for raw := range bytes.Lines(text) {
 		n++
@@ -204,20 +235,17 @@ func (r *reader) read(text []byte, depth int) error {
 		}
 		args, ok := SplitArgs(line)
 		if !ok {
-			return &LoadError{Line: n, Text: line, Reason: errQuotes}
+			r.bad = append(r.bad, &LoadError{File: file, Line: n, Text: line, Reason: errQuotes})
+			continue
 		}
 		if len(args) == 0 {
 			continue
 		}
 		r.fromProcess = depth == 0 && n > r.fileLines
 		if err := r.directive(args, depth); err != nil {
-			if errors.As(err, new(*LoadError)) || errors.As(err, new(*OpenError)) {
-				return err // from an included file
-			}
-			return &LoadError{Line: n, Text: line, Reason: err}
+			r.bad = append(r.bad, &LoadError{File: file, Line: n, Text: line, Reason: err})
 		}
 	}
-	return nil
 }
 
 func (r *reader) directive(args []string, depth int) error {
@@ -264,6 +292,8 @@ func (r *reader) directive(args []string, depth int) error {
 			return err
 		}
 		return r.moduleArguments(values[1:])
+	case name == "role":
+		return errors.New("this server has no ACL roles. Give the role's rules to each of its users, and remove their role= rules")
 	case name == "sentinel":
 		return errors.New("sentinel directive while not in sentinel mode")
 	case (name == "list-max-ziplist-entries" || name == "list-max-ziplist-value" || name == "lua-replicate-commands") && n == 1:
@@ -288,7 +318,11 @@ func (r *reader) fromEnv(name, variable string, depth int) error {
 
 // include reads a file, or the files that match a pattern, which may be none.
 func (r *reader) include(pattern string, depth int) error {
+	if r.tooDeep {
+		return nil
+	}
 	if depth == maxIncludeDepth {
+		r.tooDeep = true
 		return errors.New("include is nested too deeply")
 	}
 	r.c.startup.usesFiles = true // a pattern may match a file later
@@ -305,12 +339,7 @@ func (r *reader) include(pattern string, depth int) error {
 		if err != nil {
 			return &OpenError{path, err}
 		}
-		if err := r.read(cleanText(text), depth+1); err != nil {
-			if le := (*LoadError)(nil); errors.As(err, &le) && le.File == "" {
-				le.File = path
-			}
-			return err
-		}
+		r.read(path, cleanText(text), depth+1)
 	}
 	return nil
 }

@@ -634,3 +634,27 @@ const (
 	ReportCluster
 	ReportStandalone
 )
+
+// NoFailover is a value of cluster-replica-no-failover.
+type NoFailover int
+
+// The values of cluster-replica-no-failover.
+const (
+	NoFailoverNo NoFailover = iota
+	NoFailoverYes
+	NoFailoverIfEmpty
+)
+
+// noFailover is a switch with Valkey's third value. A wrong value gets the error of a switch, as in Redis.
+func noFailover(e *Enum[NoFailover]) kind {
+	k := choice(e, NoFailoverNo, "no", "yes", "if-empty").(*setting[NoFailover])
+	read := k.read
+	k.read = func(args []string) (NoFailover, error) {
+		v, err := read(args)
+		if err != nil {
+			err = errNotBool
+		}
+		return v, err
+	}
+	return k
+}

@@ -462,6 +462,10 @@ func (p *confParser) addr(n *model.ConfNode, s string) error {
 				} else {
 					n.ClientTLSPort = uint16(v)
 				}
+			case "replica-priority": // of Valkey 9.2; Skein's elections have no priorities
+				if _, err := confUint(value, math.MaxUint64); err != nil {
+					return fmt.Errorf("%s: %w", name, err)
+				}
 			case "availability-zone":
 				n.Zone = value
 			case "nodename":

@@ -386,3 +386,12 @@ func ranges(pairs ...int) *model.SlotSet {
 	}
 	return s
 }
+
+func TestReplicaPriorityOfValkeyIsAccepted(t *testing.T) {
+	for value, valid := range map[string]bool{"7": true, "high": false} {
+		line := strings.Repeat("a", 40) + " 127.0.0.1:7000@17000,,replica-priority=" + value + ",tls-port=0 myself,master - 0 0 1 connected\n"
+		if _, _, err := Parse([]byte(line), false); (err == nil) != valid {
+			t.Errorf("replica-priority=%s: %v", value, err)
+		}
+	}
+}

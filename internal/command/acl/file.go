@@ -46,6 +46,8 @@ func (a *ACL) parseFile(text []byte, allChannels bool) (map[string]*User, error)
 			faults = append(faults, fmt.Sprintf("%s:%d%s %s.", path, n, sep, strings.TrimSuffix(why, ".")))
 		}
 		switch {
+		case len(words) > 1 && words[0] == "role":
+			fault(":", errRoles.Error())
 		case len(words) < 2 || words[0] != "user":
 			fault("", errKeyword)
 		case users[words[1]] != nil:

@@ -63,6 +63,7 @@ const (
 // Error texts of redis-server about rules.
 var (
 	errRule     = errors.New("Syntax error")
+	errRoles    = errors.New("Syntax error: this server has no ACL roles. Give each user the rules of its roles")
 	errCommand  = errors.New("Unknown command or category name in ACL")
 	errFirstArg = errors.New("Allowing first-arg of a subcommand is not supported")
 	errAllKeys  = errors.New("Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. Try 'resetkeys' to start with an empty list of patterns")
@@ -128,6 +129,9 @@ func (r *Rights) apply(rule string) error {
 		}
 		if name, list, ok := strings.Cut(rule, "="); ok && strings.EqualFold(name, "db") {
 			return r.setDBs(list)
+		}
+		if name, _, _ := strings.Cut(strings.ToLower(rule), "="); name == "role" || name == "resetroles" {
+			return errRoles
 		}
 		switch rule[0] {
 		case '+', '-':

@@ -120,8 +120,12 @@ func (n *Node) configure(o *Options, open *opened) (*config.Config, error) {
 	}
 	err := confcheck.Loader().Load(cfg, config.CommandLine{Options: text.String()}, nil)
 	if le := (*config.LoadError)(nil); errors.As(err, &le) {
-		name, _, _ := strings.Cut(le.Text, " ")
-		return nil, fmt.Errorf("setting %s: %w", name, le.Reason)
+		var all []error
+		for _, bad := range le.All() {
+			name, _, _ := strings.Cut(bad.Text, " ")
+			all = append(all, fmt.Errorf("setting %s: %w", name, bad.Reason))
+		}
+		return nil, errors.Join(all...)
 	}
 	if err != nil {
 		return nil, err
