@@ -55,7 +55,7 @@ func (t Type) MinVersion() int {
 	case t == TypeStream4:
 		return 13
 	}
-	return 14
+	return MaxWrittenVersion
 }
 
 // CheckDump verifies a payload's footer and returns the bytes before it.
@@ -141,8 +141,8 @@ func OpenDump(r *Reader, payload []byte) (*Value, error) {
 		r.s.what, b = "value type", r.s.u8()
 	}
 	t := r.s.typeOf(b)
-	if r.s.valkey && b == pathHashByte {
-		r.s.fail(ErrPathHash)
+	if why := unsupported(DumpVersion(payload), b); why != nil {
+		r.s.fail(why)
 	} else if r.s.err == nil && r.s.info(t).kind == KindNone {
 		r.s.corrupt("value type %d is not known", b)
 	}

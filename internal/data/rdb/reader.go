@@ -69,17 +69,10 @@ var (
 	ErrChecksum = errors.New("RDB CRC error")
 )
 
-// What Valkey 9.2 can write and Skein cannot read.
-const (
-	pathHashByte    = 23
-	magicCompressed = "VCS" // begins a file or a full sync that is compressed as a whole
-)
+// magicCompressed begins a file or a full sync that Valkey 9.2 has compressed as a whole.
+const magicCompressed = "VCS"
 
-var (
-	// ErrPathHash is an ErrType.
-	ErrPathHash   = fmt.Errorf("%w: path hashes of Valkey 9.2 (type %d) are not supported", ErrType, pathHashByte)
-	errCompressed = fmt.Errorf("%w: Valkey has compressed it as a whole (LZ4 framing). Set rdbcompression yes there, and save or sync again", ErrVersion)
-)
+var errCompressed = fmt.Errorf("%w: Valkey has compressed it as a whole (LZ4 or zstd). Set rdbcompression yes there, and save or sync again", ErrVersion)
 
 // relaxedHint is the advice for data of a version that is newer than those known here.
 const relaxedHint = "the setting rdb-version-check relaxed accepts newer versions as long as they hold only known types"
@@ -231,15 +224,7 @@ func (r *Reader) record(op byte) {
 	s := &r.s
 	t := s.typeOf(op)
 	if info := s.info(t); info.name == "" || info.form == formRejected {
-		s.r--
-		r.nameRefusedKey()
-		if t == TypeModuleOld {
-			s.corrupt("value type %d, of a module in the form of a 4.0 release candidate, which no release reads", uint8(t))
-		} else if s.valkey && op == pathHashByte {
-			s.fail(ErrPathHash)
-		} else {
-			s.fail(strangeType(op))
-		}
+		r.refuseRecord(op)
 		return
 	}
 	s.what = "key"

@@ -31,12 +31,14 @@ import "fmt"
 // types and opcodes from 22 on have other meanings. It does not read versions 12 to 79,
 // or types from 22 on in a file of Redis.
 const (
-	MaxVersion     = 15
+	MaxVersion     = 17
 	DefaultVersion = 10
 	CommonVersion  = 11 // up to here Redis and Valkey have the same format
 	ValkeyVersion  = 80 // Valkey 9; in a DUMP payload only the version tells the two formats apart
 	// MaxValkeyVersion is that of Valkey 9.2. It is only read, and adds nothing but the path hash.
 	MaxValkeyVersion = 81
+	// MaxWrittenVersion is the lowest version of Redis that can hold every value of Skein.
+	MaxWrittenVersion = 14
 )
 
 // valkeyFrom is the lowest version of Valkey's own format.

@@ -34,7 +34,7 @@ func TestValkeyHeaders(t *testing.T) {
 		{"Valkey 9", "VALKEY080", key(0, 1, 'v'), false, nil},
 		{"with a hash of its own", "VALKEY080", hash, false, nil},
 		{"Valkey 9.2", "VALKEY081", hash, false, nil},
-		{"with a path hash", "VALKEY081", key(23, 0), false, ErrPathHash},
+		{"with a path hash", "VALKEY081", key(23, 0), false, errPathHash},
 		{"compressed as a whole", "VCS\x01\x01\x00\x01\x04\x22", nil, true, errCompressed},
 		{"a later Valkey", "VALKEY082", key(0, 1, 'v'), false, ErrVersion},
 		{"a later Valkey, which is allowed", "VALKEY082", key(0, 1, 'v'), true, nil},
@@ -58,7 +58,7 @@ func TestValkeyHeaders(t *testing.T) {
 }
 
 func TestPayloadsOfValkey92(t *testing.T) {
-	for first, want := range map[byte]error{0: nil, 23: ErrPathHash} {
+	for first, want := range map[byte]error{0: nil, 23: errPathHash} {
 		if _, err := OpenDump(new(Reader), appendDumpFooter([]byte{first, 1, 'v'}, 0, 81)); !errors.Is(err, want) {
 			t.Errorf("type %d: got %v, want %v", first, err, want)
 		}

@@ -94,10 +94,11 @@ type redisReader struct {
 	unsupported string // a feature that the index uses
 }
 
-// readRedis reads RediSearch's definitions, as versions 2.6 to 8.8 write them.
+// readRedis reads RediSearch's definitions, as versions 2.6 to 8.12 write them. Encodings 26 and 29 add only
+// to indexes on disk, whose extra items are refused.
 func readRedis(in *items, encoding int) (found Set, err error) {
-	if encoding < 21 || encoding > 26 {
-		return nil, fmt.Errorf("RediSearch's definitions have encoding %d, and only 21 to 26 are known", encoding)
+	if encoding < 21 || encoding > 29 {
+		return nil, fmt.Errorf("RediSearch's definitions have encoding %d, and only 21 to 29 are known", encoding)
 	}
 	for range in.count() {
 		reader := redisReader{items: in, encoding: encoding}
@@ -182,7 +183,8 @@ func (in *redisReader) vector() (v schema.VectorOptions) {
 	const hnsw, tiered, svs = 1, 2, 3
 	in.bits() // the size of a vector
 	algorithm := in.upTo(tiered)
-	if algorithm == tiered {
+	isTiered := algorithm == tiered
+	if isTiered {
 		algorithm = in.upTo(svs)
 		in.bits() // a threshold
 	}
@@ -201,6 +203,9 @@ func (in *redisReader) vector() (v schema.VectorOptions) {
 		if v.M, v.EFConstruction, v.EFRuntime = in.number(), in.number(), in.number(); in.encoding >= 25 {
 			v.Epsilon = cmp.Or(next[float64](in.items), v.Epsilon)
 		}
+		if isTiered {
+			in.tieredHNSW()
+		}
 	case svs:
 		for range 6 {
 			next[any](in.items)
@@ -208,4 +213,18 @@ func (in *redisReader) vector() (v schema.VectorOptions) {
 		in.unsupported = "The vector algorithm SVS-VAMANA"
 	}
 	return v
+}
+
+// tieredHNSW reads what newer encodings have after the parameters of HNSW.
+func (in *redisReader) tieredHNSW() {
+	if in.encoding >= 28 {
+		compression := in.bits()
+		in.bits() // the training threshold
+		if compression != 0 {
+			in.unsupported = "COMPRESSION of an HNSW field"
+		}
+	}
+	if in.encoding >= 27 {
+		in.upTo(1) // RERANK, which only indexes on disk use
+	}
 }

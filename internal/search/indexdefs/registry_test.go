@@ -110,6 +110,30 @@ func TestDefinitionsOfOtherServers(t *testing.T) {
 	}
 }
 
+func TestNewerEncodingsOfRedis(t *testing.T) {
+	want, _ := Set{}.Load(redisSample())
+	for _, tt := range []struct {
+		encoding int
+		extra    []any // after EPSILON
+		refusal  string
+	}{
+		{27, []any{1}, ""},
+		{28, []any{0, 0, 1}, ""},
+		{29, []any{0, 0, 0}, ""},
+		{27, nil, errDamaged.Error()},
+		{28, []any{1, 1024, 0}, "COMPRESSION"},
+		{30, []any{0, 0, 0}, "encoding 30"},
+	} {
+		list := redisSample().Items
+		list = slices.Insert(list, slices.Index(list, any(0.5))+1, tt.extra...)
+		got, err := Set{}.Load(moduleItems(rdb.RedisIndexes, tt.encoding, list...))
+		loaded := len(got) == 1 && fmt.Sprint(got[0].Commands()) == fmt.Sprint(want[0].Commands())
+		if loaded != (tt.refusal == "") || !strings.Contains(fmt.Sprint(err), tt.refusal) {
+			t.Errorf("encoding %d with %v: %q, %v", tt.encoding, tt.extra, got.Encode(), err)
+		}
+	}
+}
+
 func TestCommandsOfARedisPrimary(t *testing.T) {
 	var s Set
 	for _, line := range []string{"FT._CREATEIFNX a SCHEMA x TAG", "_FT._CREATEIFNX a SCHEMA y TAG", "FT._ALTERIFNX a SCHEMA ADD x TAG", "FT._ALIASDELIFX b",

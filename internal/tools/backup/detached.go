@@ -89,7 +89,7 @@ func (r *recorder) copyReplica(ctx context.Context, place archive.Place, addr st
 
 // dumpAll writes the functions and keys of a server as an RDB. It fails if they change meanwhile.
 func dumpAll(c *client.Conn, before map[string]string, snap *archive.Snapshot, dst io.Writer) error {
-	d := &dumper{c: c, version: rdb.MaxVersion}
+	d := &dumper{c: c, version: rdb.MaxWrittenVersion}
 	if snap.Dialect == archive.Valkey {
 		d.version = rdb.ValkeyVersion
 	}

@@ -2,6 +2,7 @@
 package countmin
 
 import (
+	"encoding/binary"
 	"math"
 	"math/bits"
 
@@ -19,12 +20,18 @@ const TypeID store.TypeID = 11
 
 const typeName = "CMSk-TYPE"
 
+// The encodings in files and payloads.
+const (
+	encodingPlain    = 0 // width, depth, total, counters of 4 bytes
+	encodingCellSize = 1 // Redis 8.12, only read: the size of a counter follows the total
+)
+
 // Type implements command.DataType.
 type Type struct{}
 
 // Info implements store.Type.
 func (Type) Info() store.TypeInfo {
-	return prob.Info(TypeID, typeName, module.Layout[mem.Ref, Type]{}, 0)
+	return prob.Info(TypeID, typeName, module.Layout[mem.Ref, Type]{}, encodingPlain, encodingCellSize)
 }
 
 var family = prob.NewFamily("cms")
@@ -228,25 +235,67 @@ func merge(c *command.Ctx) {
 // Write implements module.Format.
 func (Type) Write(w *module.Writer, v []byte) {
 	s := module.As[sketch](v)
-	w.ID(typeName, 0)
+	w.ID(typeName, encodingPlain)
 	w.Uint(s.width, s.depth, s.total)
 	w.Block(s.All(w.Arena)[0], s.size())
 }
 
-func (s *sketch) read(v *rdb.Value) (counters []byte) {
+// readShape reads the items before the counters, and returns the size of a counter in the file.
+func (s *sketch) readShape(v *rdb.Value) (cellBytes uint64) {
 	s.width, s.depth, s.total = v.ItemUint(), v.ItemUint(), v.ItemUint()
-	if counters = v.ItemString(); !validShape(s.width, s.depth) || len(counters) != s.size() {
-		v.Corrupt("count-min sketch of %d by %d in %d bytes", s.width, s.depth, len(counters))
+	cellBytes = 4
+	if v.ModuleEncoding() == encodingCellSize {
+		cellBytes = v.ItemUint()
 	}
-	return counters
+
+	switch cellBytes {
+	case 1, 2, 4:
+	case 8:
+		v.Refuse("count-min sketches with CELL_SIZE 8 are not supported. On the source server, rebuild the sketch with CELL_SIZE 4 or delete it")
+	default:
+		v.Corrupt("count-min sketch with counters of %d bytes", cellBytes)
+	}
+	return cellBytes
 }
 
-// Decode implements rdb.Codec.
+// read reads the shape into s, and returns the counters as the file has them.
+func (s *sketch) read(v *rdb.Value) (cells []byte, cellBytes uint64) {
+	cellBytes = s.readShape(v)
+	cells = v.ItemString()
+	if !validShape(s.width, s.depth) || uint64(len(cells)) != s.width*s.depth*cellBytes {
+		v.Corrupt("count-min sketch of %d by %d in %d bytes", s.width, s.depth, len(cells))
+	}
+	return cells, cellBytes
+}
+
+// Decode implements rdb.Codec. It widens smaller counters to 4 bytes.
 func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
-	s := module.Begin[sketch](b, TypeID)
-	s.Append(b.Arena(), s.Load(b, v, s.read(v)))
+	s, a := module.Begin[sketch](b, TypeID), b.Arena()
+	cells, cellBytes := s.read(v)
+	if cellBytes == 4 {
+		s.Append(a, s.Load(b, v, cells))
+		return nil
+	}
+
+	b.Grown(v, s.size())
+	fits := b.Claim(v, s.size())
+	if !fits {
+		return v.Err()
+	}
+	s.Append(a, s.AllocZero(a, s.size()))
+	counters := s.counters(a)
+	for i := range counters {
+		if cellBytes == 1 {
+			counters[i] = uint32(cells[i])
+		} else {
+			counters[i] = uint32(binary.LittleEndian.Uint16(cells[2*i:]))
+		}
+	}
 	return nil
 }
+
+// Screen implements rdb.Screener.
+func (Type) Screen(v *rdb.Value) { new(sketch).readShape(v) }
 
 // Check implements rdb.Codec.
 func (Type) Check(v *rdb.Value) { new(sketch).read(v) }

@@ -130,9 +130,6 @@ func restore(c *command.Ctx) {
 	case errors.Is(err, rdb.ErrDumpVersion):
 		c.Error(c.Env.Say("ERR "+rdb.UnknownDumpVersion, errDumpFooter))
 		return
-	case errors.Is(err, rdb.ErrPathHash):
-		c.Error("ERR Bad data format: path hashes of Valkey 9.2 are not supported")
-		return
 	case errors.Is(err, rdb.ErrDumpFooter):
 		c.Error(errDumpFooter)
 		return
@@ -196,9 +193,13 @@ func restore(c *command.Ctx) {
 	c.OK()
 }
 
-// badPayload refuses a payload whose value is damaged. The client does not hear more than
-// that, the log does.
+// badPayload refuses a payload whose value is unsupported or damaged. The details of damage go only to the log.
 func badPayload(c *command.Ctx, why error) {
+	if missing, ok := errors.AsType[rdb.Unsupported](why); ok {
+		c.Error(errDumpFormat + ": " + missing.Error() + " (key '" + command.Clean(c.Arg(1), 128) + "')")
+		return
+	}
+
 	c.Error(errDumpFormat)
 	if c.Env.BadPayload != nil {
 		c.Env.BadPayload(payloadName(rdb.Type(c.Arg(3)[0])), why)
