@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// knownCommands are the commands of Redis up to 8.10 and Valkey up to 9.1, and this server's
+// knownCommands are the commands of Redis up to 8.12 and Valkey up to 9.1, and this server's
 // own that belong to no value type. A configuration may remove or rename any of them. Any
 // other name is a typing error, which would leave a command open that its owner believes closed.
 const knownCommands = `
@@ -29,6 +29,8 @@ const knownCommands = `
 	arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek
 	arset delex digest hotkeys increx pindb sentinel trimslots vrange xackdel xcfgset xdelex xidmprecord xnack
 	backup blmovem himport lmovem sdiffcard sunioncard
+	bitconvert bitrangeintarray bitroarop bless bzmove saddex sexpire sexpireat sexpiretime spersist spexpire spexpireat spexpiretime
+	spttl sttl zmove zmovemember
 `
 
 // KnownNames returns those names, and those of the given commands.

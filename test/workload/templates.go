@@ -157,6 +157,9 @@ var templates = map[string][]string{
 	"srem":        {"SREM $S $m"},
 	"sunionstore": {"SUNIONSTORE $S $S $S"},
 
+	"zmove":            {"ZMOVE $z $z MIN|MAX COUNT 1|3", "ZMOVE $z $z BYSCORE 0 +inf COUNT 2"},
+	"bzmove":           {"BZMOVE $z $z MIN|MAX 0.001"},
+	"zmovemember":      {"ZMOVEMEMBER $z $z MEMBERS 2 $m $m", "ZMOVEMEMBER $z $z NX|XX MEMBERS 2 $m $m"},
 	"bzmpop":           {"BZMPOP 0.001 2 $z $z MIN|MAX"},
 	"bzpopmax":         {"BZPOPMAX $z $z 0.001"},
 	"bzpopmin":         {"BZPOPMIN $z $z 0.001"},

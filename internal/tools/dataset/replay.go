@@ -203,7 +203,7 @@ func (r *replay) study(db int, argv [][]byte) error {
 		a, b := number(argv[1]), number(argv[2])
 		r.origin[a], r.origin[b] = r.originOf(b), r.originOf(a)
 		r.maxDB = max(r.maxDB, a, b)
-	case is("move") && len(argv) == 3:
+	case is("move") && len(argv) >= 3:
 		r.maxDB = max(r.maxDB, number(argv[2]))
 	case is("copy") || is("sort"):
 		for i := 2; i+1 < len(argv); i++ {

@@ -45,8 +45,8 @@ func genericSpecs() []*command.Spec {
 			Syntax:     "source destination [DB destination-db] [REPLACE]", Flags: command.Write | command.DenyOOM, DBArgs: copyDBArgs, LeavesDB: copyLeavesDB,
 			Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1},
 				{Flags: command.OW | command.Update, Index: 2, Step: 1}}, Run: copyKey},
-		{Name: "move", Group: command.Generic, Since: "1.0.0", Arity: 3, Complexity: "O(1)",
-			Summary: "Moves a key to another database.", Syntax: "key db", Flags: command.Write | command.Fast, DBArgs: command.ArgsAt(2), LeavesDB: func([][]byte, int) bool { return true },
+		{Name: "move", Group: command.Generic, Since: "1.0.0", Arity: -3, Complexity: "O(1)",
+			Summary: "Moves a key to another database.", Syntax: "key db [REPLACE]", Flags: command.Write | command.Fast, DBArgs: command.ArgsAt(2), LeavesDB: func([][]byte, int) bool { return true },
 			Keys: command.OneKey(command.RW | command.Access | command.Update), Run: move},
 		{Name: "object", Group: command.Generic, Since: "2.2.3", Arity: -2, Complexity: "Depends on the subcommand.",
 			Summary: "A container for commands that inspect how values are stored.", Categories: []string{"-keyspace"},
@@ -282,6 +282,12 @@ func mayCross(c *command.Ctx, to *store.DB) bool {
 }
 
 func move(c *command.Ctx) {
+	replace := len(c.Argv) == 4 && command.Word(c.Argv[3], "replace")
+	if len(c.Argv) > 3 && !replace {
+		c.Error(command.WrongArity("move")) // as in Redis, which has no option
+		return
+	}
+
 	reachDB(c, c.Argv[2])
 	if oneDB(c) {
 		c.Error("ERR MOVE is not allowed in cluster mode")
@@ -305,7 +311,7 @@ func move(c *command.Ctx) {
 		return
 	}
 	exists, gone := findIn(c, db, c.Argv[1], dst)
-	if exists {
+	if exists && !replace {
 		c.Int(0)
 		return
 	}
@@ -315,6 +321,12 @@ func move(c *command.Ctx) {
 		}
 		defer c.Unclaim(need)
 	}
+
+	old := command.NoType
+	if exists {
+		old = dst.Type()
+		db.Delete(dst)
+	}
 	k := command.KeyIn(db, 1, c.Argv[1])
 	c.Appeared(db, k.Slot, c.Argv[1])
 	c.DB.MoveTo(src, db, k.Slot, k.Hash, c.Argv[1], dst)
@@ -322,11 +334,14 @@ func move(c *command.Ctx) {
 	dst.AdaptAccess(c.DB, uint32(c.Now/1000))
 	c.Changed(1, "move_from")
 	c.Changes = append(c.Changes, command.Change{DB: db.Index(), Slot: k.Slot, Key: c.Argv[1], Event: "move_to"})
-	if gone {
-		// A replica still has the expired key in that database, and MOVE would not replace
-		// it.
+	c.Overwrote(db, c.Argv[1], old, dst.Type())
+
+	if exists || gone {
+		// A replica has a key in that database, even if it has expired, and may not know the REPLACE of MOVE.
 		c.Propagate([]byte("COPY"), c.Argv[1], c.Argv[1], []byte("DB"), c.Argv[2], []byte("REPLACE"))
 		c.Propagate([]byte("DEL"), c.Argv[1])
+	} else if replace {
+		c.Propagate(c.Argv[:3]...)
 	}
 	c.Int(1)
 }

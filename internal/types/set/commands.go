@@ -37,8 +37,8 @@ func setSpecs() []*command.Spec {
 			Flags: command.Write | command.Fast,
 			Keys: []command.KeySpec{command.KeyAt(1, command.RW|command.Access|command.Delete),
 				command.KeyAt(2, command.RW|command.Insert)}, Run: smove},
-		{Name: "sismember", Group: setGroup, Since: "1.0.0", Arity: 3, Complexity: "O(1)",
-			Summary: "Tells whether a value is a member of a set.", Syntax: "key member",
+		{Name: "sismember", Group: setGroup, Since: "1.0.0", Arity: -3, Complexity: "O(1)",
+			Summary: "Tells whether a value is a member of a set.", Syntax: "key member [XX]",
 			Flags: readFast, Keys: command.OneKey(command.RO), Run: sismember},
 		{Name: "smismember", Group: setGroup, Since: "6.2.0", Arity: -3, Complexity: memberArgs,
 			Summary: "Tells for each of several values whether it is a member of a set.", Syntax: "key member...",
@@ -331,7 +331,15 @@ func smove(c *command.Ctx) {
 }
 
 func sismember(c *command.Ctx) {
-	if o := c.Obj(0); findSet(c, 1, o) {
+	mustExist := len(c.Argv) == 4 && command.Word(c.Argv[3], "xx")
+	o := c.Obj(0)
+	switch {
+	case len(c.Argv) > 3 && !mustExist:
+		c.Error(command.WrongArity("sismember")) // as in Redis, which has no option
+	case !findSet(c, 1, o):
+	case mustExist && !o.Exists():
+		c.Int(-1)
+	default:
 		c.Int(command.BoolInt(setHas(o, c.Argv[2])))
 	}
 }

@@ -21,7 +21,12 @@ type increment struct {
 	expiry       expiry
 	expireAt     int64
 	persist, enx bool
+
+	nx, xx bool // the key must be missing, or must exist
 }
+
+// skips reports whether NX or XX forbids a change of the key that o is on.
+func (x *increment) skips(o *store.Obj) bool { return (x.nx && o.Exists()) || (x.xx && !o.Exists()) }
 
 const (
 	errBoundsOrder     = "ERR LBOUND can't be greater than UBOUND"
@@ -58,6 +63,10 @@ func (x *increment) read(c *command.Ctx) bool {
 			x.hasLower, x.lower = true, a.Next()
 		case !x.hasUpper && a.Is("ubound"):
 			x.hasUpper, x.upper = true, a.Next()
+		case !x.nx && !x.xx && a.Is("nx"):
+			x.nx = true
+		case !x.nx && !x.xx && a.Is("xx"):
+			x.xx = true
 		case !x.saturate && a.Is("saturate"):
 			x.saturate = true
 		case !x.enx && !x.persist && a.Is("enx"):
@@ -125,7 +134,7 @@ func (x *increment) addInt(c *command.Ctx) {
 		n = lower
 	}
 	switch {
-	case (wrapped || n != sum) && !x.saturate:
+	case x.skips(o), (wrapped || n != sum) && !x.saturate:
 		n = old
 	case n-old < 0 != (n < old):
 		c.Mismatch(errAppliedOverflow)
@@ -182,7 +191,7 @@ func (x *increment) addFloat(c *command.Ctx) {
 	} else if sum.Cmp(lower) < 0 {
 		f = lower
 	}
-	refused := (f != sum || command.BeyondLongDouble(sum)) && !x.saturate
+	refused := x.skips(o) || ((f != sum || command.BeyondLongDouble(sum)) && !x.saturate)
 	if refused {
 		f = old
 	}

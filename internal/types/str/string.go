@@ -115,7 +115,7 @@ func stringSpecs() []*command.Spec {
 			Keys:  command.OneKey(command.RW | command.Access | command.Update), Run: incrbyfloat},
 		{Name: "increx", Group: stringGroup, Since: "8.8.0", Arity: -2, Complexity: "O(1)",
 			Summary: "Adds a number to the value of a key within bounds, and sets or removes its expiry.",
-			Syntax:  "key [increment: BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]",
+			Syntax:  "key [increment: BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX] [condition: NX | XX]",
 			Flags:   command.Write | command.DenyOOM | command.Fast,
 			Keys:    command.OneKey(command.RW | command.Access | command.Update), Run: increx},
 		{Name: "lcs", Group: stringGroup, Since: "7.0.0", Arity: -3,

@@ -15,7 +15,7 @@ import (
 )
 
 // zsetSpecs returns the commands on sorted sets. Those on single members are in this file,
-// ranges in range.go, pops in pop.go, and operations on several sets in combine.go.
+// ranges in range.go, pops in pop.go, moves in move.go, and operations on several sets in combine.go.
 func zsetSpecs() []*command.Spec {
 	const (
 		logN   = "O(log(N)), N being the number of members."
@@ -59,7 +59,7 @@ func zsetSpecs() []*command.Spec {
 			Summary:    "Iterates over the members of a sorted set with their scores with a cursor.",
 			Syntax:     "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
 			Flags:      command.ReadOnly, Keys: read(), Tips: []string{"nondeterministic_output"}, Run: zscan},
-	}, zsetRangeSpecs(), zsetPopSpecs(), zsetOpSpecs())
+	}, zsetRangeSpecs(), zsetPopSpecs(), moveSpecs(), zsetOpSpecs())
 }
 
 // findZSet is Find for a sorted set. It returns false, having replied, if the key holds

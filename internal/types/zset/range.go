@@ -27,7 +27,7 @@ func zsetRangeSpecs() []*command.Spec {
 	return []*command.Spec{
 		{Name: "zrange", Group: zsetGroup, Since: "1.2.0", Arity: -4, Complexity: span,
 			Summary: "Returns the members of a sorted set in a range of ranks, scores or names.",
-			Syntax:  "key start:string stop:string [sortby@6.2.0: BYSCORE | BYLEX] [REV@6.2.0] [LIMIT {limit@6.2.0: offset count}] [WITHSCORES]",
+			Syntax:  "key start:string stop:string [sortby@6.2.0: BYSCORE | BYLEX] [REV@6.2.0] [LIMIT {limit@6.2.0: offset count}] [WITHSCORES] [XX]",
 			Flags:   command.ReadOnly, Keys: read(), Run: func(c *command.Ctx) { zrangeFrom(c, 1, zrangeOptions{free: true}) }},
 		{Name: "zrangestore", Group: zsetGroup, Since: "6.2.0", Arity: -5,
 			Complexity: "O(log(N)+M*log(M)), N being the number of members, M the number of those stored.",
@@ -39,23 +39,23 @@ func zsetRangeSpecs() []*command.Spec {
 			Run: func(c *command.Ctx) { zrangeFrom(c, 2, zrangeOptions{free: true, store: true}) }},
 		{Name: "zrangebyscore", Group: zsetGroup, Since: "1.0.5", Deprecated: "6.2.0 ZRANGE", Arity: -4, Complexity: span,
 			Summary: "Returns the members of a sorted set in a range of scores.",
-			Syntax:  "key min:double max:double [WITHSCORES@2.0.0] [LIMIT {limit: offset count}]",
+			Syntax:  "key min:double max:double [WITHSCORES@2.0.0] [LIMIT {limit: offset count}] [XX]",
 			Flags:   command.ReadOnly, Keys: read(), Run: ranging(zbyScore, false)},
 		{Name: "zrevrangebyscore", Group: zsetGroup, Since: "2.2.0", Deprecated: "6.2.0 ZRANGE", Arity: -4, Complexity: span,
 			Summary: "Returns the members of a sorted set in a range of scores, highest first.",
-			Syntax:  "key max:double min:double [WITHSCORES] [LIMIT {limit: offset count}]",
+			Syntax:  "key max:double min:double [WITHSCORES] [LIMIT {limit: offset count}] [XX]",
 			Flags:   command.ReadOnly, Keys: read(), Run: ranging(zbyScore, true)},
 		{Name: "zrangebylex", Group: zsetGroup, Since: "2.8.9", Deprecated: "6.2.0 ZRANGE", Arity: -4, Complexity: span,
 			Summary: "Returns the members of a sorted set of equal scores in a range of names.",
-			Syntax:  "key min max [LIMIT {limit: offset count}]",
+			Syntax:  "key min max [LIMIT {limit: offset count}] [XX]",
 			Flags:   command.ReadOnly, Keys: read(), Run: ranging(zbyLex, false)},
 		{Name: "zrevrangebylex", Group: zsetGroup, Since: "2.8.9", Deprecated: "6.2.0 ZRANGE", Arity: -4, Complexity: span,
 			Summary: "Returns the members of a sorted set of equal scores in a range of names, highest first.",
-			Syntax:  "key max min [LIMIT {limit: offset count}]",
+			Syntax:  "key max min [LIMIT {limit: offset count}] [XX]",
 			Flags:   command.ReadOnly, Keys: read(), Run: ranging(zbyLex, true)},
 		{Name: "zrevrange", Group: zsetGroup, Since: "1.2.0", Deprecated: "6.2.0 ZRANGE", Arity: -4, Complexity: span,
 			Summary: "Returns the members of a sorted set in a range of ranks, highest score first.",
-			Syntax:  "key start stop [WITHSCORES]",
+			Syntax:  "key start stop [WITHSCORES] [XX]",
 			Flags:   command.ReadOnly, Keys: read(), Run: ranging(zbyRank, true)},
 		{Name: "zcount", Group: zsetGroup, Since: "2.0.0", Arity: 4, Complexity: count,
 			Summary: "Counts the members of a sorted set in a range of scores.", Syntax: "key min:double max:double",
@@ -245,11 +245,14 @@ type zrangeOptions struct {
 func zrangeFrom(c *command.Ctx, at int, opt zrangeOptions) {
 	scores, offset, limit := false, int64(0), int64(-1)
 	formGiven, backGiven := !opt.free, !opt.free
+	mustExist := false
 	a := c.ArgsFrom(at + 3)
 	for a.More() {
 		switch {
 		case !opt.store && a.Is("withscores"):
 			scores = true
+		case !opt.store && a.Is("xx"):
+			mustExist = true
 		case a.Left() > 2 && a.Is("limit"):
 			offset, limit = a.Int(), a.Int()
 		case !backGiven && a.Is("rev"):
@@ -281,6 +284,10 @@ func zrangeFrom(c *command.Ctx, at int, opt zrangeOptions) {
 	}
 	o := c.Obj(0)
 	if !findZSet(c, at, o) {
+		return
+	}
+	if mustExist && !o.Exists() {
+		c.NullArray()
 		return
 	}
 	first, n := 0, 0

@@ -248,6 +248,15 @@ func (r *zsetResult) add(e ds.Elem, score float64) {
 	r.entries = append(r.entries, zentry{text, score})
 }
 
+// treeBytes returns the memory to claim before the entries are added to a sorted set.
+func (r *zsetResult) treeBytes() int64 {
+	need := int64(len(r.entries)) * command.ElementBytes
+	for _, e := range r.entries {
+		need += int64(len(e.member))
+	}
+	return need
+}
+
 // store makes the result the value of the key in argument i, or deletes that key if the
 // result is empty, and replies with the number of members. The new value is built
 // separately, as the key may be one of the sources.
@@ -270,10 +279,7 @@ func (r *zsetResult) store(c *command.Ctx, i int, event string) {
 		}
 		v = lp.B
 	} else {
-		need := int64(n) * command.ElementBytes
-		for _, e := range r.entries {
-			need += int64(len(e.member))
-		}
+		need := r.treeBytes()
 		if !c.Claim(need) {
 			return
 		}
