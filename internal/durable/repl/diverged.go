@@ -13,7 +13,8 @@ import (
 // the primary's version has, the data sets differ. Redis counts such commands and goes
 // on, and may one day promote a replica that lacks writes. Here the link ends, and the
 // next one requests a full sync, after a pause of a second, which doubles each time that
-// the next link soon ends in the same way.
+// the next link soon ends in the same way. After a command that was not understood, the second
+// pause is a minute: a full sync does not keep the primary from sending that command again.
 //
 // These commands are only counted and logged, and then skipped:
 //
@@ -54,7 +55,21 @@ func (f *follower) scheduleFullSync(fail *engine.Failure, up time.Time) {
 		f.resyncWait = f.r.retry
 	}
 	f.hold(f.resyncWait)
+	f.lastFailure.Store(&failedCommand{name: fail.Name, retryAt: f.until})
 	f.r.slog.Warn(fmt.Sprintf("== CRITICAL == A command from the primary failed, so this replica lacks a write. A full sync will be requested in %v", f.resyncWait),
 		"command", fail.Name, "err", fail.Text, "offset", f.r.log.Offset())
+
 	f.resyncWait = min(2*f.resyncWait, refuseMost)
+	if fail.Unclear {
+		f.resyncWait = max(f.resyncWait, unclearRetries*f.r.retry)
+	}
+}
+
+// unclearRetries is the second pause after a command that was not understood, in units of Repl.retry.
+const unclearRetries = 60
+
+// failedCommand is what INFO says about the last command that ended a link.
+type failedCommand struct {
+	name    string
+	retryAt time.Time // of the full sync
 }

@@ -35,7 +35,11 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 				stream = resp.AppendCommandStrings(stream, strings.Fields(line)...)
 			}
 			keys := map[string]string{"old": "1"}
-			for i := range 3 {
+			pauses := []time.Duration{1, 60}
+			if tt.command == "rpush" { // only the data differs, which a full sync repairs
+				pauses = []time.Duration{1, 2, 4}
+			}
+			for i, pause := range pauses {
 				w := f.accept()
 				w.shake(a.port)
 				w.expect("PSYNC ? -1")
@@ -43,10 +47,13 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 				w.expect("REPLCONF ACK 100")
 				before := set("before", "1")
 				w.send(before + string(stream) + set("behind", "1"))
-				want := fmt.Sprintf("will be requested in %v", a.repl.retry<<i)
+				want := fmt.Sprintf("will be requested in %v", a.repl.retry*pause)
 				eventually(t, want, func() bool { return strings.Contains(a.logs.String(), want) }, a.logs.String)
 				if i == 0 && (!a.repl.log.MissedWrites() || !strings.Contains(a.infoText(), "slave_priority:0\r\n")) {
 					t.Errorf("the replica offers itself for promotion:\n%s", a.infoText())
+				}
+				if !strings.Contains(a.infoText(), "master_last_failed_command:"+tt.command+"\r\n") {
+					t.Errorf("INFO does not name the command:\n%s", a.infoText())
 				}
 				got := a.content()
 				if got["0/before"] == "" || got["0/behind"] != "" {

@@ -42,6 +42,8 @@ type follower struct {
 	overflowFailed bool          // see offersOverflow; the follower's goroutine
 	resyncWait     time.Duration // see scheduleFullSync; the follower's goroutine
 
+	lastFailure atomic.Pointer[failedCommand] // nil: there was none
+
 	lastIO    clock.Stamp // of the last byte from the primary
 	downSince clock.Stamp // zero: never was up, or is up
 

@@ -84,6 +84,12 @@ func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 		}
 		s.Gauge("master_link_down_since_seconds", stats.Seconds(down), "Time since the link went down, -1: it was never up.")
 	}
+	if failed := f.lastFailure.Load(); failed != nil {
+		s.Text("master_last_failed_command", failed.name)
+		if wait := failed.retryAt.Sub(now); wait > 0 && !st.LinkUp {
+			s.Gauge("master_sync_retry_in_seconds", stats.Seconds(wait/time.Second), "Time until the full sync that a failed command has made necessary.")
+		}
+	}
 	priority := settings.Priority
 	if state := r.Role(); state.Phase.Loads() || state.Stopping || !r.log.Complete() || r.log.MissedWrites() || r.CatchingUp() {
 		priority = 0 // so that Sentinel promotes others
