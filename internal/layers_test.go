@@ -175,7 +175,7 @@ const layers = `
 	s3store: archive progress
 	dataset: search/* compress glob hashslot resp mem store rdb command engine gate clientcmd config tunables types aof archive client
 	transfer: saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
-	importer: libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer
+	importer: libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer rdb
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
 	restorer: transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp rdb archive dataset client cmdline terminal

@@ -240,6 +240,8 @@ func digests(ask asker, parts []part) ([]sum, error) {
 			sums[i] = unordered(v.Elems, 2)
 		case "stream":
 			sums[i] = groups(v)
+		case "CMSk-TYPE": // width, depth and count; Redis 8.12 adds the size of a counter
+			sums[i] = unordered(v.Elems[:min(len(v.Elems), 6)], 2)
 		case "zset":
 			for i := 1; i < len(v.Elems); i += 2 { // the same score may be written in several ways
 				f, err := strconv.ParseFloat(v.Elems[i].Text(), 64)

@@ -22,6 +22,7 @@ func (r *round) openFeed(s *shard) error {
 	if !r.t.noReplication {
 		f, err := openReplication(r.ctx, s)
 		if err == nil {
+			f.onWrite = r.missingCommandReporter(s)
 			s.feed = f
 			r.t.say("Following %s as a replica.", s.addr)
 			return nil

@@ -27,6 +27,7 @@ type origin struct {
 	tracks    bool // it says which keys change
 	expires   bool // it knows PEXPIRETIME
 	functions bool // it knows FUNCTION
+	blesses   bool // it knows BLESS
 }
 
 // expiryCommand returns the command that asks when a key expires.
@@ -86,9 +87,13 @@ func (o *origin) knows(info map[string]string) {
 		kind, version = "Skein", info["skein_version"]
 	}
 	o.what = kind + " " + version
-	major, _, _ := strings.Cut(info["redis_version"], ".")
+	major, rest, _ := strings.Cut(info["redis_version"], ".")
 	n, _ := strconv.Atoi(major)
 	o.tracks, o.expires, o.functions = n >= 6, n >= 7, n >= 7
+
+	minorText, _, _ := strings.Cut(rest, ".")
+	minor, _ := strconv.Atoi(minorText)
+	o.blesses = kind == "Redis" && (n > 8 || (n == 8 && minor >= 12))
 }
 
 // watched asks a sentinel for the address of a primary.
@@ -184,13 +189,22 @@ var errEnough = errors.New("scan ended early")
 
 // scan passes all keys of a database on, in pages.
 func scan(l *link, db int, page func(names []string) error) error {
+	return scanWith(l, db, func(cursor string) []string { return []string{"SCAN", cursor, "COUNT", "500"} }, page)
+}
+
+// scanWith is scan with any request that replies as SCAN does.
+func scanWith(l *link, db int, request func(cursor string) []string, page func(names []string) error) error {
 	for cursor := "0"; ; {
 		var v resp.Reply
-		if err := l.run(db, [][]string{{"SCAN", cursor, "COUNT", "500"}}, func(_ int, reply resp.Reply) { v = reply }); err != nil {
+		args := request(cursor)
+		if err := l.run(db, [][]string{args}, func(_ int, reply resp.Reply) { v = reply }); err != nil {
 			return err
 		}
 		if err := v.Err(); err != nil {
-			return fmt.Errorf("%s: SCAN: %w", l.RemoteAddr(), err)
+			return fmt.Errorf("%s: %s: %w", l.RemoteAddr(), args[0], err)
+		}
+		if len(v.Elems) != 2 {
+			return fmt.Errorf("%s: %s: unexpected reply", l.RemoteAddr(), args[0])
 		}
 		names := make([]string, len(v.Elems[1].Elems))
 		for i, e := range v.Elems[1].Elems {

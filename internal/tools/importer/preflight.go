@@ -26,6 +26,9 @@ func (r *round) preflight(ctx context.Context) error {
 	if err := r.from.checkOpenSlots(ctx); err != nil {
 		return err
 	}
+	if err := r.from.checkBlessed(ctx); err != nil {
+		return err
+	}
 	to := r.to.writer()
 	defer to.close()
 	for _, s := range r.from.shards {

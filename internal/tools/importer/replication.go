@@ -24,6 +24,8 @@ type replicationFeed struct {
 	id        string       // the replication ID
 	elsewhere bool         // the stream has selected another database of a server that is also the target
 	offset    atomic.Int64 // the commands up to here are marked
+
+	onWrite func(command string) // may be nil
 }
 
 // errNoPartialSync says that a server does not continue its stream at its present offset.
@@ -96,6 +98,10 @@ func (f *replicationFeed) mark(args []string) error {
 			return nil
 		}
 	}
+	if f.onWrite != nil {
+		f.onWrite(args[0])
+	}
+
 	names, err := f.keys.written(args)
 	if len(names) == 0 { // SWAPDB, or a command that may have changed any key
 		f.s.swapped.Store(true)
