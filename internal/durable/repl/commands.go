@@ -427,7 +427,7 @@ func (r *Repl) roleCommand(c *command.Ctx) {
 	defer r.mu.Unlock()
 	mark, n := c.Defer(), 0
 	for _, p := range r.peers {
-		if !p.state.shownOnline() {
+		if p.observer || !p.state.shownOnline() {
 			continue
 		}
 		ip, port := p.addrLocked()

@@ -99,39 +99,53 @@ func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 	s.Gauge("replica_announced", stats.Flag(settings.Announced), "Setting replica-announced.")
 }
 
-// collectReplicas adds a row for each replica of this node.
+// collectReplicas adds a row for each replica of this node, and for each tool that follows it. A tool confirms
+// nothing, so it must not be in connected_slaves, which lock libraries pass to WAIT.
 func (r *Repl) collectReplicas(s *stats.Set, now time.Time) {
 	settings := r.o.Settings()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// Redis leaves out connections that carry only a snapshot. Valkey shows them.
-	peers := slices.DeleteFunc(slices.Clone(r.peers), func(p *peer) bool { return p.isSide && p.way == redisWay })
+	peers := slices.DeleteFunc(slices.Clone(r.peers), func(p *peer) bool { return p.observer || (p.isSide && p.way == redisWay) })
 	s.Gauge("connected_slaves", stats.Int(len(peers)), "Replicas attached.")
 	if settings.MinReplicas > 0 && settings.MinReplicasMaxLag > 0 {
 		s.Gauge("min_slaves_good_slaves", stats.Int(r.goodReplica), "Replicas within min-replicas-max-lag.")
 	}
 	for i, p := range peers {
-		ip, port := p.addrLocked()
-		lag := int64(0)
-		if p.state.shownOnline() {
-			lag = max(int64(now.Sub(p.ackAt.Time())/time.Second), 0)
-		}
-		columns := []stats.Column{
-			stats.Col("ip", stats.String(ip)),
-			stats.Col("port", stats.Int(port)),
-			stats.Col("state", stats.String(p.stateLocked())),
-			stats.Col("offset", stats.Int(p.ackOff.Load())),
-			stats.Col("lag", stats.Seconds(lag)),
-		}
-		if r.e.Env.Valkey {
-			columns = append(columns, stats.Col("type", stats.String(p.kindLocked())))
-		}
-		s.Row("slave", strconv.Itoa(i), columns...)
+		s.Row("slave", strconv.Itoa(i), r.columnsLocked(p, now)...)
 	}
+
+	tools := slices.DeleteFunc(slices.Clone(r.peers), func(p *peer) bool { return !p.observer })
+	s.Gauge("connected_tools", stats.Int(len(tools)), "Backups and imports that read the replication stream.")
+	for i, p := range tools {
+		s.Row("tool", strconv.Itoa(i), r.columnsLocked(p, now)...)
+	}
+
 	if r.e.Env.Valkey {
 		s.Gauge("replicas_waiting_psync", stats.Int(len(r.places)), "Replicas that get a snapshot and have not asked for the stream yet.")
 	}
 	s.Text("master_failover_state", r.Role().Failover.String())
+}
+
+// columnsLocked returns the row of a replica or a tool. The caller holds r.mu.
+func (r *Repl) columnsLocked(p *peer, now time.Time) []stats.Column {
+	ip, port := p.addrLocked()
+	lag := int64(0)
+	if p.state.shownOnline() {
+		lag = max(int64(now.Sub(p.ackAt.Time())/time.Second), 0)
+	}
+
+	columns := []stats.Column{
+		stats.Col("ip", stats.String(ip)),
+		stats.Col("port", stats.Int(port)),
+		stats.Col("state", stats.String(p.stateLocked())),
+		stats.Col("offset", stats.Int(p.ackOff.Load())),
+		stats.Col("lag", stats.Seconds(lag)),
+	}
+	if r.e.Env.Valkey {
+		columns = append(columns, stats.Col("type", stats.String(p.kindLocked())))
+	}
+	return columns
 }
 
 // collectHistory adds the throttling of writers, the replication IDs and the backlog.

@@ -70,6 +70,9 @@ func (r *round) preflightShard(ctx context.Context, s *shard, to *writer, target
 		return final{fmt.Errorf("%s has restarted and may have lost data that the target still has; check it, then run this again with --again", s.addr)}
 	}
 	r.t.runIDs[s.addr] = id
+	if _, toolsApart := info["connected_tools"]; !toolsApart && r.from.tracks && !r.t.noReplication {
+		r.warnOfWait(l, s.addr)
+	}
 	if l.oneDB && !(r.from.isTarget && r.from.dbNamed) {
 		for db, n := range client.Keyspace(info, "keys") {
 			if db == l.first || n == 0 {
@@ -91,6 +94,22 @@ func (r *round) preflightShard(ctx context.Context, s *shard, to *writer, target
 		}
 	}
 	return nil
+}
+
+// warnOfWait warns if the clients of a server, which will count the import as a replica, wait for their replicas.
+// The import must never confirm a write, because it is no copy that could take over.
+func (r *round) warnOfWait(l *link, addr string) {
+	const advice = "It will count this import as a replica that never confirms, so a WAIT for all replicas, as in each lock of Redisson, " +
+		"will run into its timeout. To avoid that, press Ctrl-C and add --no-replication, with --again if keys have been copied."
+
+	v, err := l.one("INFO", "commandstats")
+	calls := client.Fields(v.Text())
+	switch {
+	case err != nil || len(calls) == 0:
+		r.t.say("Cannot check whether clients of %s use WAIT. %s", addr, advice)
+	case calls["cmdstat_wait"] != "" || calls["cmdstat_waitaof"] != "":
+		r.t.say("Warning: clients of %s use WAIT. %s", addr, advice)
+	}
 }
 
 // tryDatabase rehearses the copy of one key. That tests the rights on both sides, and whether the
