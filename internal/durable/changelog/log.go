@@ -214,7 +214,7 @@ func (l *Log) TryContinue(id string, offset int64) (d Decision, r *Reader, h His
 	defer l.mu.Unlock()
 	h = l.historyLocked()
 	if d = h.Decide(id, offset); d == Continue {
-		r = l.attach(offset - 1)
+		r, l.forkKept = l.attach(offset-1), true
 		l.use()
 	}
 	return d, r, h
@@ -308,7 +308,8 @@ func (l *Log) KeepFork() {
 
 // Follow makes this the log of a replica, which does not record the writes of its own clients. A
 // history that was forked but has had no change since is still the old one, which the new
-// primary may know. This is so for a primary that restarts after it was replaced.
+// primary may know. This is so for a primary that restarts after it was replaced. But once a replica has been told
+// the new name, that name stays: the replica knows no older one after its own promotion.
 func (l *Log) Follow(size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

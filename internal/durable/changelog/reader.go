@@ -31,6 +31,7 @@ func (r *Reader) rouse() {
 func (l *Log) Attach(pos int64) *Reader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.forkKept = true
 	return l.attach(pos)
 }
 
