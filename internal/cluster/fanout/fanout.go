@@ -57,6 +57,8 @@ const (
 	errNested = "ERR Can not run multi sharded command inside a multi exec, lua, or when blocking is not allowed"
 )
 
+var errStopping = errors.New("this node is shutting down")
+
 // Search implements command.Shards.
 func (s *Shards) Search(c *command.Ctx, argv [][]byte, timeoutMs int) ([]command.Found, string) {
 	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: argv, request: s.request(c, timeoutMs)}
@@ -81,6 +83,10 @@ func (s *Shards) Search(c *command.Ctx, argv [][]byte, timeoutMs int) ([]command
 	for began := time.Now(); ; time.Sleep(retryAfter) {
 		missing := left.Len()
 		found, errText := s.round(c, q, left)
+		if !left.Empty() && s.o.Context.Err() != nil { // no shard is to blame, and another node can answer
+			engine.SessionOf(c).Kill()
+			return nil, "ERR " + errStopping.Error()
+		}
 		if resp.ReplyError(errText).Code() == "NOAUTH" && time.Since(began) < peers.AccessPatience {
 			continue
 		}
@@ -90,7 +96,7 @@ func (s *Shards) Search(c *command.Ctx, argv [][]byte, timeoutMs int) ([]command
 		if advanced.IsZero() || left.Len() < missing {
 			advanced = time.Now()
 		}
-		if time.Since(advanced) > settleTime || s.o.Context.Err() != nil {
+		if time.Since(advanced) > settleTime {
 			return nil, fmt.Sprintf("CLUSTERDOWN The command needs all shards, but the owner of slot %d does not serve it", left.Next(0))
 		}
 	}

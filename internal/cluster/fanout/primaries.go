@@ -33,6 +33,8 @@ func (s *Shards) Primaries() (all []command.Primary) {
 			reply, err := s.o.Peers.Do(s.o.Context, n.ID, r, args...)
 			if reply.Err() != nil {
 				err = fmt.Errorf("%s has refused it: %w", s.o.Peers.Name(n), err)
+			} else if err != nil && s.o.Context.Err() != nil {
+				err = errStopping
 			} else if err != nil {
 				err = fmt.Errorf("%s has not answered: %w", s.o.Peers.Name(n), err)
 			}

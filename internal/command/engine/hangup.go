@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/skeindb/skein/internal/command/pubsub"
+import (
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/pubsub"
+)
 
 // How clients learn that the node's role has changed: by a message, or by the end of their connection.
 
@@ -29,6 +32,20 @@ func (e *Engine) KillPlainClients(spared string) {
 			s.sever()
 		}
 	}
+}
+
+// HasDirectClients reports whether applications are connected to the ordinary port.
+// Cluster clients cannot be told from others, because many ask for the slots on a separate connection.
+func (e *Engine) HasDirectClients() bool {
+	for _, s := range e.Clients() {
+		last := s.shown.lastCmd.Load()
+		operator := last != nil && last.Flags&command.Admin != 0 // such as the sender of SHUTDOWN
+		node := s.shownAs(specialPrimary|specialReplica|specialInternal) || s.isExport()
+		if !operator && !node && s.dispatch.Load() == nil && !s.Killed() {
+			return true
+		}
+	}
+	return false
 }
 
 // KillRunningClients closes the connection of every client that has a command running, so that

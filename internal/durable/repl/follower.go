@@ -108,6 +108,12 @@ func (f *follower) run() {
 		}
 	}
 	for f.ctx.Err() == nil {
+		// A node that is stopping applies nothing, so its primary would wait in vain for it to confirm writes.
+		resumed := f.r.role.Await(f.ctx.Done(), notStopping)
+		if !resumed {
+			return
+		}
+
 		began := f.r.clock.Now()
 		if f.r.e.Gates.Closed(gate.Asleep) { // DEBUG SLEEP: nothing connects
 			f.pause(began)

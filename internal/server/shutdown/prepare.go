@@ -62,9 +62,15 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	if of > 0 {
 		c.o.Log.Info(fmt.Sprintf("%d of %d replicas are in sync when shutting down.", in, of))
 	}
+	led := c.o.Bus != nil && c.o.Bus.Leads()
 	if err := c.leaveCluster(ctx, how, deadline); err != nil {
 		return err
 	}
+	var redirectUntil time.Time
+	if led && !c.o.Bus.Leads() && !how.Now {
+		redirectUntil = time.Now().Add(min(redirectTime, time.Until(deadline)))
+	}
+
 	drain()
 	if how.Now || time.Until(deadline) < flushTime {
 		deadline = time.Now().Add(flushTime)
@@ -72,7 +78,27 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	if c.o.Bus != nil && !c.o.Bus.Flush(deadline) {
 		c.o.Log.Warn("Published messages are still queued for other nodes, and may be lost in the shutdown")
 	}
-	return c.saveForExit(how)
+	if err := c.saveForExit(how); err != nil {
+		return err
+	}
+
+	c.keepRedirecting(ctx, redirectUntil)
+	return nil
+}
+
+// redirectTime is how long a node stays up after it has handed over. Many cluster clients reload the slots after
+// MOVED, but not after a refused connection.
+const redirectTime = 2 * time.Second
+
+// keepRedirecting waits until the given time, or until no client is left to redirect.
+func (c *Coordinator) keepRedirecting(ctx context.Context, until time.Time) {
+	const poll = 50 * time.Millisecond
+	for told := false; time.Now().Before(until) && ctx.Err() == nil && c.o.Engine.HasDirectClients(); told = true {
+		if !told {
+			c.o.Log.Info("Redirecting clients to the new primary before shutting down", "limit", time.Until(until).Round(time.Millisecond))
+		}
+		time.Sleep(min(poll, time.Until(until)))
+	}
 }
 
 // flushTime is the least that a shutdown allows for the messages that are queued on the bus.
