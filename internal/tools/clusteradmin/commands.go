@@ -20,6 +20,7 @@ func (t *tool) create(addrs []string, replicas int) error {
 	if err != nil {
 		return err
 	}
+	spreadOverZones(all, t.zones(addrs))
 	for _, addr := range witnesses {
 		all = append(all, seat{addr: addr, primary: len(all), witness: true})
 	}
