@@ -476,7 +476,7 @@ func (c *Config) directives() []*Directive {
 				"The dialect of a search query without DIALECT."),
 			d("search-min-prefix", integer(&c.SearchMinPrefix, 2, 1, maxInt), 0,
 				"The fewest bytes that a prefix in a search query needs to match anything."),
-			d("search-max-prefix-expansions", integer(&c.SearchMaxPrefixExpansions, 10000, 1, maxInt), 0,
+			d("search-max-prefix-expansions", integer(&c.SearchMaxPrefixExpansions, 1000000, 1, maxInt), 0,
 				"The most terms of a shard that a prefix, wildcard or fuzzy term may match before the query fails."),
 			d("search-max-search-results", integer(&c.SearchMaxSearchResults, 1000000, -1, maxLong), 0,
 				"The highest offset and the highest count in the LIMIT of FT.SEARCH; -1 means no limit."),

@@ -18,7 +18,8 @@ import (
 // A task is a parsed command that asks all shards.
 type task struct {
 	shard.Job
-	timeoutMs int // as the client has given it; negative if it has not
+	timeoutMs int  // as the client has given it; negative if it has not
+	describes bool // it is about the index, so in a script, which cannot ask other shards, this one answers alone
 	// reply gets one answer for each of Searches.
 	reply func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error
 }
@@ -158,7 +159,7 @@ func (s *Search) gather(c *command.Ctx, t *task, q merge.Question) (answers []me
 // ask puts one question to all shards. In a cluster it travels in the place of the index's name.
 func (s *Search) ask(c *command.Ctx, t *task, q *merge.Question) merge.Answer {
 	r := &t.Searches[q.Part]
-	if s.cluster == nil {
+	if s.cluster == nil || (t.describes && c.Scripted) {
 		return merge.Answers(r, s.shard.Answer(c, &t.Job, q, func() command.Scope { return command.Scope{} }))
 	}
 	argv := slices.Clone(c.Argv)

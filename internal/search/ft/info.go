@@ -78,7 +78,11 @@ func parseTagValues(def *schema.Index, args [][]byte, _ int) (*task, error) {
 }
 
 func (s *Search) parseInfo(def *schema.Index, _ [][]byte, _ int) (*task, error) {
-	return wholeIndex(def, shard.Figures, func(c *command.Ctx, a *merge.Answer) { replyAny(c, s.info(c, def, a.Total, a.Sum())) })
+	t, err := wholeIndex(def, shard.Figures, func(c *command.Ctx, a *merge.Answer) { replyAny(c, s.info(c, def, a.Total, a.Sum())) })
+	if err == nil {
+		t.describes = true
+	}
+	return t, err
 }
 
 // info returns the reply of FT.INFO. Clients read it by position, so it has the entries of Redis in their order. Those

@@ -43,11 +43,14 @@ func (r *reader) compile(n *query.Node, weight float64) matcher {
 	case query.VectorRange:
 		return r.compileVectorRange(n)
 	case query.And, query.Or:
-		children := make([]matcher, len(n.Children))
+		children, clauses := make([]matcher, len(n.Children)), r.clauses
 		for i, c := range n.Children {
 			children[i] = r.compile(c, weight)
 		}
 		if n.Kind == query.Or {
+			if terms, ok := termsOfLongUnion(children); ok {
+				children, r.clauses = terms, clauses+len(terms)
+			}
 			return r.anyOf(children)
 		}
 		byCost := slices.Clone(children)
@@ -162,6 +165,19 @@ func (r *reader) anyOf(children []matcher) matcher {
 	}
 	r.clauses -= len(terms) - manyTerms
 	return &termUnion{union: u, from: noDoc}
+}
+
+// longUnion is the number of clauses from which a union is worth taking apart.
+const longUnion = 64
+
+// termsOfLongUnion returns the terms of many clauses, if they consist of nothing else. One heap can then merge
+// them, and a document is not tested against each clause.
+func termsOfLongUnion(children []matcher) (terms []matcher, ok bool) {
+	if len(children) < longUnion {
+		return nil, false
+	}
+	ok = eachTerm(&union{children: children}, func(t *termMatcher) { terms = append(terms, t) })
+	return terms, ok
 }
 
 // eachTerm visits the terms of a term or a union, and reports whether it consists of nothing else.

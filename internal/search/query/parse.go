@@ -16,6 +16,7 @@ type parser struct {
 	q                                *Query
 	in                               []int // the TEXT fields of the clause being read
 	depth, nodes, costly, paramBytes int
+	deepest                          int
 }
 
 // Parse parses a query for an index.
@@ -47,7 +48,40 @@ func Parse(def *schema.Index, src string, o Options) (_ *Query, err error) {
 	if o.HasSlop || o.InOrder {
 		p.applyProximity(q.Root)
 	}
+	if p.deepest > MaxDepth {
+		q.Root.flatten(1)
+	}
 	return q, nil
+}
+
+// flatten turns ((a | b) | c) | d, as query builders write it, into one union, and likewise for intersections.
+// It fails if the tree is still too deep.
+func (n *Node) flatten(depth int) {
+	if depth > MaxDepth {
+		Fail("Query is nested more than %d levels deep", MaxDepth)
+	}
+	if n.associative() {
+		n.Children = n.appendOperands(nil)
+	}
+	for _, c := range n.Children {
+		c.flatten(depth + 1)
+	}
+}
+
+// associative reports whether brackets among the node's children have no meaning.
+func (n *Node) associative() bool {
+	return (n.Kind == Or || n.Kind == And) && n.Field == AnyText && n.Slop < 0 && !n.InOrder
+}
+
+func (n *Node) appendOperands(operands []*Node) []*Node {
+	for _, c := range n.Children {
+		if c.Kind == n.Kind && c.Weight == 1 && c.associative() {
+			operands = c.appendOperands(operands)
+		} else {
+			operands = append(operands, c)
+		}
+	}
+	return operands
 }
 
 func (p *parser) applyProximity(n *Node) {
@@ -134,15 +168,19 @@ func (p *parser) intersection(operand func() *Node, starts string) *Node {
 		clauses = append(clauses, operand())
 	}
 	if n := clauses[0]; n != nil && n.Kind == And && n.Weight == 1 && n.Slop < 0 && !n.InOrder {
-		clauses = append(n.Children, clauses[1:]...) // "(a b) c" is "a b c", also for the slop
+		more := slices.DeleteFunc(clauses[1:], func(n *Node) bool { return n == nil })
+		return p.node(And, append(n.Children, more...)...) // "(a b) c" is "a b c", also for the slop
 	}
 	return p.join(And, clauses...)
 }
 
 func (p *parser) unary() (n *Node) {
-	if p.depth++; p.depth > MaxDepth {
-		Fail("Query is nested more than %d levels deep", MaxDepth)
+	p.depth++
+	p.deepest = max(p.deepest, p.depth)
+	if p.depth > MaxChain {
+		Fail("Query is nested more than %d levels deep", MaxChain)
 	}
+
 	switch c := p.peek(); {
 	case c == '-' && p.numberLength() == 0, c == '~':
 		kind, reach := Not, "(@$%*"

@@ -19,6 +19,7 @@ import (
 const (
 	MaxBytes        = 1 << 20 // with the parameters that it uses, other than vectors
 	MaxDepth        = 128
+	MaxChain        = 1 << 13 // the depth of brackets that only continue a union or an intersection
 	MaxNodes        = 1 << 15
 	MaxCostly       = 256 // vector ranges, and clauses that stand for many words
 	MaxPatternBytes = 256 // of a wildcard pattern or a fuzzy term

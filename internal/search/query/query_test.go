@@ -57,9 +57,13 @@ func TestParse(t *testing.T) {
 		{2, `@g:[WITHIN $v]`, "GEOSHAPE queries are not supported"},
 		{2, `*=>[KNN 3 @v $n]`, "Error parsing vector similarity query: query vector blob size (2)"},
 		{2, `$big $big`, "Query is longer"},
-		{2, strings.Repeat("(", 1000), "Query is nested"},
+		{2, strings.Repeat("(", MaxChain), "Query is nested"},
+		{2, strings.Repeat("(", 3000) + "x" + strings.Repeat("|y)", 3000), "UNION { x" + strings.Repeat(" y", 3000) + " }"},
+		{2, strings.Repeat("(y ", 3000) + "x" + strings.Repeat(")", 3000), "INTERSECT {" + strings.Repeat(" y", 3000) + " x }"},
+		{2, strings.Repeat("(", 200) + "(x|z)=>{$weight:2}" + strings.Repeat("|y)", 200), "UNION { UNION { x z } => { $weight: 2; }" + strings.Repeat(" y", 200) + " }"},
+		{2, strings.Repeat("(x|y ", 200) + strings.Repeat(")", 200), "Query is nested more than 128"},
 		{2, strings.Repeat("xy* ", 300), "Query has more than 256 prefixes"},
-		{1, strings.Repeat("-", 1000), "Query is nested"},
+		{1, strings.Repeat("-", 1000) + "x", "Query is nested"},
 		{2, strings.Repeat("x ", MaxNodes), "Query has more"},
 	} {
 		var got string
