@@ -126,7 +126,11 @@ func (c *Client) collect(b *blocked) {
 
 func (c *Client) blockOverLinks(r request, limit timeLimit) {
 	b := c.newBlocked(r, limit, overLinks)
+	caching := c.caching
 	end := func(got reply) {
+		if caching != nil && b.ctx.Err() == nil {
+			caching.catchUp()
+		}
 		b.reply = got
 		close(b.done)
 		c.conn.Kick()

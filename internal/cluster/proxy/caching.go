@@ -22,7 +22,7 @@ type caching struct {
 	identity identity
 	at       map[model.NodeID]*registration // nil once tracking is off
 
-	// An invalidation must not overtake the reply that it is about, so it waits while the client runs commands.
+	// An invalidation must not overtake the reply that it is about, so it waits while the client runs commands (cacheorder.go).
 	pushMu  sync.Mutex // taken after mu
 	holding bool
 	held    [][][]byte // lists of keys

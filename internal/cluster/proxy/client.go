@@ -229,6 +229,9 @@ func (c *Client) single(b engine.Batch, i int) {
 		if p.listens && c.feeds != nil {
 			c.feeds.catchUp()
 		}
+		if p.stateless { // clients use PING to collect their invalidations
+			c.invalidationsFirst(b, r, nil)
+		}
 		c.signature = nil
 		if b.Run(i); p.resets {
 			c.stopCaching()
@@ -255,7 +258,9 @@ func (c *Client) single(b engine.Batch, i int) {
 			c.block(b, i)
 		} else {
 			c.BeforeWait()
+			queue := c.tx.queue
 			got := c.execute(r)
+			c.invalidationsFirst(b, r, queue)
 			if c.outdated() {
 				got = noReply() // it may lack the nodes whose time ran out during this node's stall
 			}

@@ -111,3 +111,35 @@ func pauseClients(c *Client, r request) reply {
 	}
 	return pick(replies, true, okReply())
 }
+
+// execWithClientCommands is EXEC. Queued commands that concern only the connection, such as CLIENT REPLY, run on
+// this node after the others, and their replies are put in their places.
+func execWithClientCommands(c *Client, exec request) reply {
+	queue := c.tx.queue
+	staysHere := func(r request) bool { return c.p.policies[r.spec.ID].afterExec }
+	denied := func(r request) bool { return !c.Permits(r.spec, r.argv) }
+	if !slices.ContainsFunc(queue, staysHere) {
+		return c.exec(exec)
+	}
+
+	others := slices.DeleteFunc(slices.Clone(queue), staysHere)
+	if !slices.ContainsFunc(queue, denied) { // otherwise exec refuses the whole
+		c.tx.queue = others
+	}
+	got := c.exec(exec)
+	results := got.elems()
+	if got.failed() || got.null() || len(results) != len(others) {
+		return got
+	}
+
+	all := make([]reply, len(queue))
+	for i, r := range queue {
+		if staysHere(r) {
+			all[i] = c.RunQueued(r.spec, r.argv)
+		} else {
+			all[i], results = results[0], results[1:]
+		}
+	}
+	c.signature = nil
+	return arrayReply(all...)
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/collection"
 )
 
 func dbSize(c *Client, r request) reply {
@@ -60,8 +61,8 @@ func listKeys(c *Client, r request) reply {
 // scanKeys asks the owner of the slot in the cursor. That node goes on to its next slots, also past those of
 // other shards, so its reply is cut at the end of its run of slots.
 func scanKeys(c *Client, r request) reply {
-	cursor, err := strconv.ParseUint(string(r.argv[1]), 10, 64)
-	if err != nil {
+	cursor, ok := collection.ParseCursor(r.argv[1])
+	if !ok {
 		return errorReply("ERR invalid cursor")
 	}
 	for {

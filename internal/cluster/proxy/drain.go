@@ -79,6 +79,10 @@ func (c *Client) leave() {
 	if r := c.relay.Load(); r != nil {
 		c.endRelay(r)
 	}
+	if c.caching != nil { // some libraries serve from their cache without noticing a closed connection
+		c.HoldPushes()
+		c.caching.invalidate(nil)
+	}
 	c.Session.Feed(nil) // sends the reply of a blocking command
 	c.CloseAfterReply()
 }

@@ -77,10 +77,10 @@ func (c *Client) endTransaction() {
 }
 
 func (c *Client) enqueue(r request) reply {
-	if p := &c.p.policies[r.spec.ID]; r.spec.Flags&command.NoMulti != 0 {
+	if p := &c.p.policies[r.spec.ID]; r.spec.Flags&command.NoMulti != 0 || (r.spec.Flags&command.NoMultiInValkey != 0 && c.p.o.Engine.Env.Valkey) {
 		c.tx.spoiled = true
 		return errorReply("ERR Command not allowed inside a transaction")
-	} else if p.local && !p.stateless {
+	} else if p.local && !p.stateless && !p.afterExec {
 		c.tx.spoiled = true
 		return errorReply(errNotHere + r.spec.String() + " inside a transaction")
 	}

@@ -73,7 +73,7 @@ func TestAbandonedTransactionWritesNothing(t *testing.T) {
 	c.want("MULTI; SET a 1; DISCARD; EXEC; DISCARD; MULTI; EXEC", "OK; QUEUED; OK; ERR EXEC without MULTI; ERR DISCARD without MULTI; OK; []")
 	c.want("MULTI; MULTI; WATCH a; DISCARD", "OK; ERR ...nested; ERR WATCH inside...; OK")
 	c.want("MULTI; SET a 1; SAVE; EXEC", "OK; QUEUED; ERR ...; EXECABORT...")
-	c.want("MULTI; SET a 1; CLIENT SETNAME x; EXEC", "OK; QUEUED; ERR ...; EXECABORT...")
+	c.want("MULTI; SET a 1; ACL WHOAMI; EXEC", "OK; QUEUED; ERR ...; EXECABORT...")
 	c.want("WATCH a b; WATCH a; WATCH b; WATCH {a}2", "CROSSSLOT...; OK; CROSSSLOT...; OK")
 	other.want("SET {a}2 changed", "OK")
 	c.want("MULTI; SET a 1; EXEC; GET a", "OK; QUEUED; nil; nil")

@@ -199,6 +199,9 @@ func (c *Client) finish(b engine.Batch, f forwarded, calls []*call) {
 		c.troubled = time.Time{} // the rest of the pipeline has its own proxy-timeout
 	}
 	c.conn.Resumed()
+	if c.caching != nil {
+		c.caching.releaseBefore(b, calls...)
+	}
 	switch one := calls[0]; {
 	case f.order != nil:
 		c.answer(one.spec, c.merge(calls[:f.calls], f.order))

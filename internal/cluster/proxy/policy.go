@@ -22,6 +22,7 @@ type policy struct {
 	logsIn    bool // it may change the user
 	// stateless is set for a local command that any node can run as part of a transaction.
 	stateless bool
+	afterExec bool // a local command that runs here once the rest of its transaction has run
 	selects   bool
 	// session lifts the refusal while the cluster has one shard: see relay.go.
 	session      bool
@@ -48,7 +49,7 @@ func newPolicies(t *command.Table) []policy {
 		command.ChangesRole:  {refuse: errNotHere + "this command, because the cluster chooses its primaries. Use skein cluster failover or skein import"},
 		command.NeedsSession: {refuse: errNotHere + "this command with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true},
 		command.Replicates:   {refuse: errNotHere + "replication with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true, streams: true},
-		command.Tracks:       {local: true, session: true, clientOption: "redirect"},
+		command.Tracks:       {local: true, clientOption: "redirect"},
 		command.MarksCaching: {local: true},
 
 		command.ListsClients:  {local: true, anyNode: true, onClients: true, run: listClients},
@@ -57,7 +58,7 @@ func newPolicies(t *command.Table) []policy {
 		command.UsesCursor:    {run: findCursor},
 
 		command.BeginsMulti:   {step: begins, run: (*Client).multi},
-		command.CommitsMulti:  {step: commits, run: (*Client).exec},
+		command.CommitsMulti:  {step: commits, run: execWithClientCommands},
 		command.DiscardsMulti: {run: (*Client).discard},
 		command.Watches:       {step: watches, run: (*Client).watch},
 		command.Unwatches:     {run: (*Client).unwatch},
@@ -104,6 +105,7 @@ func newPolicies(t *command.Table) []policy {
 		p.resets, p.selects = p.logsIn && has(command.NotQueued), has(command.SelectsDB)
 		p.listens = p.resets || has(command.RepliesByPush)
 		p.local = p.local || p.listens || rule == command.AtOwner && spec.Group == command.Connection
+		p.afterExec = rule == command.AtOwner && spec.Group == command.Connection && !has(command.NotQueued|command.OwnLocks)
 		p.onDB = p.onDB || spec.Program != nil || spec.Search != nil || has(command.OnDatabase)
 		p.fansOut = spec.FansOut()
 		switch {

@@ -18,7 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// Some commands need one session that has both the connection's state and the keys, such as CLIENT TRACKING.
+// Some commands need one session that has both the connection's state and the keys, such as SCRIPT DEBUG.
 // While the cluster has one shard, the first of them moves the client to the primary: from then on, all its
 // commands and replies pass unchanged through a connection of its own. That state cannot follow a failover,
 // so the client is closed when the primary changes.
@@ -39,13 +39,16 @@ type relay struct {
 // needsSession reports whether a command works only through a relay.
 func (c *Client) needsSession(r request) bool {
 	p := &c.p.policies[r.spec.ID]
-	return p.session || c.tx.open && p.step == queues && p.local && !p.stateless && r.spec.Flags&command.NoMulti == 0
+	if n := c.p.o.View().SoleOwner(); r.spec.Proxy == command.Tracks && n != nil && c.p.lacksCourier(n) {
+		return true // such a release has no stand-ins either
+	}
+	return p.session || (c.tx.open && p.step == queues && p.local && !p.stateless && !p.afterExec && r.spec.Flags&command.NoMulti == 0)
 }
 
 // mayRelay reports whether the client has only state that a new session can be given.
 func (c *Client) mayRelay(b engine.Batch, r request) bool {
 	return !c.relayed && c.OneShard() && c.tx.watcher == nil && !c.tx.spoiled && !c.Subscriber().Any() && !c.monitors.Load() &&
-		c.caching == nil && !b.Quiet() && !c.namesClient(r)
+		c.Cache().Status().Redirect <= 0 && !c.marked && !b.Quiet() && !c.namesClient(r)
 }
 
 // namesClient reports whether a command has a client ID, which would mean another client at the primary.
@@ -54,7 +57,7 @@ func (c *Client) namesClient(r request) bool {
 	return option != "" && slices.ContainsFunc(r.argv, func(arg []byte) bool { return command.Word(arg, option) })
 }
 
-// startRelay connects to the primary, and repeats an open transaction there.
+// startRelay connects to the primary, and repeats CLIENT TRACKING and an open transaction there.
 func (c *Client) startRelay() bool {
 	r := c.connectRelay()
 	for ; r == nil; r = c.connectRelay() {
@@ -68,6 +71,14 @@ func (c *Client) startRelay() bool {
 		return false
 	}
 	repeated := 0
+	if k := c.caching; k != nil {
+		r.out.add(c.p.renamed(words(c.Cache().Command()...)))
+		repeated++
+		k.hold(false)
+		k.invalidate(nil) // the new session does not know what the client has read
+		c.stopCaching()
+		c.Cache().Stop()
+	}
 	if c.tx.open {
 		for _, queued := range c.newTransaction(noSlot, c.tx.queue...).before {
 			r.out.add(c.p.renamed(queued.argv))

@@ -14,7 +14,10 @@ func TestOneShardServesCommandsThatNeedASession(t *testing.T) {
 	nodes := skeintest.Cluster(t, 1, 1).Nodes()
 	for _, n := range nodes {
 		c, other := dial(t, n.ProxyAddr()), dial(t, n.ProxyAddr())
-		c.want("HELLO 3 SETNAME app; SELECT 2; MSET a 1 b 2; CLIENT TRACKING ON; MGET a b; CLIENT GETNAME", "...; OK; OK; OK; [1 2]; app")
+		c.want("HELLO 3 SETNAME app; SELECT 2; MSET a 1 b 2; CLIENT TRACKING ON", "...; OK; OK; OK")
+		c.want("SCRIPT DEBUG NO", "[invalidate nil]") // tracking starts over at the primary
+		c.hears("OK")
+		c.want("MGET a b; CLIENT GETNAME", "[1 2]; app")
 		other.want("SELECT 2; SET b 3", "OK; OK")
 		c.hears("[invalidate [b]]")
 		for _, row := range [][2]string{
@@ -27,7 +30,7 @@ func TestOneShardServesCommandsThatNeedASession(t *testing.T) {
 			c.want(row[0], row[1])
 		}
 		c.hears("closed")
-		other.want("MULTI; INCR b; CLIENT SETNAME n; EXEC; CLIENT GETNAME", "OK; QUEUED; QUEUED; [4 OK]; n")
+		other.want("MULTI; INCR b; CLIENT SETNAME n; ACL WHOAMI; EXEC; CLIENT GETNAME", "OK; QUEUED; QUEUED; QUEUED; [4 OK default]; n")
 		dial(t, n.ProxyAddr()).want("HIMPORT PREPARE s f; HIMPORT SET h s v; HGET h f", "OK; OK; v")
 		debugger := dial(t, n.ProxyAddr())
 		debugger.want("SCRIPT DEBUG SYNC", "OK")
@@ -39,7 +42,7 @@ func TestOneShardServesCommandsThatNeedASession(t *testing.T) {
 
 	// The new primary knows nothing of the client's cache.
 	c := dial(t, nodes[1].ProxyAddr())
-	c.want("HELLO 3; CLIENT TRACKING ON", "...; OK")
+	c.want("HELLO 3; SCRIPT DEBUG NO; CLIENT TRACKING ON", "...; OK; OK")
 	writer := dial(t, nodes[1].ProxyAddr())
 	writer.want("SET a 1", "OK")
 	dial(t, nodes[1].Addr()).want("CLUSTER FAILOVER TAKEOVER", "OK")
@@ -50,7 +53,7 @@ func TestOneShardServesCommandsThatNeedASession(t *testing.T) {
 	if got != "closed" {
 		t.Errorf("got %q, want the connection closed", got)
 	}
-	writer.want("CLIENT TRACKING ON", "closed")
+	writer.want("SCRIPT DEBUG NO", "closed")
 }
 
 func TestBothEndsOfARelayCheckRights(t *testing.T) {
@@ -58,7 +61,7 @@ func TestBothEndsOfARelayCheckRights(t *testing.T) {
 	replica := skeintest.Cluster(t, 1, 1, skeintest.Settings{"user": "app on >app ~* +@all"}).Nodes()[1]
 	dial(t, replica.Addr()).want("ACL SETUSER app -set", "OK")
 	c := dial(t, replica.ProxyAddr())
-	c.want("CLIENT TRACKING OFF; SET a 1; AUTH app app; SET a 2; GET a", "OK; OK; OK; NOPERM ...; 1")
+	c.want("SCRIPT DEBUG NO; SET a 1; AUTH app app; SET a 2; GET a", "OK; OK; OK; NOPERM ...; 1")
 	c.want("MULTI; INCR a; SET a 3; EXEC; RESET; SET a 4 GET", "OK; QUEUED; NOPERM ...; EXECABORT ...; RESET; 1")
 }
 
@@ -67,7 +70,7 @@ func TestRelayAnswersAClientThatHasClosedItsSide(t *testing.T) {
 	const n = 1000
 	for _, node := range skeintest.Cluster(t, 1, 1).Nodes() {
 		c := dial(t, node.ProxyAddr())
-		c.want("CLIENT TRACKING OFF", "OK")
+		c.want("SCRIPT DEBUG NO", "OK")
 		c.send("SET n 0" + strings.Repeat(";INCR n", n))
 		c.Conn.(*net.TCPConn).CloseWrite()
 		for range n {

@@ -12,7 +12,8 @@ import (
 )
 
 // INFO and ROLE name only the replicas that a client without cluster support can use: standalone servers that follow
-// the only shard. connected_slaves counts all, because lock libraries pass it to WAIT.
+// the only shard. connected_slaves counts the same, and connected_cluster_replicas the others. A line without an
+// address is no way out: it crashes Nchan.
 
 // listedReplica is a replica's entry in INFO or ROLE.
 type listedReplica struct {
@@ -49,18 +50,26 @@ var replicaLine = regexp.MustCompile(`^slave\d+:(ip=([^,]*),port=(\d+).*\n)`)
 func withUsableReplicas(v *model.View, info []byte) []byte {
 	var text, lines []byte
 	var listed []listedReplica
-	at := 0
+	at := -1
 	for line := range bytes.Lines(info) {
 		if m := replicaLine.FindSubmatch(line); m != nil {
 			listed = append(listed, listedReplica{host: string(m[2]), port: string(m[3]), entry: m[1]})
+		} else if bytes.HasPrefix(line, []byte("connected_slaves:")) {
 			at = len(text)
 		} else {
 			text = append(text, line...)
 		}
 	}
-	for i, r := range usableReplicas(v, listed) {
+	if at < 0 {
+		return info
+	}
+
+	usable := usableReplicas(v, listed)
+	lines = fmt.Appendf(lines, "connected_slaves:%d\r\n", len(usable))
+	for i, r := range usable {
 		lines = fmt.Appendf(lines, "slave%d:%s", i, r.entry)
 	}
+	lines = fmt.Appendf(lines, "connected_cluster_replicas:%d\r\n", len(listed)-len(usable))
 	return slices.Insert(text, at, lines...)
 }
 

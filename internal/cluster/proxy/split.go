@@ -8,7 +8,7 @@ import (
 // place says which part of a split command has a key, or a queued command, and at which position.
 type place struct{ part, index int }
 
-// split runs a command whose arguments are all keys, or keys with their values, once for each slot.
+// split runs a command on keys, or on keys with their values, once for each slot. Each part gets the arguments that follow the keys.
 func (c *Client) split(r request) reply {
 	parts, order := splitBySlot(r)
 	if parts == nil {
@@ -19,12 +19,12 @@ func (c *Client) split(r request) reply {
 
 // splitBySlot returns no parts if a value is missing.
 func splitBySlot(r request) (parts []*call, order []place) {
-	first, _, step, _ := r.spec.KeyRange(len(r.argv))
+	first, last, step, _ := r.spec.KeyRange(len(r.argv))
 	if (len(r.argv)-first)%step != 0 {
 		return nil, nil
 	}
 	partOf := map[uint16]int{}
-	for i := first; i < len(r.argv); i += step {
+	for i := first; i <= last; i += step {
 		slot := hashslot.Slot(r.argv[i])
 		n, ok := partOf[slot]
 		if !ok {
@@ -33,6 +33,11 @@ func splitBySlot(r request) (parts []*call, order []place) {
 		}
 		order = append(order, place{n, (len(parts[n].argv) - first) / step})
 		parts[n].argv = append(parts[n].argv, r.argv[i:i+step]...)
+	}
+
+	rest := r.argv[first+len(order)*step:]
+	for _, part := range parts {
+		part.argv = append(part.argv, rest...)
 	}
 	return parts, order
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"sync"
+	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
@@ -106,6 +107,7 @@ func (s *Session) awaitConfirmed(wrote bool) bool {
 	s.beginHeld()
 	defer s.endHeld()
 
+	invalidations := s.e.outbox.forLinks.Load()
 	// The deletion of an expired key needs no minimum of replicas: any successor would repeat it.
 	if !s.e.Ack.AwaitReplicas(s, wrote && s.touched&command.Write != 0) {
 		return false
@@ -117,6 +119,10 @@ func (s *Session) awaitConfirmed(wrote bool) bool {
 		s.BeforeWait()
 		<-posting.last.sent
 	}
+	if invalidations != nil && s.forwarded() { // see invalidations.go
+		s.BeforeWait()
+		<-invalidations.sent
+	}
 	return s.e.era.Load() == era
 }
 
@@ -125,6 +131,9 @@ type notice struct {
 	era  uint32
 	send func()
 	drop func() // called instead of send if the write is in doubt
+
+	posted  func() // if not nil, called when it enters the outbox
+	forLink bool   // an invalidation for a client of a proxy port
 }
 
 // mail is a group of notices that wait for the same confirmation.
@@ -146,6 +155,8 @@ type outbox struct {
 	mu      sync.Mutex
 	next    *mail // nil: nothing is queued
 	sending bool  // the goroutine of sendMail runs
+
+	forLinks atomic.Pointer[mail] // the last with a notice for a link, until it is sent
 }
 
 // sendAfterConfirmation keeps a notice until the writes of the command that by runs are confirmed. If by is nil,
@@ -175,6 +186,14 @@ func (s *Session) postNotices() {
 }
 
 func (e *Engine) post(flush bool, notices ...notice) *mail {
+	forLink := false
+	for _, n := range notices {
+		forLink = forLink || n.forLink
+		if n.posted != nil {
+			n.posted()
+		}
+	}
+
 	o := &e.outbox
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -183,6 +202,9 @@ func (e *Engine) post(flush bool, notices ...notice) *mail {
 	}
 	o.next.notices = append(o.next.notices, notices...)
 	o.next.flush = o.next.flush || flush
+	if forLink {
+		o.forLinks.Store(o.next)
+	}
 	if !o.sending {
 		o.sending = true
 		go e.sendMail()
@@ -207,6 +229,7 @@ func (e *Engine) sendMail() {
 			}
 		}
 		close(m.sent)
+		e.outbox.forLinks.CompareAndSwap(m, nil)
 	}
 }
 

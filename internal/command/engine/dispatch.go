@@ -45,6 +45,7 @@ type dispatch struct {
 	trying    bool // see Batch.Try
 	declined  int  // the length of the Declined reply that ends the buffer, or 0
 	suspended bool
+	replyDue  bool  // see RunQueued
 	marked    bool  // the batch has used Receipts.Mark
 	retried   bool  // see Batch.ActFor
 	worked    int64 // nanoseconds of commands whose replies a link has not sent yet
@@ -268,8 +269,12 @@ const KeptReply = 1 << 20
 // Answer gives the reply to a command that the session has not run itself. Call it during Dispatch, or
 // before Feed.
 func (s *Session) Answer(spec *command.Spec, reply []byte) {
+	d := s.dispatch.Load()
+	due := d.replyDue
+	d.replyDue = false
+
 	switch {
-	case s.flags&(flagReplyOff|flagReplySkip) != 0:
+	case s.flags&(flagReplyOff|flagReplySkip) != 0 && !due:
 	case len(reply) < KeptReply || s.closing:
 		s.out.Raw(reply)
 	default:
@@ -290,6 +295,22 @@ func (s *Session) Answer(spec *command.Spec, reply []byte) {
 	if s.began = s.e.nanos(); len(s.out.Buf) >= flushAt {
 		s.endBatch()
 	}
+}
+
+// RunQueued runs a command about the connection, whose transaction has run on another node, and returns its reply.
+// Even if it turns replies off, the next Answer, which is that to EXEC, is sent.
+func (s *Session) RunQueued(spec *command.Spec, argv [][]byte) []byte {
+	d := s.dispatch.Load()
+	d.replyDue = d.replyDue || s.flags&(flagReplyOff|flagReplySkip) == 0
+
+	mark := len(s.out.Buf)
+	s.ctx.Reset(spec, argv)
+	spec.Run(&s.ctx)
+	s.measureCall(spec, argv, 0)
+
+	reply := append([]byte(nil), s.out.Buf[mark:]...)
+	s.out.Buf = s.out.Buf[:mark]
+	return reply
 }
 
 // Push sends something that is not a reply. Any goroutine may call it.

@@ -175,12 +175,6 @@ func (e *Engine) safeFor(by *Session) bool {
 	return e.View().Safe
 }
 
-// invalidation returns the notice for a client. If nobody knows whether the keys have changed, the
-// connection that would have been told is closed, which makes a client drop its cache.
-func (e *Engine) invalidation(to *tracking.Client, keys [][]byte) notice {
-	return notice{era: e.era.Load(), send: func() { to.Invalidate(keys...) }, drop: to.Disconnect}
-}
-
 // Cache returns the session's state of client-side caching, or nil if s is nil.
 func (s *Session) Cache() *tracking.Client {
 	if s == nil {

@@ -21,6 +21,8 @@ type pushState struct {
 	mu    sync.Mutex // a leaf
 	held  bool
 	later []byte
+
+	owed owedInvalidations
 }
 
 // maxHeld is how many bytes may be held back for a client whose replies are being written.

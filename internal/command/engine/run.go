@@ -274,7 +274,11 @@ func (s *Session) carryOut() {
 	if s.e.indexed() {
 		s.e.Indexer.Before(c)
 	}
-	c.Spec.Run(c)
+	if s.special&specialTracking == 0 {
+		c.Spec.Run(c)
+	} else {
+		s.runCaching()
+	}
 	if c.Dirty != 0 || len(c.Changes) != 0 || len(c.Effects) != 0 {
 		s.after()
 	}

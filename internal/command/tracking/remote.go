@@ -37,6 +37,26 @@ func (c *Client) Options() (noloop bool, prefixes []string) {
 	return false, nil
 }
 
+// Command returns the command that gives another connection this one's options, except REDIRECT. Tracking must be on.
+func (c *Client) Command() []string {
+	o, args := c.options.Load(), []string{"client", "tracking", "on"}
+	switch {
+	case o.bcast:
+		args = append(args, "bcast")
+	case o.optin:
+		args = append(args, "optin")
+	case o.optout:
+		args = append(args, "optout")
+	}
+	if o.noloop {
+		args = append(args, "noloop")
+	}
+	for _, prefix := range o.prefixes {
+		args = append(args, "prefix", prefix)
+	}
+	return args
+}
+
 // Mirror starts a stand-in, or gives it newer options. It keeps the keys that were read so far.
 func (c *Client) Mirror(noloop bool, prefixes []string) {
 	_, old := c.Options()

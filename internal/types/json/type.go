@@ -51,7 +51,7 @@ func (Type) Commands() []*command.Spec {
 		spec("json.merge", -4, grow, updates, merge, "key path value", "Applies a JSON merge patch to the values at a path."),
 		spec("json.get", -2, read, reads, get, "key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT <format: STRING | EXPAND1 | EXPAND>] [path...]",
 			"Returns the values at paths as JSON text."),
-		spec("json.mget", -3, read, command.KeyRange(1, -2, 1, command.RO|command.Access), mget, "key... path", "Returns the values at a path in several keys."),
+		spec("json.mget", -3, read, command.KeyRange(1, -2, 1, command.RO|command.Access), mget, "key... path", "Returns the values at a path in several keys.").Proxied(command.SplitValues),
 		spec("json.del", -2, write, deletes, del, "key [path]", "Deletes the values at a path."),
 		spec("json.forget", -2, write, deletes, del, "key [path]", "Deletes the values at a path, as JSON.DEL does."),
 		spec("json.type", -2, read, reads, typeOf, "key [path]", "Returns the types of the values at a path."),

@@ -105,13 +105,12 @@ func sortNeedsGlobal(argv [][]byte) bool {
 	return needs
 }
 
-// sortConfined reports whether patterns must stay in the slot of the key. With STORE that holds in a cluster
-// of one shard too, because replicas run the command again.
+// sortConfined reports whether patterns must stay in the slot of the key.
 func sortConfined(c *command.Ctx) bool {
 	if !c.Limits().ClusterMode || c.DB.Pin() != store.NoPin {
 		return false
 	}
-	return len(c.Keys) > 1 || c.Client == nil || !c.Client.OneShard()
+	return c.Client == nil || !c.Client.OneShard()
 }
 
 // sortLeaves reports whether a pattern of BY or GET may name keys of another slot than that
@@ -178,7 +177,8 @@ func sort(c *command.Ctx) {
 		return
 	}
 	elsewhere := func(pattern []byte) bool { return sortLeaves(c.Argv[1], pattern) }
-	if opt.by != nil && !opt.noSort && elsewhere(opt.by) || slices.ContainsFunc(opt.gets, elsewhere) {
+	leaves := (opt.by != nil && !opt.noSort && elsewhere(opt.by)) || slices.ContainsFunc(opt.gets, elsewhere)
+	if leaves {
 		c.CountCrossSlot()
 		if c.Client != nil {
 			c.Client.CountNeedsOneShard()
@@ -236,6 +236,9 @@ func sort(c *command.Ctx) {
 	}
 	if opt.storeArg != 0 {
 		sortStore(c, items, &opt)
+		if c.Limits().ClusterMode && c.DB.Pin() == store.NoPin && leaves {
+			propagateStored(c, opt.storeArg)
+		}
 		return
 	}
 	sortReply(c, items, &opt)
@@ -423,4 +426,22 @@ func sortStore(c *command.Ctx, items []sortItem, opt *sortOptions) {
 			}
 		}
 	})
+}
+
+// propagateStored logs the stored list instead of the command, whose patterns a replica in a cluster would refuse.
+func propagateStored(c *command.Ctx, arg int) {
+	if c.Dirty == 0 || !c.LogOn {
+		return
+	}
+	c.Propagate([]byte("DEL"), c.Arg(arg))
+
+	o := c.Obj(0)
+	if !c.Find(arg, o) {
+		return
+	}
+	var elems [][]byte
+	eachElement(o, false, func(e []byte) { elems = append(elems, bytes.Clone(e)) })
+	for some := range slices.Chunk(elems, 1024) {
+		c.PropagateWith(some, []byte("RPUSH"), c.Arg(arg))
+	}
 }

@@ -63,7 +63,7 @@ func (Type) Commands() []*command.Spec {
 		spec("ts.add", -4, grow, one, add, "key timestamp:string value:double "+retention+encoding+options+"[ON_DUPLICATE <on-duplicate: "+policies+">] "+labels,
 			perRule, "Adds a sample to a time series, and creates the series if necessary."),
 		spec("ts.madd", -4, grow, command.KeyRange(1, -1, 3, command.RW|command.Update), madd, "{sample: key timestamp:string value:double}...",
-			"That of TS.ADD for each sample.", "Adds samples to existing time series."),
+			"That of TS.ADD for each sample.", "Adds samples to existing time series.").Proxied(command.SplitValues),
 		spec("ts.incrby", -3, grow, one, incrementBy, increment, perRule, "Adds a sample whose value is that of the newest one plus a number."),
 		spec("ts.decrby", -3, grow, one, incrementBy, increment, perRule, "Adds a sample whose value is that of the newest one minus a number."),
 		spec("ts.del", 4, write, command.OneKey(command.RW|command.Delete), del, "key "+span, perSample, "Deletes the samples in a range of time."),

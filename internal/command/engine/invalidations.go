@@ -1,0 +1,115 @@
+package engine
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/tracking"
+)
+
+// A reply must not overtake the invalidations for earlier writes, or the client would combine it with stale values
+// from its cache. With safe writes, those may still be in the outbox. A command then takes them along, in front
+// of its reply, which waits for the same confirmation. The replies of a link wait until they have left the outbox.
+
+// invalidation is one that waits for confirmation.
+type invalidation struct {
+	to   *tracking.Client
+	keys [][]byte
+	era  uint32
+	done bool // it was sent or dropped; under owedInvalidations.mu
+}
+
+// owedInvalidations are those in the outbox for one session. Their lock is taken before that of the pushes.
+type owedInvalidations struct {
+	mu   sync.Mutex
+	list []*invalidation
+}
+
+// invalidation returns the notice for a client. If nobody knows whether the keys have changed, the
+// connection that would have been told is closed, which makes a client drop its cache.
+func (e *Engine) invalidation(to *tracking.Client, keys [][]byte) notice {
+	n := notice{era: e.era.Load(), send: func() { to.Invalidate(keys...) }, drop: to.Disconnect}
+	conn, ok := to.Conn().(trackingConn)
+	if !ok {
+		n.forLink = true
+		return n
+	}
+
+	owed, one, send := &conn.pushes.owed, &invalidation{to: to, keys: keys, era: n.era}, n.send
+	n.posted = func() { owed.add(one) }
+	n.send = func() { owed.end(one, send) }
+	n.drop = func() { owed.end(one, to.Disconnect) }
+	return n
+}
+
+func (o *owedInvalidations) add(one *invalidation) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.list = append(o.list, one)
+}
+
+// end sends or drops an invalidation, unless a command has taken it along.
+func (o *owedInvalidations) end(one *invalidation, how func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !one.done {
+		one.done = true
+		how()
+	}
+
+	for len(o.list) > 0 && o.list[0].done {
+		o.list[0] = nil
+		o.list = o.list[1:]
+	}
+}
+
+// take pushes the invalidations of an era, and reports whether there were any.
+func (o *owedInvalidations) take(era uint32) (taken bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, one := range o.list {
+		if !one.done && one.era == era {
+			one.done, taken = true, true
+			one.to.Invalidate(one.keys...)
+		}
+	}
+	o.list = nil
+	return taken
+}
+
+// runCaching calls the handler of a caching client's command, which has its locks.
+func (s *Session) runCaching() {
+	c, at := &s.ctx, len(s.out.Buf)
+	if c.Spec.Flags&command.Blocking == 0 {
+		s.invalidationsFirst(at)
+		c.Spec.Run(c)
+		return
+	}
+
+	c.Spec.Run(c)
+	if c.Blocked == nil && len(c.Keys) > 0 {
+		s.invalidationsFirst(min(at, len(s.out.Buf)))
+	}
+}
+
+// invalidationsFirst inserts the invalidations so far at the start of the running command's reply.
+func (s *Session) invalidationsFirst(at int) {
+	p, spec := &s.pushes, s.ctx.Spec
+	amongReplies := p.holding && s.Dispatcher() == nil && s.out.Proto == 3 && s.special&specialReply == 0 && s.cache.Status().Redirect == 0
+	if !amongReplies {
+		return
+	}
+
+	if s.era != 0 && (s.usedData() || spec == s.e.exec || spec.Program != nil) {
+		taken := p.owed.take(s.era)
+		if taken {
+			s.touched |= command.ReadOnly
+		}
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s.out.Buf = slices.Insert(s.out.Buf, at, p.later...)
+	p.reuse()
+}
