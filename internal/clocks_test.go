@@ -49,7 +49,7 @@ const systemReadings = `
 	how long work takes, and how much it may: engine.trimmer.run engine.trimmer.empty engine.trimmer.rest server.engineNode.AwaitLogReaders expire.Expirer.Cycle defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit server.Server.cron memlimit.Limiter.CollapsePages memlimit.Holes.await memlimit.Limiter.awaitSnapshot defrag.Defragmenter.Run
 	a moment's patience with running commands: engine.scriptQueue.await engine.Engine.awaitUnlessBusy server.Server.watchLocks bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.New netio.Server.now
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
-	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas shutdown.Coordinator.awaitIndexes shutdown.Coordinator.prepare shutdown.Coordinator.leaveCluster bus.Bus.HandOver
+	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas shutdown.Coordinator.awaitIndexes shutdown.Coordinator.prepare shutdown.Coordinator.keepRedirecting shutdown.Coordinator.leaveCluster bus.Bus.HandOver
 	the process's memory and log: observe.recent.get memlimit.Limiter.LimitOutput tlsconf.failureLog.add
 	how fast a bus link sends: bus.link.writeQueue bus.Bus.AwaitRoom bus.Bus.Flush bus.Bus.hasBacklog
 	DEBUG SLEEP: engine.Engine.debugSleep

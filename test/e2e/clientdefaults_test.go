@@ -38,7 +38,7 @@ func TestImportWarnsAnOriginWhoseClientsWait(t *testing.T) {
 	origin := proc.StartNode(t, proc.Redis(t), "--repl-diskless-sync-delay", "0")
 	warns := func(flag string) bool {
 		target := proc.StartNode(t, proc.Skein(t))
-		out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "import", "--yes", flag, origin.Addr(), target.Addr())
+		out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "import", "--now", flag, origin.Addr(), target.Addr())
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}

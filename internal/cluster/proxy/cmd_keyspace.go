@@ -3,13 +3,13 @@ package proxy
 import (
 	"math/rand/v2"
 	"strconv"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/types/collection"
 )
 
 func dbSize(c *Client, r request) reply {
@@ -61,8 +61,8 @@ func listKeys(c *Client, r request) reply {
 // scanKeys asks the owner of the slot in the cursor. That node goes on to its next slots, also past those of
 // other shards, so its reply is cut at the end of its run of slots.
 func scanKeys(c *Client, r request) reply {
-	cursor, ok := collection.ParseCursor(r.argv[1])
-	if !ok {
+	cursor, err := strconv.ParseUint("0"+strings.TrimPrefix(string(r.argv[1]), "+"), 10, 64) // as in Redis, an empty one is 0
+	if err != nil {
 		return errorReply("ERR invalid cursor")
 	}
 	for {

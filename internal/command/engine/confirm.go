@@ -156,6 +156,7 @@ type outbox struct {
 	next    *mail // nil: nothing is queued
 	sending bool  // the goroutine of sendMail runs
 
+	owed     owedInvalidations
 	forLinks atomic.Pointer[mail] // the last with a notice for a link, until it is sent
 }
 

@@ -39,7 +39,7 @@ func (e *Engine) KillPlainClients(spared string) {
 func (e *Engine) HasDirectClients() bool {
 	for _, s := range e.Clients() {
 		last := s.shown.lastCmd.Load()
-		operator := last != nil && last.Flags&command.Admin != 0 // such as the sender of SHUTDOWN
+		operator := s.Parked() && last != nil && last.Flags&command.Admin != 0 // it waits for its SHUTDOWN
 		node := s.shownAs(specialPrimary|specialReplica|specialInternal) || s.isExport()
 		if !operator && !node && s.dispatch.Load() == nil && !s.Killed() {
 			return true

@@ -20,23 +20,22 @@ type invalidation struct {
 	done bool // it was sent or dropped; under owedInvalidations.mu
 }
 
-// owedInvalidations are those in the outbox for one session. Their lock is taken before that of the pushes.
+// owedInvalidations are those in the outbox, by client. Their lock is taken before that of a session's pushes.
 type owedInvalidations struct {
-	mu   sync.Mutex
-	list []*invalidation
+	mu sync.Mutex
+	to map[*tracking.Client][]*invalidation
 }
 
 // invalidation returns the notice for a client. If nobody knows whether the keys have changed, the
 // connection that would have been told is closed, which makes a client drop its cache.
 func (e *Engine) invalidation(to *tracking.Client, keys [][]byte) notice {
 	n := notice{era: e.era.Load(), send: func() { to.Invalidate(keys...) }, drop: to.Disconnect}
-	conn, ok := to.Conn().(trackingConn)
-	if !ok {
+	if _, isSession := to.Conn().(trackingConn); !isSession {
 		n.forLink = true
 		return n
 	}
 
-	owed, one, send := &conn.pushes.owed, &invalidation{to: to, keys: keys, era: n.era}, n.send
+	owed, one, send := &e.outbox.owed, &invalidation{to: to, keys: keys, era: n.era}, n.send
 	n.posted = func() { owed.add(one) }
 	n.send = func() { owed.end(one, send) }
 	n.drop = func() { owed.end(one, to.Disconnect) }
@@ -46,7 +45,10 @@ func (e *Engine) invalidation(to *tracking.Client, keys [][]byte) notice {
 func (o *owedInvalidations) add(one *invalidation) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.list = append(o.list, one)
+	if o.to == nil {
+		o.to = map[*tracking.Client][]*invalidation{}
+	}
+	o.to[one.to] = append(o.to[one.to], one)
 }
 
 // end sends or drops an invalidation, unless a command has taken it along.
@@ -58,29 +60,35 @@ func (o *owedInvalidations) end(one *invalidation, how func()) {
 		how()
 	}
 
-	for len(o.list) > 0 && o.list[0].done {
-		o.list[0] = nil
-		o.list = o.list[1:]
+	list := o.to[one.to]
+	for len(list) > 0 && list[0].done {
+		list = list[1:]
+	}
+	if len(list) == 0 {
+		delete(o.to, one.to)
+	} else {
+		o.to[one.to] = list
 	}
 }
 
-// take pushes the invalidations of an era, and reports whether there were any.
-func (o *owedInvalidations) take(era uint32) (taken bool) {
+// take pushes a client's invalidations of an era, and reports whether there were any.
+func (o *owedInvalidations) take(to *tracking.Client, era uint32) (taken bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, one := range o.list {
+	for _, one := range o.to[to] {
 		if !one.done && one.era == era {
 			one.done, taken = true, true
 			one.to.Invalidate(one.keys...)
 		}
 	}
-	o.list = nil
+	delete(o.to, to)
 	return taken
 }
 
 // runCaching calls the handler of a caching client's command, which has its locks.
 func (s *Session) runCaching() {
 	c, at := &s.ctx, len(s.out.Buf)
+	s.pushes.first = 0
 	if c.Spec.Flags&command.Blocking == 0 {
 		s.invalidationsFirst(at)
 		c.Spec.Run(c)
@@ -102,7 +110,7 @@ func (s *Session) invalidationsFirst(at int) {
 	}
 
 	if s.era != 0 && (s.usedData() || spec == s.e.exec || spec.Program != nil) {
-		taken := p.owed.take(s.era)
+		taken := s.e.outbox.owed.take(&s.cache, s.era)
 		if taken {
 			s.touched |= command.ReadOnly
 		}
@@ -111,5 +119,6 @@ func (s *Session) invalidationsFirst(at int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s.out.Buf = slices.Insert(s.out.Buf, at, p.later...)
+	p.first = int32(len(p.later))
 	p.reuse()
 }

@@ -120,6 +120,10 @@ func (s *Session) takeBackReply(spec *command.Spec, mark int64) (again bool) {
 		text = s.ctx.ErrorText
 	}
 
+	if s.special&specialTracking != 0 {
+		mark += int64(s.pushes.first) // the invalidations stay
+	}
+
 	action, d := s.decide(spec, kind, repeatable), s.dispatch.Load()
 	if action == outage.Reply || mark < s.flushed || mark > s.replied() || (d != nil && d.declined != 0) {
 		return false

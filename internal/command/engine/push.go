@@ -16,13 +16,12 @@ import (
 // Only sessions that can be sent such things hold them back, so the others pay
 // nothing.
 type pushState struct {
-	holding bool // the owner's copy of held
+	first   int32 // the bytes that invalidationsFirst has put before the running command's reply
+	holding bool  // the owner's copy of held
 
+	held  bool       // under mu
 	mu    sync.Mutex // a leaf
-	held  bool
 	later []byte
-
-	owed owedInvalidations
 }
 
 // maxHeld is how many bytes may be held back for a client whose replies are being written.

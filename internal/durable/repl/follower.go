@@ -108,10 +108,12 @@ func (f *follower) run() {
 		}
 	}
 	for f.ctx.Err() == nil {
-		// A node that is stopping applies nothing, so its primary would wait in vain for it to confirm writes.
-		resumed := f.r.role.Await(f.ctx.Done(), notStopping)
-		if !resumed {
-			return
+		// A node that has handed over to stop applies nothing, so its successor would wait in vain for it to confirm writes.
+		if f.r.o.Cluster != nil {
+			resumed := f.r.role.Await(f.ctx.Done(), notStopping)
+			if !resumed {
+				return
+			}
 		}
 
 		began := f.r.clock.Now()

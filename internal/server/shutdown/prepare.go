@@ -95,7 +95,7 @@ func (c *Coordinator) keepRedirecting(ctx context.Context, until time.Time) {
 	const poll = 50 * time.Millisecond
 	for told := false; time.Now().Before(until) && ctx.Err() == nil && c.o.Engine.HasDirectClients(); told = true {
 		if !told {
-			c.o.Log.Info("Redirecting clients to the new primary before shutting down", "limit", time.Until(until).Round(time.Millisecond))
+			c.o.Log.Info("Redirecting clients to the new primary before shutting down")
 		}
 		time.Sleep(min(poll, time.Until(until)))
 	}
