@@ -62,7 +62,8 @@ const layers = `
 	progress:
 	clock:
 	mem:
-	disk:
+	procs:
+	disk: procs
 	disk/disktest: disk
 	stats:
 	connlimit:
@@ -123,7 +124,7 @@ const layers = `
 	netio: connlimit engine clock stats uring alarm rawio progress
 	acl: command config engine glob clock
 	admin: command compat compress config engine gate glob rdb store
-	observe: resp command compat config engine hotkeys journal mem stats store
+	observe: procs resp command compat config engine hotkeys journal mem stats store
 	function: command compat engine gate glob lua lualib rdb resp stats store
 
 	# The packages below internal/search share one rule, and may import each other.
@@ -133,7 +134,7 @@ const layers = `
 	changelog: command engine gate rdb resp
 	snapshot: changelog engine gate rdb store
 	persist: command config disk engine gate rdb snapshot stats store
-	aof: changelog command config disk engine gate clock persist rdb resp snapshot stats store
+	aof: procs changelog command config disk engine gate clock persist rdb resp snapshot stats store
 	repl: client replclient changelog command engine gate insync clock rdb resp role snapshot stats store
 	aside: aof changelog config disk clock rdb snapshot stats store
 	ack: aof engine repl
@@ -185,14 +186,14 @@ const layers = `
 	tlsconf: connlimit config stats
 	network: config rawio netio tlsconf
 	web: client resp acl model config connlimit dashboard health network nodelogin observe peers
-	process: config connlimit logfmt netio
+	process: procs config connlimit logfmt netio
 	memlimit: command config engine gate evict mem clock netio stats store yield
 	confcheck: search/* acl clientcmd command config engine types
 	dataload: aof aside changelog model config ondisk engine persist rdb repl
 	shutdown: admin aof bus config ondisk engine gate function persist repl stats store
 
 	# the composition root
-	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine gate expire evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock rawio netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine gate expire evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock procs rawio netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:

@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/logfmt"
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/server/confcheck"
 	"github.com/skeindb/skein/internal/server/process"
 )
@@ -83,6 +84,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 
 	process.RaiseFileLimit(cfg, log)
 	process.SetAffinity(cfg, log)
+	procs.Own(true)
 	disk.UseSecondProcessor()
 	if background && cfg.PidFile.Get() == "" {
 		if err := cfg.Assign("pidfile", "/var/run/redis.pid"); err != nil {

@@ -2,9 +2,10 @@ package disk
 
 import (
 	"os"
-	"runtime"
 	"sync"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/procs"
 )
 
 // A goroutine in a system call keeps its processor until the runtime's monitor notices,
@@ -28,7 +29,7 @@ const worthSecond = 500 * time.Microsecond
 // itself.
 func UseSecondProcessor() {
 	second.Lock()
-	second.allowed, second.last = os.Getenv("GOMAXPROCS") == "", worthSecond
+	second.allowed, second.last = !procs.Chosen(), worthSecond
 	second.Unlock()
 }
 
@@ -44,9 +45,8 @@ func wait(call func() error) error {
 	s := &second
 	s.Lock()
 	s.waiting++
-	if s.allowed && !s.lent && s.last >= worthSecond && runtime.GOMAXPROCS(0) == 1 {
-		runtime.GOMAXPROCS(2)
-		s.lent = true
+	if s.allowed && !s.lent && s.last >= worthSecond && procs.Count() == 1 {
+		s.lent = procs.Borrow()
 	}
 	s.Unlock()
 	start := time.Now()
@@ -56,7 +56,7 @@ func wait(call func() error) error {
 		s.last = time.Since(start)
 		if s.waiting--; s.waiting == 0 && s.lent {
 			s.lent = false
-			runtime.SetDefaultGOMAXPROCS() // not 1: the system's limit may have grown
+			procs.Return()
 		}
 	}()
 	return call()

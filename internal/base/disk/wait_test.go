@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/procs"
 )
 
 // A process with one processor has two while it waits for a disk, and as many as it
@@ -22,6 +24,8 @@ func TestSecondProcessor(t *testing.T) {
 		second.allowed = false
 		runtime.GOMAXPROCS(before)
 	}()
+	procs.Own(true)
+	defer procs.Own(false)
 	UseSecondProcessor()
 	failed := errors.New("failed")
 	if err := wait(func() error {

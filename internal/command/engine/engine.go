@@ -93,6 +93,8 @@ type Engine struct {
 	limited  atomic.Bool                // at least one user has restricted rights
 	// AnyInScripts lets scripts call commands that are forbidden there. DEBUG sets it, for tests.
 	AnyInScripts atomic.Bool
+	// SharesFileWrites is set while replies wait for a write to the append-only file (sharedwrite.go).
+	SharesFileWrites atomic.Bool
 
 	Costs       atomic.Pointer[hotkeys.Costs] // nil unless HOTKEYS START is in effect
 	volume      atomic.Pointer[volume]        // the size thresholds of COMMANDLOG

@@ -316,6 +316,10 @@ func (s *Session) feed(in []byte) (used int) {
 			if s.blocked.left {
 				return used
 			}
+			later := used == len(in) && errors.Is(err, resp.ErrMore) && !suspended && s.endsLater()
+			if later {
+				return used
+			}
 			s.endBatch()
 			if s.arm(); s.blocked.left || suspended {
 				return used

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -92,7 +93,7 @@ func (ob *Observer) server(s *stats.Set) {
 	s.Text("skein_version", ob.o.Build)
 	s.Text("skein_go_version", runtime.Version())
 	s.Text("skein_command_revision", strconv.Itoa(int(command.LatestRevision)))
-	s.Gauge("skein_cores", stats.Int(runtime.GOMAXPROCS(0)), "Processors that commands may use.")
+	s.Gauge("skein_cores", stats.Int(procs.Count()), "Processors that commands may use.")
 }
 
 // listeners adds a row for each kind of configured listener.

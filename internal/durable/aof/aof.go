@@ -57,6 +57,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
@@ -129,6 +130,8 @@ const (
 // AOF is the append-only file of one node. Its methods may be called from any
 // goroutine.
 type AOF struct {
+	keeper procs.Keeper // makes steady writes cheaper; for the flusher
+
 	loadedOffset int64              // set by Open
 	loadedAt     changelog.Position // likewise
 	loadedQuiet  int64              // likewise
@@ -244,6 +247,7 @@ func (a *AOF) Refresh() {
 // so, their replies wait like the writer's.
 func (a *AOF) holdReplies() {
 	a.e.HoldReplies(engine.HoldForDisk, a.is(on) && Fsync(a.fsync.Load()) == Always)
+	a.e.SharesFileWrites.Store(a.is(on))
 }
 
 func (a *AOF) is(m mode) bool { return mode(a.mode.Load()) == m }

@@ -345,6 +345,7 @@ func (a *AOF) write() error {
 	if len(a.out) == 0 {
 		return nil
 	}
+	a.keeper.Note()
 	n, err := a.f.Write(a.out)
 	if err == nil && n < len(a.out) {
 		err = fmt.Errorf("short write of %d bytes", n)

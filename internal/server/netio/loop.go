@@ -31,20 +31,21 @@ type loop struct {
 
 	watcher, workers sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows, and pending and busy of its sockets; only the lock of spread is taken under it
-	conns   []*Conn    // by descriptor; nil when the loop is closed.
-	read    line       // connections for which a round has read; they come first
-	waiting line       // the others
-	turns   uint       // of connections, so far
-	reading bool       // a worker has round
-	outbox  *outbox    // nil: no reply waits
-	spare   *outbox    // an empty one, or nil
-	called  bool       // a worker is runnable that has not looked at the lines yet
-	away    bool       // the poller's goroutine is a worker at present
-	running turnCounts
-	slowAt  time.Duration // when a turn last became slow
-	load    load
-	idle    []worker // the one that has worked last is at the end
+	mu         sync.Mutex // guards what follows, and pending and busy of its sockets; only the lock of spread is taken under it
+	conns      []*Conn    // by descriptor; nil when the loop is closed.
+	read       line       // connections for which a round has read; they come first
+	unfinished line       // of them, those that wait for the end of the round (finish.go)
+	waiting    line       // the others
+	turns      uint       // of connections, so far
+	reading    bool       // a worker has round
+	outbox     *outbox    // nil: no reply waits
+	spare      *outbox    // an empty one, or nil
+	called     bool       // a worker is runnable that has not looked at the lines yet
+	away       bool       // the poller's goroutine is a worker at present
+	running    turnCounts
+	slowAt     time.Duration // when a turn last became slow
+	load       load
+	idle       []worker // the one that has worked last is at the end
 
 	quickSince atomic.Int64 // when the latest quick turn began; 0 if none runs
 
@@ -215,6 +216,8 @@ func (l *loop) step() bool {
 		l.send()
 	case l.read.n > 0:
 		l.attend(l.read.pop(), true)
+	case l.unfinished.n > 0: // after the replies to reads, which must not wait for a disk
+		l.read, l.unfinished = l.unfinished, line{}
 	case l.waiting.n > 1 && !l.reading:
 		l.readRound()
 	case l.waiting.n > 0:
@@ -241,9 +244,12 @@ func (l *loop) pollAgain(turns uint) bool {
 // attend gives a connection its turn. With inRound its replies may wait for those of the others.
 func (l *loop) attend(c *Conn, inRound bool) {
 	k := c.sock
-	ev := k.pending
-	k.pending, k.inRound, k.resumed = 0, inRound, false
-	l.turns++
+	var ev events
+	if !k.unfinished { // otherwise this is the rest of a turn, and new events wait for the next
+		ev, k.pending = k.pending, 0
+		l.turns++
+	}
+	k.inRound, k.resumed = inRound, false
 	now := l.s.now()
 	l.load.turn(&l.s.spread, k.number, now)
 	l.beginTurn(k, now)
@@ -259,6 +265,8 @@ func (l *loop) attend(c *Conn, inRound bool) {
 	k.pending |= more
 	switch to := l.s.loopFor(k.number); {
 	case !open:
+	case k.unfinished:
+		l.unfinished.push(c)
 	case to != l:
 		l.move(c, to)
 	case k.pending != 0:

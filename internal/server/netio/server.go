@@ -164,6 +164,7 @@ type Server struct {
 	born    time.Time
 	alarm   *alarm.Alarm // may be nil
 	spread  spread
+	crowd   crowd
 
 	ctx  context.Context // ends with the server
 	stop context.CancelFunc

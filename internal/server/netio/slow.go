@@ -31,7 +31,7 @@ func (l *loop) eager() bool {
 // cover makes sure that the loop goes on without the present worker. The caller holds mu.
 func (l *loop) cover() {
 	l.deputy.standIn(l.away)
-	if l.read.n+l.waiting.n > 0 || l.outbox.due() {
+	if l.read.n+l.unfinished.n+l.waiting.n > 0 || l.outbox.due() {
 		l.call()
 	}
 }

@@ -29,15 +29,16 @@ type socket struct {
 	hangup  chan struct{} // see Conn.Hangup; mostly nil
 
 	// For whoever attends to the connection.
-	read     uring.Op
-	hasRead  bool        // a round has carried read out
-	inRound  bool        // a reply may wait in the outbox
-	waits    bool        // see Conn.BeforeWait
-	epoch    uint32      // see turnCounts
-	resumed  bool        // see Conn.Resumed
-	drains   bool        // a short read may have left input, or the end of it, unread
-	timer    *time.Timer // kicks the connection
-	lingerTo time.Time
+	read       uring.Op
+	hasRead    bool        // a round has carried read out
+	inRound    bool        // a reply may wait in the outbox
+	unfinished bool        // see Conn.AfterOthers
+	waits      bool        // see Conn.BeforeWait
+	epoch      uint32      // see turnCounts
+	resumed    bool        // see Conn.Resumed
+	drains     bool        // a short read may have left input, or the end of it, unread
+	timer      *time.Timer // kicks the connection
+	lingerTo   time.Time
 
 	full atomic.Bool                   // a write waits for room
 	room atomic.Pointer[chan struct{}] // gets a token when there may be some; nil until the first writeAll
@@ -89,6 +90,7 @@ func (c *Conn) attend(ev events) (more events, open bool) {
 	if k.lingers() {
 		return c.discard()
 	}
+	c.finish()
 	k.drains = k.drains || ev&(ended|urgent) != 0
 	if k.hasRead {
 		k.hasRead, more = false, ev&readable
@@ -96,18 +98,21 @@ func (c *Conn) attend(ev events) (more events, open bool) {
 		alive = alive && c.consume(&more)
 	}
 	if alive && ev&kicked != 0 {
+		c.finish()
 		c.wake = time.Time{}
 		if alive = c.turn(0); c.idle.Load() && c.w == 0 {
 			c.s.freed.Add(connBytes)
 		}
 	}
 	if alive && ev&readable != 0 && !c.h.Closing() {
+		c.finish()
 		transfer(c.nextRead())
 		alive = c.consume(&more)
 	}
 	if alive && !c.h.Closing() {
 		return more, true
 	}
+	c.finish()
 	if limit := c.end(alive); limit > 0 && syscall.Shutdown(k.fd, syscall.SHUT_WR) == nil {
 		k.lingerTo = time.Now().Add(limit)
 		c.kickAt(k.lingerTo)

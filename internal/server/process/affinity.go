@@ -3,12 +3,11 @@ package process
 import (
 	"fmt"
 	"log/slog"
-	"os"
-	"runtime"
 	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/procs"
 )
 
 // ParseCPUs reads a list of processors such as "0-7:2,9": ranges, with an optional step.
@@ -55,7 +54,5 @@ func SetAffinity(cfg *config.Config, log *slog.Logger) {
 		log.Warn("server_cpulist has no effect", "err", err)
 		return
 	}
-	if os.Getenv("GOMAXPROCS") == "" {
-		runtime.SetDefaultGOMAXPROCS()
-	}
+	procs.Refresh()
 }

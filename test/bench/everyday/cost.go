@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/skeindb/skein/test/bench/rig"
@@ -59,7 +60,7 @@ func (l loads) light(command string) load {
 			began := time.Now()
 			for i := range l.n {
 				sleepUntil(began.Add(time.Duration(i) * time.Millisecond))
-				conns[i%len(conns)].do(request(command, i))
+				conns[i%len(conns)].do(t.commands(command, i)...)
 			}
 		}) / float64(l.n)
 	}
@@ -75,6 +76,25 @@ func (l loads) busy(command string) load {
 		}
 		return m(t.nodes, func() { l.Client(argv...) }) / float64(n)
 	}
+}
+
+// busyConfirmed is a busy load of SET that can include WAIT, which redis-benchmark cannot send.
+func (l loads) busyConfirmed(t target, m meter) float64 {
+	conns, closeAll := t.dialMany(50)
+	defer closeAll()
+	each := 30 * l.n / len(conns)
+
+	return m(t.nodes, func() {
+		var clients sync.WaitGroup
+		for n, c := range conns {
+			clients.Go(func() {
+				for i := range each {
+					c.do(t.commands("SET", n*each+i)...)
+				}
+			})
+		}
+		clients.Wait()
+	}) / float64(each*len(conns))
 }
 
 func (l loads) fresh(t target, m meter) float64 {
@@ -99,15 +119,17 @@ func Cost(r *rig.Rig) {
 	r.Parse("--rounds=1", "--requests=100")
 	chosen, s, l := rig.Must(regexp.Compile(*only)), newSetups(r), loads{r, *requests}
 
-	var plain, secure, primary, replica []target
+	var plain, secure, file, async, unconfirmed, primary, replica []target
 	for _, p := range r.Programs() {
 		a, b := s.one(p)
 		c, d := s.three(p, func(port string) string { return port })
+		file, async, unconfirmed = append(file, s.withFile(p, 0)), append(async, s.withFile(p, 2)), append(unconfirmed, c)
+		c.waits, d.waits = !isSkein(p), !isSkein(p)
 		plain, secure, primary, replica = append(plain, a), append(secure, b), append(primary, c), append(replica, d)
 	}
 	wide := slices.Clone(plain)
 	wide[0], _ = s.one(r.Skein.Under("env", "GOMAXPROCS=16"))
-	for _, t := range slices.Concat(plain, primary, wide[:1]) {
+	for _, t := range slices.Concat(plain, file, async, primary, wide[:1]) {
 		t.nodes[0].Fill(func(send func(...string)) {
 			for i := range keys {
 				send(request("SET", i)...)
@@ -132,10 +154,15 @@ func Cost(r *rig.Rig) {
 		{"A connection for each GET", plain, l.fresh},
 		{"TLS, light GET", secure, l.light("GET")},
 		{"TLS, busy GET", secure, l.busy("GET")},
+		{"With the file, light SET", file, l.light("SET")},
+		{"With the file, busy SET", file, l.busy("SET")},
+		{"With the file and two replicas, light SET", async, l.light("SET")},
+		{"With the file and two replicas, busy SET", async, l.busy("SET")},
 		{"Three nodes, light SET", primary, l.light("SET")},
-		{"Three nodes, busy SET", primary, l.busy("SET")},
+		{"Three nodes, busy SET", primary, l.busyConfirmed},
+		{"Three nodes, light SET, peers without WAIT", unconfirmed, l.light("SET")},
 		{"Three nodes, light forwarded GET", replica, l.light("GET")},
-		{"Three nodes, busy forwarded SET", replica, l.busy("SET")},
+		{"Three nodes, busy forwarded SET", replica, l.busyConfirmed},
 		{"Three nodes, an idle second", primary, idle},
 	} {
 		if !chosen.MatchString(row.name) {

@@ -16,7 +16,18 @@ type target struct {
 	nodes []*rig.Server
 	port  string
 	tls   bool
+	waits bool // each SET is followed by WAIT 2 0, in the same packet
 }
+
+// commands returns what a client sends for one request.
+func (t target) commands(command string, i int) [][]string {
+	if t.waits && command == "SET" {
+		return [][]string{request(command, i), {"WAIT", "2", "0"}}
+	}
+	return [][]string{request(command, i)}
+}
+
+func isSkein(p rig.Program) bool { return p.Is("Skein") || p.Is("other Skein") }
 
 // setups starts servers.
 type setups struct {
@@ -37,7 +48,19 @@ func (s setups) tlsArgs(port string) []string {
 func (s setups) one(p rig.Program) (plain, secure target) {
 	port := rig.FreePort()
 	nodes := []*rig.Server{s.Start(p, s.tlsArgs(port)...)}
-	return target{nodes, nodes[0].Port, false}, target{nodes, port, true}
+	return target{nodes: nodes, port: nodes[0].Port}, target{nodes: nodes, port: port, tls: true}
+}
+
+// withFile starts a server and its asynchronous replicas, all with append-only files.
+func (s setups) withFile(p rig.Program, replicas int) target {
+	args := []string{"--appendonly", "yes", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0"}
+	nodes := []*rig.Server{s.Start(p, args...)}
+	for range replicas {
+		n := s.Start(p, append(args, "--replicaof", "127.0.0.1", nodes[0].Port)...)
+		n.AwaitText("master_link_status:up", "INFO", "replication")
+		nodes = append(nodes, n)
+	}
+	return target{nodes: nodes, port: nodes[0].Port}
 }
 
 // three starts a primary and two replicas with TLS and append-only files. Skein has the settings of the guide for
@@ -46,7 +69,7 @@ func (s setups) one(p rig.Program) (plain, secure target) {
 func (s setups) three(p rig.Program, via func(port string) string) (primary, replica target) {
 	var nodes []*rig.Server
 	var entrances, members []string
-	cluster := p.Is("Skein") || p.Is("other Skein")
+	cluster := isSkein(p)
 	for i := range 3 {
 		port := rig.FreePort()
 		args := append(s.tlsArgs(port), "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0", "--tls-replication", "yes",
@@ -70,7 +93,7 @@ func (s setups) three(p rig.Program, via func(port string) string) (primary, rep
 	for _, n := range nodes[1:] {
 		n.Reconnect().AwaitText("master_link_status:up", "INFO", "replication")
 	}
-	return target{nodes, entrances[0], true}, target{nodes, entrances[1], true}
+	return target{nodes: nodes, port: entrances[0], tls: true}, target{nodes: nodes, port: entrances[1], tls: true}
 }
 
 // conn is a client's connection.

@@ -16,7 +16,7 @@ var headlines = []struct{ part, row, label string }{
 	{"cpu", "SET", "CPU time per pipelined `SET`, µs"},
 	{"everyday", "Busy GET", "CPU time per `GET` from 50 busy connections, without pipelining, µs"},
 	{"everyday", "Light GET", "CPU time per `GET` at 1,000 requests a second, µs"},
-	{"everyday", "Three nodes, light SET", "CPU time per `SET` at 1,000 a second on three nodes with TLS; only Skein waits for its replicas, µs"},
+	{"everyday", "Three nodes, light SET", "CPU time per `SET` at 1,000 a second on three nodes with TLS, confirmed by both replicas, µs"},
 	{"memory", "64-byte string", "Resident bytes per key with a 64-byte value"},
 	{"connections", "Unused connection", "Resident bytes per unused connection"},
 	{"save", "Peak resident MB", "Peak memory during `BGSAVE` under writes, MB"},

@@ -1,0 +1,12 @@
+//go:build !linux
+
+package procs
+
+import "time"
+
+// Other systems have no raw system call with which to sleep, so a Keeper never starts.
+const canNap = false
+
+func nap(time.Duration) {}
+
+func cpuTime() time.Duration { return 0 }
