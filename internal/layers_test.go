@@ -141,7 +141,7 @@ const layers = `
 
 	# the cluster around its state machine
 	migration/bykey: command engine rdb resp stats client
-	migration/byslot: hashslot command config engine rdb resp stats store yield client
+	migration/byslot: compress hashslot command config engine rdb resp stats store yield client
 	nodelogin: acl model command config engine resp client
 	bus: pubsub rawio protocol model command config connlimit disk engine gate hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
 	peers: acl command client config engine model nodelogin resp progress

@@ -50,7 +50,7 @@ func TestRecompressionLeavesOneReferenceForEachValue(t *testing.T) {
 		at := command.KeyIn(db, 0, key)
 		db.Find(at.Slot, at.Hash, key, &o)
 		before := bytes.Clone(o.Bytes())
-		work := o.Recompress(compress.Leftover)
+		work := o.Recompress(compress.AllValues)
 		if work > 0 && o.Layout() == store.Compressed && bytes.Equal(o.Bytes(), before) {
 			rejected++
 		}

@@ -124,7 +124,7 @@ func TestCompressionSwitch(t *testing.T) {
 	awaitCompression(t, n, "dictionary_bytes", 0)
 }
 
-// Goal: the data of a node that was filled up to maxmemory fits wherever it goes next, with room for a write.
+// Goal: the data of a node that was filled up to maxmemory fits wherever it goes next, with a tenth to spare.
 func TestCompressedDataStillFits(t *testing.T) {
 	t.Parallel()
 	args := compressing("--maxmemory", "8mb", "--repl-backlog-size", "16kb", "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
@@ -133,20 +133,21 @@ func TestCompressedDataStillFits(t *testing.T) {
 	slot := int(hashslot.Slot([]byte("b"))) // of the first shard
 	v := &workload.Values{Prefix: "{b}", Kind: testvalues.HTML, Size: 1000}
 	v.Write(t, a.Client(), 1e6)
-	digest, saved := a.Digest(), compression(a, "saved_bytes")
+	digest := a.Digest()
 	if v.Count < 16_000 {
 		t.Fatalf("only %d values fit", v.Count)
 	}
+	const roomy = 8 << 20 * 11 / 10
+	b.Must("CONFIG", "SET", "maxmemory", roomy)
 	fits := func(n *proc.Node, after string) {
 		t.Helper()
 		if n.Digest() != digest {
 			t.Fatalf("the data differs after %s", after)
 		}
+		n.Must("CONFIG", "SET", "maxmemory", roomy)
 		proc.Wait(t, proc.Patience, "room after "+after, func() string {
 			if _, err := n.Do("SETNX", v.Key(0), "x"); err != nil {
 				return err.Error()
-			} else if gain := compression(n, "saved_bytes") - saved; gain < 150_000 { // more than a lucky dictionary gains
-				return fmt.Sprint("the values have shrunk by only ", gain)
 			}
 			return ""
 		})
@@ -177,6 +178,58 @@ func TestCompressedDataStillFits(t *testing.T) {
 	proc.WaitForSync(t, restored, replica)
 	replica.Must("REPLICAOF", "NO", "ONE")
 	fits(replica, "a full sync and a promotion")
+}
+
+// Goal: values of many kinds, written one kind after another, take the same memory wherever they go next.
+// Method: each kind has so few values that a node which had to learn it again would store many of them plain.
+func TestDictionariesTravelWithTheData(t *testing.T) {
+	t.Parallel()
+	args := compressing("--repl-backlog-size", "16kb", "--rdbcompression", "no")
+	c := proc.FormShards(t, []int{0, 1}, append(args, "--cluster-node-timeout", "60000")...)
+	a, b, replica := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	slot := int(hashslot.Slot([]byte("b"))) // of the first shard
+	const kinds, written, kept = 40, 30, 12
+	for kind := range kinds {
+		v := &workload.Values{Prefix: fmt.Sprintf("{b}%d:", kind), Kind: testvalues.Form(kind), Size: 20_000}
+		v.Write(t, a.Client(), written)
+		for i := range written - kept {
+			a.Must("DEL", v.Key(i))
+		}
+	}
+	awaitCompression(t, a, "converting", 0)
+
+	size := func(n *proc.Node) int64 {
+		return kinds*kept*20_000 - compression(n, "saved_bytes") + compression(n, "dictionary_bytes")
+	}
+	digest, before, saved := a.Digest(), size(a), compression(a, "saved_bytes")
+	fits := func(n *proc.Node, after string) {
+		t.Helper()
+		if got := compression(n, "saved_bytes"); got < saved*99/100 || size(n) > before*11/10+1<<20 || n.Digest() != digest {
+			t.Errorf("after %s, the data differs, or takes %d bytes and saves %d instead of %d and %d", after, size(n), got, before, saved)
+		}
+	}
+	a.Must("SAVE")
+	a.Kill()
+	a.Start()
+	c.WaitHealthy(proc.Patience)
+	fits(a, "a restart")
+
+	follower := proc.StartNode(t, proc.Skein(t), args...)
+	follower.Must("REPLICAOF", "127.0.0.1", a.Port)
+	proc.WaitForSync(t, a, follower)
+	fits(follower, "a full sync")
+	follower.Kill()
+
+	workload.MoveByTask(t, a, b, slot, slot)
+	fits(b, "CLUSTER MIGRATION")
+	proc.WaitForSync(t, b, replica)
+	fits(replica, "a slot move to its primary")
+
+	awaitCompression(t, a, "dictionary_bytes", 0)
+	c.WaitHealthy(proc.Patience)
+	b.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", a.Myself().ID)
+	awaitCompression(t, b, "values", 0)
+	fits(a, "CLUSTER MIGRATESLOTS")
 }
 
 // Goal: the tools count strings with the size that they will have at the target.

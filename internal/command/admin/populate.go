@@ -65,7 +65,7 @@ func (a *admin) populate(c *command.Ctx) {
 		if !db.Find(k.Slot, k.Hash, key, o) {
 			v := db.Create(k.Slot, k.Hash, key, store.TextLayout(n), n, 0, c.Second(), o)
 			clear(v[copy(v, value):])
-			o.Recompress(compress.Client)
+			o.Recompress(compress.AllValues)
 		}
 		c.Unlock()
 		st.Heap.Unclaim(need)

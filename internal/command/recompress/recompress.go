@@ -1,6 +1,6 @@
 // Package recompress compresses existing strings in the background: all of them when string-compression is
 // switched on, and later those that were written before their database had a dictionary that suits them.
-// It also reports on compression in INFO.
+// It has useless dictionaries retired, and moves their values to others. It also reports on compression in INFO.
 package recompress
 
 import (
@@ -56,21 +56,35 @@ func (v *Converter) Tick() {
 
 // Run converts until ctx ends.
 func (v *Converter) Run(ctx context.Context) {
-	const tidyTicks = 50 // long enough for a new dictionary to get values
-	for ticks := 0; ; {
+	const tidyEvery = 5 * time.Second // long enough for a new dictionary to get values
+	for tidied := time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-v.wake:
-			ticks++
-			v.convert(ctx, ticks%tidyTicks == 0)
 		case <-v.engine.Store.Strings.Revisits():
-			v.convert(ctx, false)
 		}
+
+		if time.Since(tidied) >= tidyEvery && !v.arriving() {
+			v.tidy()
+			tidied = time.Now()
+		}
+		v.convert(ctx)
 	}
 }
 
-func (v *Converter) convert(ctx context.Context, tidy bool) {
+// tidy retires the dictionaries that are not worth their memory, or their place.
+func (v *Converter) tidy() {
+	st := v.engine.Store
+	for _, db := range st.AllDBs() {
+		db.Compressor().Tidy()
+	}
+	if !v.engine.Gates.Closed(gate.OOM) {
+		st.Strings.MakeRoom()
+	}
+}
+
+func (v *Converter) convert(ctx context.Context) {
 	all := v.switchedOn.Load()
 	v.walking.Store(all)
 	defer v.walking.Store(false)
@@ -78,19 +92,18 @@ func (v *Converter) convert(ctx context.Context, tidy bool) {
 		v.switchedOn.Store(false)
 	}
 	for _, db := range v.engine.Store.AllDBs() {
-		if db.Empty() {
+		if db.Empty() && !v.arriving() {
 			db.Compressor().Reset() // the last key is gone, and so should be the pieces of its value
 			continue
 		}
-		if tidy {
-			db.Compressor().Tidy()
-		}
+
+		which := db.Compressor().TakeRevisit()
 		if all {
-			v.walk(ctx, db, compress.Client)
+			which = compress.AllValues
 		}
-		if db.Compressor().TakeRevisit() {
+		if which != compress.NoValues {
 			v.walking.Store(true)
-			v.walk(ctx, db, compress.Leftover)
+			v.walk(ctx, db, which)
 		}
 	}
 }
@@ -106,11 +119,11 @@ const (
 )
 
 // walk visits each key of a database, including those of slots that are still arriving.
-func (v *Converter) walk(ctx context.Context, db *store.DB, from compress.Source) {
+func (v *Converter) walk(ctx context.Context, db *store.DB, which compress.Revisit) {
 	st, turns := v.engine.Store, yield.New()
 	defer turns.End()
 	work, began := 0, time.Now()
-	visit := func(o *store.Obj) { work += keyBytes + o.Recompress(from) }
+	visit := func(o *store.Obj) { work += keyBytes + o.Recompress(which) }
 	pin, pos := db.Pin(), uint64(0)
 	for slot := db.NextOccupied(0); slot < store.Slots && ctx.Err() == nil && st.Strings.Enabled(); {
 		if time.Since(began) > workTime && !v.urgent() || v.holey() || !v.engine.LockOrSkip(uint16(slot)) {
@@ -137,7 +150,12 @@ func (v *Converter) walk(ctx context.Context, db *store.DB, from compress.Source
 
 // urgent reports whether the memory that a walk frees is needed now, or will be when the data has arrived.
 func (v *Converter) urgent() bool {
-	return v.engine.Gates.Closed(gate.Loading|gate.OOM) || v.engine.Store.SlotsMoving()
+	return v.engine.Gates.Closed(gate.OOM) || v.arriving()
+}
+
+// arriving reports whether dictionaries may be here ahead of their values.
+func (v *Converter) arriving() bool {
+	return v.engine.Gates.Closed(gate.Loading) || v.engine.Store.SlotsMoving()
 }
 
 // Collect implements stats.Source.
@@ -146,7 +164,7 @@ func (v *Converter) Collect(s *stats.Set) {
 		return
 	}
 	set := v.engine.Store.Strings
-	converting := v.switchedOn.Load() || v.walking.Load()
+	converting := v.switchedOn.Load() || v.walking.Load() || len(set.Revisits()) > 0
 	now := set.Stats()
 	s.Gauge("string_compression_enabled", stats.Flag(set.Enabled()), "Whether new string values are compressed.")
 	s.Gauge("string_compression_converting", stats.Flag(converting), "Whether existing string values are being compressed in the background.")

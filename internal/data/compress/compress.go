@@ -2,20 +2,20 @@
 // of a database resemble each other, so each is encoded with a dictionary of sampled values.
 //
 // A Set holds the dictionaries of a server, and expands values. A Compressor belongs to one database, and
-// decides which dictionary its new values get. Neither a compressed value nor a dictionary ever leaves the
-// process, so the format can change freely:
+// decides which dictionary its new values get. A compressed value never leaves the process, so its format
+// can change freely:
 //
 //	| marker + dictionary's ID, u16 big endian | length of the text, uvarint | S2 elements |
 //
-// Read compress.go, dictionary.go, learn.go, kinds.go and encode.go. All methods are safe for concurrent use, also under
-// slot locks. The order of locks is Compressor.learning, Compressor.mu, Set.mu, and then those of the heap.
+// Read compress.go, dictionary.go, choose.go, learn.go, kinds.go, tidy.go, carry.go and encode.go. All methods are safe for
+// concurrent use, also under slot locks. The order of locks is Compressor.learning, Compressor.mu, Set.mu, and then those of the heap.
 package compress
 
 import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
-	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -30,102 +30,73 @@ const (
 	// can therefore reject it without expanding it.
 	marker = 0x8000
 
-	// When this many values of a similar length in a row have gained too little, the data may have changed, so more of it is sampled.
-	changedFailures = 256
-	// After this many, only the sampled values are tried.
+	// When this many values of a similar length in a row have gained too little, only the sampled ones are tried.
 	maxFailures = 1024
 	// Lengths are similar if they have as many bits.
 	lengthClasses = 19
 )
 
-// Source says where a value comes from.
-type Source uint8
-
-const (
-	// Client is the source of a new value, which is compressed quickly.
-	Client Source = iota
-	// Transfer is the source of a value that a server has held before: it comes from a file, a primary or a slot
-	// move. It has to fit again although the dictionary differs, so it is compressed harder.
-	Transfer
-	// Leftover is the source of a value that an earlier dictionary did not suit. Such values are not typical
-	// of their database, so they are not sampled.
-	Leftover
-)
-
-// Compressor compresses the values of one database.
+// Compressor compresses the values of one database. It treats those of clients, files, a primary and slot moves alike.
 type Compressor struct {
 	set  *Set
 	keys func() int
 
-	stride   atomic.Uint32               // one in this many values is sampled; 0 counts as 1
-	losses   atomic.Int32                // rounds since the last new dictionary
+	hurry    atomic.Int64                // bytes for which all values are sampled
 	failures [lengthClasses]atomic.Int32 // values in a row that gained too little
-	revisit  atomic.Bool                 // see TakeRevisit
-	owned    []*dictionary               // guarded by Set.mu
+	revisit  atomic.Uint32               // a Revisit
+	owned    []*dictionary               // active and retired, oldest first; guarded by Set.mu
 
-	mu      sync.RWMutex  // held for reading while an index is in use
-	current *dictionary   // changed with both locks
-	extra   []*dictionary // likewise; see kinds.go
+	mu     sync.RWMutex  // held for reading while an index is in use
+	active []*dictionary // oldest first; changed with both locks
+	groups []*group      // of the active ones, if there are several; likewise
 
 	learning sync.Mutex
-	round    round
-	lengths  lengths
+	learner  learner
 }
 
 // NewCompressor returns a Compressor for a database. keys returns the number of its keys.
 func (s *Set) NewCompressor(keys func() int) *Compressor {
-	return &Compressor{set: s, keys: keys, current: &s.empty}
+	c := &Compressor{set: s, keys: keys}
+	c.hurry.Store(hurryBytes)
+	return c
 }
 
 // Compress returns the compressed form of text, or nil if text should stay plain. The caller releases the
-// buffer, and calls Set.Free when the value is gone.
-func (c *Compressor) Compress(text []byte, from Source) *Buffer {
+// buffer, and calls Set.Free when the value is gone. keyHash tells similar values from versions of one value.
+func (c *Compressor) Compress(text []byte, keyHash uint64) *Buffer {
 	if !Eligible(text) {
 		return nil
 	}
-	sampled := c.picks(text) || from == Transfer && c.losses.Load() < hurriedRounds
 	failures := &c.failures[bits.Len(uint(len(text)))]
 	futile := failures.Load() >= maxFailures
-	if futile && !sampled && from != Leftover {
+	if c.picks(text) {
+		c.learn(text, keyHash)
+	} else if futile {
 		return nil
 	}
-	b := NewBuffer()
-	if sampled && from != Leftover {
-		c.learn(text, from, b)
-	}
-	e := quick
-	if from == Transfer {
-		e = thorough
-	}
 
-	c.mu.RLock()
-	d, size := c.encode(b, text, e)
-	gains := size < len(text)
-	if gains {
-		d.retain(b.Bytes)
+	b := c.Encode(text)
+	if b == nil && !futile {
+		failures.Add(1)
+	} else if b != nil && failures.Load() != 0 {
+		failures.Store(0)
 	}
-	c.mu.RUnlock()
-
-	if gains {
-		if failures.Load() != 0 {
-			failures.Store(0)
-		}
-		return b
-	}
-	if !futile && from != Leftover && failures.Add(1) == changedFailures {
-		c.pace(min(c.stride.Load(), firstStride))
-	}
-	b.Release()
-	return nil
+	return b
 }
 
-// picks decides whether to sample a value. It picks at random, so that it follows no pattern of the writers.
-func (c *Compressor) picks(text []byte) bool {
-	stride := c.stride.Load()
-	if len(text) > pieceBytes { // only a piece is used, so a round would take too many bytes
-		stride /= 2
+// Encode is Compress for an eligible text from which nothing is to be learned.
+func (c *Compressor) Encode(text []byte) *Buffer {
+	b := NewBuffer()
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+
+	size := c.choose(text, &b.sketch).encode(b, text)
+	if size == len(text) {
+		b.Release()
+		return nil
 	}
-	return stride <= 1 || rand.Uint32N(stride) == 0
+	c.set.Retain(b.Bytes)
+	return b
 }
 
 // Eligible reports whether text has a length that is compressed, and is neither a HyperLogLog nor a number.
@@ -152,62 +123,83 @@ func Len(value []byte) int {
 	return int(n)
 }
 
-// TakeRevisit reports whether the database's values are worth another look since the last call, because
-// compression has become much better or a dictionary should go.
-func (c *Compressor) TakeRevisit() bool { return c.revisit.Swap(false) }
+// Revisit says which values of a database are worth another look. Each has the bits of those that it includes.
+type Revisit uint32
 
-func (c *Compressor) askRevisit() {
-	c.revisit.Store(true)
+// The values of Revisit.
+const (
+	NoValues       Revisit = 0b00
+	StrandedValues Revisit = 0b01 // a dictionary has been retired
+	AllValues      Revisit = 0b11 // a new dictionary compresses much better
+)
+
+// TakeRevisit returns what has become worth another look since the last call.
+func (c *Compressor) TakeRevisit() Revisit { return Revisit(c.revisit.Swap(0)) }
+
+func (c *Compressor) askRevisit(which Revisit) {
+	c.revisit.Or(uint32(which))
 	select {
 	case c.set.revisits <- struct{}{}:
 	default:
 	}
 }
 
-// Outdated reports whether another dictionary may suit a compressed value much better than its own. With must,
-// its dictionary takes more memory than it saves or is of another database, so the value should leave it even if it grows.
-func (c *Compressor) Outdated(value []byte) (outdated, must bool) {
+// Stranded reports whether the dictionary of a compressed value is retired or of another database. The value
+// should then leave it, even if it grows.
+func (c *Compressor) Stranded(value []byte) bool {
 	d := c.set.of(value)
+	return d != &c.set.empty && (d.retired() || d.owner != c)
+}
+
+// Outdated reports whether a newer dictionary than its own may suit a compressed value much better.
+func (c *Compressor) Outdated(value []byte) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if d == c.current {
-		return len(c.extra) > 0 && 5*len(value) > Len(value), false
-	}
-	must = d.wasteful() || d.owner != nil && d.owner != c
-	return must || d == &c.set.empty || 3*len(value) > Len(value), must
+	return len(value) > MinLen/2 && (len(c.active) == 0 || c.set.of(value) != c.active[len(c.active)-1])
 }
 
 // Reset forgets the samples, and retires the dictionaries, which then go with their last values.
 func (c *Compressor) Reset() {
 	c.learning.Lock()
 	defer c.learning.Unlock()
+
 	c.endRound()
-	c.stride.Store(0)
-	c.use(&c.set.empty, nil)
-	c.dropExtra(func(*dictionary) bool { return true })
+	c.set.free(c.learner.seenRef)
+	c.learner = learner{}
+	c.hurry.Store(hurryBytes)
+
+	for len(c.active) > 0 {
+		c.remove(c.active[0])
+	}
 }
 
-// use sets the current dictionary, and adds an extra one unless that is nil. The caller holds c.learning.
-func (c *Compressor) use(current, extra *dictionary) {
+// add makes a dictionary with a copy of text. It returns nil if the database has that one already, has limit
+// others, or if there is no room. The caller holds c.learning.
+func (c *Compressor) add(text []byte, limit int) *dictionary {
+	if slices.ContainsFunc(c.active, func(d *dictionary) bool { return bytes.Equal(d.text, text) }) {
+		return nil
+	}
+	d := c.set.newDictionary(text, c, limit)
+	if d == nil {
+		return nil
+	}
+
 	c.mu.Lock()
-	old := c.current
-	if c.current = current; extra != nil {
-		c.extra = append(c.extra, extra)
+	defer c.mu.Unlock()
+	usable := len(c.active) == 0 || (c.join(c.active[0]) && c.join(d))
+	if !usable {
+		c.set.retire(d)
+		return nil
 	}
-	c.mu.Unlock()
-	c.losses.Store(0)
-	for i := range c.failures {
-		c.failures[i].Store(0)
-	}
-	if old != &c.set.empty && old != current && old != extra {
-		c.set.retire(old)
-	}
+	c.active = append(c.active, d)
+	return d
 }
 
 // Buffer is pooled memory for one value, compressed or expanded.
 type Buffer struct {
-	Bytes []byte
-	seen  recent
+	Bytes  []byte
+	seen   recent
+	sketch sketch
 }
 
 var buffers = sync.Pool{New: func() any { return new(Buffer) }}

@@ -24,7 +24,7 @@ type database struct {
 // newDatabase returns a database that claims to have so many keys. At the end of the test, all values
 // must be intact, and all memory must go with them.
 func newDatabase(t *testing.T, keys int) *database {
-	heap, err := mem.New(mem.Options{Poison: true, Reserve: 32 << 20})
+	heap, err := mem.New(mem.Options{Poison: true, Reserve: 128 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,13 +46,13 @@ func newDatabase(t *testing.T, keys int) *database {
 }
 
 // write adds n values, usually of 500 bytes, and returns the share of their size that they take.
-func (db *database) write(kind testvalues.Kind, n int, from Source) float64 {
+func (db *database) write(kind testvalues.Kind, n int) float64 {
 	stored, plain := 0, 0
 	for range n {
 		db.next++
 		text := kind(db.next, 500)
 		plain += len(text)
-		b := db.Compress(text, from)
+		b := db.Compress(text, uint64(db.next))
 		if b == nil {
 			stored += len(text)
 			continue
@@ -79,8 +79,8 @@ func (db *database) free(n int) {
 // adopt writes values of a kind until they compress well, and reports whether they did.
 func (db *database) adopt(kind testvalues.Kind) bool {
 	for range 200 {
-		db.stride.Store(1)
-		if db.write(kind, 10, Client) < 0.3 {
+		db.hurry.Store(hurryBytes)
+		if db.write(kind, 10) < 0.3 {
 			return true
 		}
 	}
@@ -90,9 +90,9 @@ func (db *database) adopt(kind testvalues.Kind) bool {
 func TestDictionaryFollowsTheData(t *testing.T) {
 	db := newDatabase(t, 1e6)
 	for _, kind := range []testvalues.Kind{testvalues.Form(1), testvalues.Random, testvalues.Form(2)} {
-		db.write(kind, 15_000, Client)
+		db.write(kind, 15_000)
 	}
-	if got := db.write(testvalues.Form(2), 100, Client); got > 0.3 || !db.TakeRevisit() {
+	if got := db.write(testvalues.Form(2), 100); got > 0.3 || db.TakeRevisit() != AllValues {
 		t.Errorf("the last kind takes %.2f of its size, or its first values are not revisited", got)
 	}
 	db.free(len(db.values) - 1)
@@ -108,31 +108,88 @@ func TestRetiredDictionaryGoesWithItsLastValue(t *testing.T) {
 	db.adopt(testvalues.Form(1))
 	db.Reset()
 	db.free(len(db.values) - 1)
-	if st := db.set.Stats(); st.Dictionaries != 1 || st.Memory != largeDictionary {
+	if st := db.set.Stats(); st.Dictionaries != 1 || st.Memory != dictionaryBytes {
 		t.Errorf("with one value: %+v", st)
 	}
-	if _, must := db.Outdated(db.values[0]); !must {
+	if !db.Stranded(db.values[0]) {
 		t.Error("one small value may keep a whole dictionary")
 	}
 }
 
-func TestDictionariesAreBounded(t *testing.T) {
-	db := newDatabase(t, 1000)
-	for i := range maxPerDatabase + 2 {
+// moveStranded does the work of the walk after a dictionary has been retired.
+func (db *database) moveStranded() {
+	values, texts := db.values, db.texts
+	db.values, db.texts = nil, nil
+	for i, v := range values {
+		if db.Stranded(v) {
+			db.set.Free(v)
+			b := db.Encode(texts[i])
+			if b == nil {
+				continue
+			}
+			v = b.Bytes
+		}
+		db.values, db.texts = append(db.values, v), append(db.texts, texts[i])
+	}
+}
+
+func TestLeastUsefulDictionariesGoAtTheLimit(t *testing.T) {
+	const limit = 12
+	db := newDatabase(t, 1e6)
+	db.set.maxPerDatabase = limit
+	db.write(testvalues.Form(0), 10_000)
+	for i := range limit + 2 {
 		db.adopt(testvalues.Form(i))
 	}
-	if got := db.set.Stats().Dictionaries; got != maxPerDatabase {
-		t.Errorf("%d dictionaries, want %d", got, maxPerDatabase)
+	if got := db.set.Stats().Dictionaries; got != limit {
+		t.Errorf("%d dictionaries, want %d", got, limit)
 	}
-	db.free(len(db.values) / 2)
+
+	db.set.MakeRoom()
+	db.moveStranded()
+	if db.write(testvalues.Form(0), 10) > 0.3 {
+		t.Error("the most useful dictionary has gone")
+	}
 	if !db.adopt(testvalues.Form(1000)) {
-		t.Error("no new dictionary after old ones have gone")
+		t.Error("a new kind gets no dictionary")
+	}
+}
+
+func TestDictionaryThatSavesLessThanItTakesGoes(t *testing.T) {
+	db := newDatabase(t, 1e6)
+	db.adopt(testvalues.Form(1))
+	db.write(testvalues.Form(2), 5000)
+	db.TakeRevisit()
+
+	db.Tidy()
+	if db.Stranded(db.values[0]) {
+		t.Error("a new dictionary gets no time to find values")
+	}
+	db.Tidy()
+	if !db.Stranded(db.values[0]) || db.TakeRevisit() != StrandedValues {
+		t.Error("a dictionary stays for a few values")
+	}
+	if db.write(testvalues.Form(2), 10) > 0.3 {
+		t.Error("the useful dictionary has gone too")
+	}
+}
+
+// Sessions are written again and again with small changes. A dictionary would serve one key each.
+func TestVersionsOfOneValueAreNoKind(t *testing.T) {
+	db := newDatabase(t, 1e6)
+	for i := range 5000 {
+		if b := db.Compress(testvalues.Form(i/5)(i, 2000), uint64(i/5)); b != nil {
+			db.set.Free(b.Bytes)
+		}
+	}
+	if db.set.serial > 10 { // a trial can be won by the last session of the candidate
+		t.Errorf("%d dictionaries were made", db.set.serial)
 	}
 }
 
 func TestSmallDatabaseGetsNoDictionary(t *testing.T) {
 	db := newDatabase(t, 20)
-	db.write(testvalues.JSON, 5000, Client)
+	db.write(testvalues.JSON, 5000)
 	if st := db.set.Stats(); st.Memory != 0 {
 		t.Errorf("%+v", st)
 	}
@@ -140,14 +197,14 @@ func TestSmallDatabaseGetsNoDictionary(t *testing.T) {
 
 func TestRandomDataStopsTheAttempts(t *testing.T) {
 	db := newDatabase(t, 1e6)
-	db.write(testvalues.Random, 5000, Client)
+	db.write(testvalues.Random, 10_000)
 	if st := db.set.Stats(); st.Values != 0 || st.Dictionaries != 0 {
 		t.Errorf("%+v", st)
 	}
 	zeros := func(_, size int) []byte { return make([]byte, size) }
 	for range 20 {
-		db.write(testvalues.Random, maxFailures, Client)
-		db.write(zeros, 1, Client)
+		db.write(testvalues.Random, maxFailures)
+		db.write(zeros, 1)
 	}
 	if len(db.values) > 10 {
 		t.Errorf("%d of 20 values were tried", len(db.values))
@@ -157,11 +214,11 @@ func TestRandomDataStopsTheAttempts(t *testing.T) {
 func TestRandomDataStaysOutOfDictionaries(t *testing.T) {
 	db := newDatabase(t, 1e6)
 	for i := range 1000 {
-		db.write(testvalues.Random, 9, Client)
-		db.write(testvalues.Form(i%20), 1, Client)
+		db.write(testvalues.Random, 9)
+		db.write(testvalues.Form(i%20), 1)
 	}
 	for i := range 20 {
-		if got := db.write(testvalues.Form(i), 1, Client); got > 0.3 {
+		if got := db.write(testvalues.Form(i), 1); got > 0.3 {
 			t.Errorf("kind %d takes %.2f of its size", i, got)
 		}
 	}
@@ -176,8 +233,8 @@ func TestMixedKindsTakeNoMoreThanSortedOnes(t *testing.T) {
 	}
 	page := func(i, _ int) []byte { return slices.Concat(templates[i%kinds], testvalues.Random(i, size/10)) }
 	db := newDatabase(t, 1e6)
-	db.write(page, 2000, Transfer)
-	if got := db.write(page, 10*kinds, Transfer); got > 0.15 {
+	db.write(page, 2000)
+	if got := db.write(page, 10*kinds); got > 0.15 {
 		t.Errorf("they take %.2f of their size, and 0.10 with a dictionary each", got)
 	}
 }
@@ -192,10 +249,10 @@ func TestRareLargeKindsGetDictionaries(t *testing.T) {
 	}
 	db := newDatabase(t, 1e6)
 	for range 200 {
-		db.write(testvalues.Form(1), 100, Transfer)
-		db.write(page, 1, Transfer)
+		db.write(testvalues.Form(1), 100)
+		db.write(page, 1)
 	}
-	if got := db.write(page, kinds, Transfer); got > 0.2 {
+	if got := db.write(page, kinds); got > 0.2 {
 		t.Errorf("they take %.2f of their size, and 0.10 with a dictionary each", got)
 	}
 }
@@ -203,9 +260,9 @@ func TestRareLargeKindsGetDictionaries(t *testing.T) {
 func TestShortRandomValuesDoNotHideLongOnes(t *testing.T) {
 	db := newDatabase(t, 1e6)
 	for range 20 {
-		db.write(func(i, _ int) []byte { return testvalues.Random(i, MinLen) }, 2*maxFailures, Client)
-		db.stride.Store(maxStride)
-		db.write(func(int, int) []byte { return make([]byte, 10_000) }, 1, Client)
+		db.write(func(i, _ int) []byte { return testvalues.Random(i, MinLen) }, 2*maxFailures)
+		db.hurry.Store(0)
+		db.write(func(int, int) []byte { return make([]byte, 10_000) }, 1)
 	}
 	if len(db.values) != 20 {
 		t.Errorf("%d of 20 values are compressed", len(db.values))
@@ -221,7 +278,7 @@ func TestWhatStaysPlain(t *testing.T) {
 		"HyperLogLog": "HYLL" + strings.Repeat("\x00", 200),
 		"small gain":  strings.Repeat("x", 150) + string(testvalues.Random(1, 850)),
 	} {
-		if db.Compress([]byte(text), Client) != nil {
+		if db.Compress([]byte(text), 0) != nil {
 			t.Errorf("%s: compressed", name)
 		}
 	}
@@ -231,11 +288,11 @@ func TestWhatStaysPlain(t *testing.T) {
 func TestConcurrentWriters(t *testing.T) {
 	shared := newDatabase(t, 1000)
 	var wg sync.WaitGroup
-	for w := range 4 {
+	for range 4 {
 		wg.Go(func() {
 			db := &database{Compressor: shared.Compressor, t: t}
 			for i := range 20 {
-				db.write(testvalues.Form(i), 300, Source(w%2))
+				db.write(testvalues.Form(i), 300)
 				db.Reset()
 				db.free(len(db.values))
 			}
@@ -246,14 +303,16 @@ func TestConcurrentWriters(t *testing.T) {
 
 // roundTrip checks that the library reads what the encoder writes.
 func roundTrip(t *testing.T, dict, text []byte) {
-	dict = append(make([]byte, s2.MinDictSize), dict[:min(len(dict), largeDictionary)]...)
-	x := index{dict, new([1 << headBits]uint16), make([]uint16, len(dict))}
+	dict = append(make([]byte, s2.MinDictSize), dict[:min(len(dict), dictionaryBytes)]...)
+	x := index{dict, make([]uint16, 1<<headBits)}
 	x.fill()
-	for _, e := range []effort{quick, thorough} {
-		got, err := s2.MakeDict(dict, nil).Decode(nil, x.encode(nil, text, e, new(recent)))
-		if err != nil || !bytes.Equal(got, text) {
-			t.Fatalf("%d bytes with %+v come back changed: %v", len(text), e, err)
-		}
+	block, refers := x.encode(nil, text, new(recent))
+	if !refers {
+		dict = make([]byte, s2.MinDictSize)
+	}
+	got, err := s2.MakeDict(dict, nil).Decode(nil, block)
+	if err != nil || !bytes.Equal(got, text) {
+		t.Fatalf("%d bytes come back changed: %v", len(text), err)
 	}
 }
 

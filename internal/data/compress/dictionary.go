@@ -3,6 +3,7 @@ package compress
 import (
 	"encoding/binary"
 	"fmt"
+	"math/bits"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,10 +14,15 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
-// The most dictionaries of a server and of a database. At either limit, a database keeps its current one.
 const (
+	// The most dictionaries of a server, and the most that a database learns. See Set.MakeRoom.
 	maxDictionaries = 4096
-	maxPerDatabase  = 64
+	maxPerDatabase  = 512
+
+	dictionaryBytes = 48 << 10
+	padding         = 16 // without which the library copies a text to Go's heap
+	maxText         = dictionaryBytes - padding
+	indexBytes      = 2<<headBits + anchorSetBytes // of a full dictionary
 )
 
 // Set holds the dictionaries of all databases of a server. Their memory is in the heap of the data.
@@ -24,24 +30,31 @@ type Set struct {
 	enabled  atomic.Bool
 	heap     *mem.Heap
 	byID     [maxDictionaries]*dictionary // an entry does not change while a value refers to it
-	empty    dictionary                   // ID 0, for databases that have no dictionary yet
+	empty    dictionary                   // ID 0, for values that refer to no dictionary
 	memory   atomic.Int64
 	revisits chan struct{}
 
-	mu  sync.Mutex
-	ids int // one more than the highest ID so far
+	maxPerDatabase int // lower in tests
+
+	mu      sync.Mutex
+	ids     int         // one more than the highest ID so far
+	serial  uint64      // of the newest dictionary
+	crowded *Compressor // the last one that a limit has denied a dictionary
 }
 
-// dictionary is a candidate first, then the current or an extra one of its database, and then retired. A retired one has
+// dictionary is a learner's candidate, or is active in its database until it is retired. A retired one has
 // only its text, and is freed with its last value.
 type dictionary struct {
 	index
-	decoder                    *s2.Dict
-	textRef, headRef, chainRef mem.Ref
-	anchors                    *anchorSet // in the memory of headRef
-	unused                     bool       // at the last Tidy
-	id                         uint16
-	owner                      *Compressor // nil for a candidate and for Set.empty
+	decoder          *s2.Dict
+	textRef, headRef mem.Ref
+	anchors          *anchorSet // in the memory of headRef
+	group            *group
+	serial           uint64 // higher for newer ones
+	unpaid           bool   // it was learned here, and has never saved its own memory
+	savedAtTidy      int64  // -1 before the first Tidy
+	id               uint16
+	owner            *Compressor // nil for a candidate and for Set.empty
 
 	_     [64]byte     // readers use the fields above, and writers change those below
 	refs  atomic.Int64 // valueRef for each value, plus 1 until it is retired
@@ -52,8 +65,8 @@ const valueRef = 2
 
 // NewSet returns a set without dictionaries, with compression switched off.
 func NewSet(heap *mem.Heap) *Set {
-	s := &Set{heap: heap, ids: 1, revisits: make(chan struct{}, 1)}
-	s.empty.index = index{text: make([]byte, s2.MinDictSize), head: new([1 << headBits]uint16)}
+	s := &Set{heap: heap, ids: 1, maxPerDatabase: maxPerDatabase, revisits: make(chan struct{}, 1)}
+	s.empty.index = index{text: make([]byte, s2.MinDictSize), head: make([]uint16, 1)}
 	s.empty.decoder = s2.MakeDict(s.empty.text, nil)
 	s.empty.anchors = new(anchorSet)
 	s.empty.refs.Store(1)
@@ -67,7 +80,7 @@ func (s *Set) Enabled() bool { return s.enabled.Load() }
 // SetEnabled sets what Enabled returns. After switching off, the caller resets each Compressor.
 func (s *Set) SetEnabled(on bool) { s.enabled.Store(on) }
 
-// Revisits returns a channel that is ready when Compressor.TakeRevisit has become true for some database.
+// Revisits returns a channel that is ready when Compressor.TakeRevisit has work for some database.
 func (s *Set) Revisits() <-chan struct{} { return s.revisits }
 
 func (s *Set) of(value []byte) *dictionary { return s.byID[binary.BigEndian.Uint16(value)-marker] }
@@ -91,9 +104,8 @@ func (s *Set) Text(value []byte) *Buffer {
 }
 
 // Retain records that a compressed value has been copied.
-func (s *Set) Retain(value []byte) { s.of(value).retain(value) }
-
-func (d *dictionary) retain(value []byte) {
+func (s *Set) Retain(value []byte) {
+	d := s.of(value)
 	d.refs.Add(valueRef)
 	d.saved.Add(int64(Len(value) - len(value)))
 }
@@ -107,66 +119,79 @@ func (s *Set) Free(value []byte) {
 
 // encode compresses text into b, and returns the size that it would be stored with. That is its own
 // unless it shrinks by a fifth.
-func (d *dictionary) encode(b *Buffer, text []byte, e effort) int {
-	b.Bytes = d.index.encode(binary.BigEndian.AppendUint16(b.Bytes[:0], marker+d.id), text, e, &b.seen)
+func (d *dictionary) encode(b *Buffer, text []byte) int {
+	var refers bool
+	b.Bytes, refers = d.index.encode(binary.BigEndian.AppendUint16(b.Bytes[:0], marker+d.id), text, &b.seen)
+	if !refers { // so the value does not keep d alive
+		binary.BigEndian.PutUint16(b.Bytes, marker)
+	}
+
 	if 5*len(b.Bytes) > 4*len(text) {
 		return len(text)
 	}
 	return len(b.Bytes)
 }
 
-// wasteful reports whether d is retired and saves less memory than it takes.
-func (d *dictionary) wasteful() bool {
-	return d.refs.Load()%valueRef == 0 && d.saved.Load() < int64(cap(d.text))
-}
+func (d *dictionary) retired() bool   { return d.refs.Load()%valueRef == 0 }
+func (d *dictionary) hasValues() bool { return d.refs.Load() >= valueRef }
 
 // newCandidate returns a dictionary with room for size bytes, or nil if the heap is full.
 func (s *Set) newCandidate(size int) *dictionary {
 	d := new(dictionary)
 	d.refs.Store(1)
-	d.text = s.alloc(&d.textRef, size)[:0]
-	head := s.alloc(&d.headRef, 2<<headBits+anchorSetBytes)
+	d.text = s.alloc(&d.textRef, size+padding)[:0]
+	headBytes := 2 << min(bits.Len(uint(size)), headBits)
+	head := s.alloc(&d.headRef, headBytes+anchorSetBytes)
 	if d.textRef == 0 || d.headRef == 0 {
 		s.retire(d)
 		return nil
 	}
-	clear(head)
-	d.head = (*[1 << headBits]uint16)(words(head))
-	d.anchors = (*anchorSet)(head[2<<headBits:])
+	d.head = view[uint16](head[:headBytes])
+	d.anchors = (*anchorSet)(head[headBytes:])
 	return d
 }
 
 // room returns how many bytes a candidate's text still lacks.
 func (d *dictionary) room() int {
-	const padding = 16 // without which the library copies the text to Go's heap
 	return cap(d.text) - len(d.text) - padding
 }
 
 // extend adds to a candidate's text.
 func (d *dictionary) extend(text []byte) {
 	d.text = append(d.text, text...)
-	d.anchors.add(text)
+	eachAnchor(text, d.anchors.add)
 }
 
-// register completes a candidate and gives it an ID. It returns false if there is no room for it.
-func (s *Set) register(d *dictionary, owner *Compressor) bool {
-	d.chain = words(s.alloc(&d.chainRef, 2*cap(d.text)))
-	if d.chainRef == 0 {
-		return false
+// newDictionary returns a dictionary with a copy of text, or nil if the heap is full or a limit is reached.
+func (s *Set) newDictionary(text []byte, owner *Compressor, limit int) *dictionary {
+	d := s.newCandidate(len(text))
+	if d == nil {
+		return nil
 	}
+	d.extend(text)
 	d.fill()
-	d.decoder = s2.MakeDict(d.text, nil)
+	d.decoder, d.savedAtTidy = s2.MakeDict(d.text, nil), -1
 
+	registered := s.register(d, owner, limit)
+	if !registered {
+		s.retire(d)
+		return nil
+	}
+	return d
+}
+
+// register gives a dictionary an ID. It returns false if there is none, or the owner has limit dictionaries.
+func (s *Set) register(d *dictionary, owner *Compressor, limit int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id := slices.Index(s.byID[:], nil)
-	if id < 0 || len(owner.owned) == maxPerDatabase {
-		if slices.ContainsFunc(owner.owned, (*dictionary).wasteful) {
-			owner.askRevisit()
-		}
+	if id < 0 || len(owner.owned) >= limit {
+		s.crowded = owner
 		return false
 	}
-	d.id, d.owner = uint16(id), owner
+
+	s.serial++
+	d.id, d.owner, d.serial = uint16(id), owner, s.serial
 	s.byID[id], s.ids = d, max(s.ids, id+1)
 	owner.owned = append(owner.owned, d)
 	return true
@@ -175,8 +200,7 @@ func (s *Set) register(d *dictionary, owner *Compressor) bool {
 // retire frees the index of a dictionary with which nothing is encoded any more.
 func (s *Set) retire(d *dictionary) {
 	s.free(d.headRef)
-	s.free(d.chainRef)
-	d.head, d.chain, d.anchors = nil, nil, nil
+	d.head, d.anchors = nil, nil
 	s.release(d, 1)
 }
 
@@ -193,7 +217,7 @@ func (s *Set) release(d *dictionary, refs int64) {
 	s.free(d.textRef)
 }
 
-// alloc returns n bytes of the heap and sets ref, unless the heap is full.
+// alloc returns n zeroed bytes of the heap and sets ref, unless the heap is full.
 func (s *Set) alloc(ref *mem.Ref, n int) []byte {
 	if !s.heap.Claim(int64(n), mem.Growing) {
 		return nil
@@ -201,7 +225,10 @@ func (s *Set) alloc(ref *mem.Ref, n int) []byte {
 	defer s.heap.Unclaim(int64(n))
 	*ref = s.heap.Alloc(0, n, mem.Other)
 	s.memory.Add(int64(s.heap.Size(*ref)))
-	return s.heap.At(*ref, n)[:n:n]
+
+	b := s.heap.At(*ref, n)[:n:n]
+	clear(b)
+	return b
 }
 
 func (s *Set) free(ref mem.Ref) {
@@ -211,8 +238,10 @@ func (s *Set) free(ref mem.Ref) {
 	}
 }
 
-func words(b []byte) []uint16 {
-	return unsafe.Slice((*uint16)(unsafe.Pointer(unsafe.SliceData(b))), len(b)/2)
+// view returns memory of the heap as elements of a type that has no pointers.
+func view[T any](b []byte) []T {
+	var element T
+	return unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(b))), len(b)/int(unsafe.Sizeof(element)))
 }
 
 // Stats describes the compressed values of a server.

@@ -11,18 +11,8 @@ import (
 // and made for large inputs. For each value the fast one clears 64 kB of stack, which every TLS connection would
 // then need, and the stronger one clears 576 kB. Their indexes are on Go's heap, where maxmemory does not count them.
 
-// effort is how hard the encoder looks for matches.
-type effort struct {
-	step  int // bytes from one place of a value that it tries to the next
-	tries int // places of the dictionary that it compares with each
-}
-
-var (
-	quick    = effort{step: 3, tries: 1}
-	thorough = effort{step: 1, tries: 6}
-)
-
 const (
+	step       = 3 // bytes from one place of a value that the encoder tries to the next
 	headBits   = 14
 	recentBits = 12
 	maxNear    = 1<<16 - 1 // the longest distance that fits into two bytes
@@ -33,9 +23,8 @@ const (
 
 // index finds the places of a text at which some bytes may occur. Place 0 stands for none.
 type index struct {
-	text  []byte                 // at least 8 bytes
-	head  *[1 << headBits]uint16 // by hash: the last place
-	chain []uint16               // by place: the previous one with the same hash
+	text []byte   // at least 8 bytes
+	head []uint16 // by the low bits of the hash: the last place
 }
 
 // recent holds, by hash, the low bits of the last place of a value that the encoder has tried.
@@ -49,21 +38,18 @@ const multiplier = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 // hash returns headBits bits for the first six bytes of a word.
 func hash(word uint64) uint64 { return word << 16 * multiplier >> (64 - headBits) }
 
-// fill computes head, and chain if there is one. Only more than one try needs it.
+// fill computes head.
 func (x *index) fill() {
-	text, head, chain := x.text, x.head, x.chain
-	clear(head[:])
+	text, head := x.text, x.head
+	clear(head)
 	for i := 0; i+8 <= len(text); i++ {
-		h := hash(load(text, i))
-		if chain != nil {
-			chain[i] = head[h]
-		}
-		head[h] = uint16(i)
+		head[hash(load(text, i))&uint64(len(head)-1)] = uint16(i)
 	}
 }
 
-// encode appends src to dst as an S2 block. The format treats x.text as if it came just before src.
-func (x *index) encode(dst, src []byte, e effort, seen *recent) []byte {
+// encode appends src to dst as an S2 block, and reports whether that refers to x.text. The format treats x.text
+// as if it came just before src.
+func (x *index) encode(dst, src []byte, seen *recent) (_ []byte, refers bool) {
 	dst = binary.AppendUvarint(dst, uint64(len(src)))
 	mask := uint64(1)<<min(bits.Len(uint(len(src))), recentBits) - 1
 	clear(seen[:mask+1])
@@ -79,18 +65,14 @@ func (x *index) encode(dst, src []byte, e effort, seen *recent) []byte {
 		if load32(src, at) == uint32(word) && distance > 0 {
 			length = common(src[i:], src[at:])
 		}
-		for place, left := int(x.head[h]), e.tries; i <= lastReference; place = int(x.chain[place]) {
-			if load32(x.text, place) == uint32(word) {
-				if n := common(src[i:], x.text[place:]); n > length {
-					length, from, at, distance = n, x.text, place, len(x.text)-place+i
-				}
-			}
-			if left--; left == 0 || place == 0 {
-				break
+		if place := int(x.head[h&uint64(len(x.head)-1)]); i <= lastReference && load32(x.text, place) == uint32(word) {
+			if n := common(src[i:], x.text[place:]); n > length {
+				length, from, at, distance = n, x.text, place, len(x.text)-place+i
+				refers = true
 			}
 		}
 		if length == 0 {
-			i += e.step + (i-done)>>5 // go faster through data that has no matches
+			i += step + (i-done)>>5 // go faster through data that has no matches
 			continue
 		}
 		end := i + length
@@ -100,7 +82,7 @@ func (x *index) encode(dst, src []byte, e effort, seen *recent) []byte {
 		dst = appendCopy(appendLiteral(dst, src[done:i]), distance, end-i)
 		i, done = end, end
 	}
-	return appendLiteral(dst, src[done:])
+	return appendLiteral(dst, src[done:]), refers
 }
 
 // common returns the length of the common prefix.

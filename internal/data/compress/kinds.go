@@ -1,164 +1,124 @@
 package compress
 
-import (
-	"slices"
-	"unsafe"
-)
+import "slices"
 
-// A database may hold more kinds of values than one dictionary has room for. If they are written one kind after
-// another, each gets its own. A load brings them mixed, and they must take no more memory then. So a database has
-// extra dictionaries beside its current one, and a value finds the one that suits it by its anchors.
+// A kind is a set of values that are made from one template. A database may have hundreds, so that each is too
+// rare to win a trial. The learner recognizes one directly: much of what a value's dictionary lacks has occurred
+// under several other keys, and last in one single value.
 
-// anchor returns a hash of the word at a place, and whether that is an anchor. A sixteenth of all words are.
-func anchor(text []byte, i int) (h uint64, is bool) {
-	h = load(text, i) * multiplier
-	return h, h>>60 == 0
+// sightings remembers anchors of about the last thousand samples.
+type sightings [1 << 16]sighting
+
+type sighting struct {
+	key         uint16 // from the hash of the last key that had the anchor
+	fingerprint uint8
+	count       uint8 // how often that key has changed, plus 1
 }
 
-// anchorSet has a bit for each anchor of a dictionary.
-type anchorSet [1 << 16 / 8]byte
+const sightingsBytes = 4 << 16
 
-const anchorSetBytes = int(unsafe.Sizeof(anchorSet{}))
+// lowest returns the about 64 distinct anchors of a text that have the lowest hashes. Similar texts have the
+// same ones, wherever in them they are.
+func (k *sketch) lowest(text []byte) []uint32 {
+	limit := anchorLimit / uint64(max(len(text), 512)) * 512
 
-func anchorBit(h uint64) uint16 { return uint16(h >> 44) }
-
-// count returns 1 if a bit is set, and otherwise 0.
-func (s *anchorSet) count(bit uint16) int { return int(s[bit/8] >> (bit % 8) & 1) }
-
-func (s *anchorSet) add(text []byte) {
-	for i := 0; i+8 <= len(text); i++ {
-		if h, is := anchor(text, i); is {
-			s[anchorBit(h)/8] |= 1 << (anchorBit(h) % 8)
+	n := 0
+	for i := 0; i+8 <= len(text) && n < len(k); i++ {
+		if h := wordHash(text, i); h < limit {
+			k[n] = anchorBits(h)
+			n++
 		}
 	}
+	slices.Sort(k[:n])
+	return slices.Compact(k[:n])
 }
 
-// sketch is some anchors from all parts of a value.
-type sketch struct {
-	bits [sketchParts * anchorsPerPart]uint16
-	n    int
+// finding is what a sample says about its kind. It is zero unless the kind needs a dictionary.
+type finding struct {
+	gainBytes int  // about what the sample would save with one
+	wanted    bool // the candidate lacks a part of the sample that recurs
 }
 
-const sketchParts, anchorsPerPart = 32, 3
+// observe records a sample, for which the dictionary chosen is the best so far.
+func (l *learner) observe(text []byte, keyHash uint64, chosen *dictionary, k *sketch) finding {
+	anchors, key := k.lowest(text), uint16(keyHash)
+	earlierKeys := make([]uint16, 0, len(k))
+	missing, uncollected, recurring := 0, 0, 0
+	for _, anchor := range anchors {
+		if chosen.anchors.has(anchor) {
+			continue
+		}
+		missing++
 
-func (k *sketch) take(text []byte) {
-	size := min(len(text), lastReference) - 7
-	for part := range sketchParts {
-		for i, most := part*size/sketchParts, k.n+anchorsPerPart; i < (part+1)*size/sketchParts && k.n < most; i++ {
-			if h, is := anchor(text, i); is {
-				k.bits[k.n] = anchorBit(h)
-				k.n++
+		s := &l.seen[anchor>>16]
+		if s.fingerprint != uint8(anchor) || s.count == 0 {
+			*s = sighting{key, uint8(anchor), 1}
+		} else if s.key != key {
+			if int(s.count) >= leastSightings+l.doubt {
+				earlierKeys = append(earlierKeys, s.key)
+			}
+			s.key, s.count = key, min(s.count, 254)+1
+		}
+
+		if !l.candidate.anchors.has(anchor) {
+			uncollected++
+			if s.count > 1 {
+				recurring++
 			}
 		}
 	}
-}
 
-// in returns how many of the anchors a dictionary has.
-func (k *sketch) in(d *dictionary) (n int) {
-	for _, bit := range k.bits[:k.n] {
-		n += d.anchors.count(bit)
+	shared := mostEqual(earlierKeys)
+	if shared < 3 || 4*shared < missing {
+		return finding{}
 	}
-	return n
+	return finding{gainBytes: len(text) * shared / len(anchors), wanted: recurring >= max(2, uncollected/8)}
 }
 
-// closest returns the dictionary that has the most of a value's anchors, and their number. The caller holds
-// one of c's locks.
-func (c *Compressor) closest(k *sketch) (best *dictionary, most int) {
-	best, most = c.current, k.in(c.current)
-	for _, d := range c.extra {
-		if n := k.in(d); n > most {
-			best, most = d, n
+// mostEqual returns how often the most frequent of some keys occurs. It sorts them.
+func mostEqual(keys []uint16) (most int) {
+	slices.Sort(keys)
+	for i, key := range keys {
+		if keys[i-most] == key {
+			most++
 		}
 	}
-	return best, most
+	return most
 }
 
-// encode is dictionary.encode with the current dictionary, or an extra one that does better. The caller holds
-// one of c's locks.
-func (c *Compressor) encode(b *Buffer, text []byte, e effort) (*dictionary, int) {
-	size := c.current.encode(b, text, e)
-	if len(c.extra) == 0 {
-		return c.current, size
-	}
-	var k sketch
-	k.take(text)
-	d, _ := c.closest(&k)
-	if d == c.current {
-		return d, size
-	}
-	other := NewBuffer()
-	defer other.Release()
-	if less := d.encode(other, text, e); less < size {
-		b.Bytes, other.Bytes = other.Bytes, b.Bytes
-		return d, less
-	}
-	return c.current, size
-}
-
-// lengths describes the recent samples. A kind can be rare among the values, and still take most of the memory.
-type lengths struct{ sum, squares int }
-
-func (l *lengths) add(n int) {
-	const recentBytes = 8 << 20
-	if l.sum > recentBytes {
-		l.sum, l.squares = l.sum/2, l.squares/2
-	}
-	l.sum, l.squares = l.sum+n, l.squares+n*n
-}
-
-// typical returns the mean length, weighted by length.
-func (l *lengths) typical() int { return l.squares / l.sum }
-
-// survey returns how many bytes of samples are likely to show each kind that matters.
-func (l *lengths) survey() int { return max(64*l.typical(), 128<<10) }
-
-// collectKind adds a whole value to the candidate if a tenth of it has occurred before, but is not in its closest dictionary.
-// It reports whether the candidate is complete. The caller holds c.learning.
-func (c *Compressor) collectKind(text []byte) (complete bool) {
-	r, d := &c.round, c.round.candidate
-	r.bytes += len(text)
-	text = text[:min(len(text), len(d.text)+d.room())]
-	var k sketch
-	k.take(text)
-	best, covered := c.closest(&k)
-	if k.in(d) > covered {
-		best = d
-	}
-	missed, all := d.recurring(text, best.anchors)
-	wanted, fits := 10*missed > all, len(text) <= d.room()
+// collectKind adds a whole value to the candidate if its kind needs that, and ends the round when no more kinds
+// come or fit. The caller holds c.learning.
+func (c *Compressor) collectKind(text []byte, found finding) {
+	r := &c.learner.round
+	full := found.wanted && len(text) > r.candidate.room()
 	switch {
-	case wanted && fits:
-	case wanted && missed > 2*r.missed: // it is worth much more than all that has been collected
-		d.text, *d.anchors, r.missed = d.text[:0], anchorSet{}, 0
-	case wanted && 4*len(text) >= c.lengths.typical():
-		return true
-	default:
-		return r.bytes >= c.lengths.survey()
+	case found.wanted && !full:
+		r.addKind(text, found)
+		return
+	case !found.wanted:
+		r.gainBytes += found.gainBytes
 	}
-	d.extend(text)
-	r.bytes, r.missed = 0, r.missed+missed
-	return false
-}
 
-// Tidy retires the extra dictionaries that hardly any values use. It spares each once, because it may be new.
-func (c *Compressor) Tidy() {
-	c.learning.Lock()
-	defer c.learning.Unlock()
-	c.dropExtra(func(d *dictionary) bool {
-		was := d.unused
-		d.unused = d.saved.Load() < largeDictionary
-		return was && d.unused
-	})
-}
-
-// dropExtra retires some of the extra dictionaries. The caller holds c.learning.
-func (c *Compressor) dropExtra(drop func(*dictionary) bool) {
-	for i := len(c.extra) - 1; i >= 0; i-- {
-		if d := c.extra[i]; drop(d) {
-			c.mu.Lock()
-			c.extra = slices.Delete(c.extra, i, i+1)
-			c.mu.Unlock()
-			c.set.retire(d)
+	proven := r.gainBytes >= dictionaryBytes
+	switch {
+	case full:
+		if proven {
+			c.adoptCandidate(true)
 		}
+		c.beginRound(collectingKinds)
+		if r.candidate != nil {
+			r.addKind(text, found)
+		}
+	case proven && r.lasted(trialBytes, 4):
+		c.adoptCandidate(true)
+		c.beginRound(collectingKinds)
+	case r.lasted(collectingBytes+64*r.gainBytes, trialValues):
+		c.beginRound(collectingPieces)
 	}
+}
+
+func (r *round) addKind(text []byte, found finding) {
+	r.candidate.extend(text)
+	r.gainBytes += (leastSightings + 1) * found.gainBytes
+	r.values, r.bytes = 0, 0
 }

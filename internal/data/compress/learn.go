@@ -1,124 +1,159 @@
 package compress
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
 
-// A database learns in rounds, from a sample of the values that are written to it. A round fills a candidate
-// dictionary, and then compresses later values with both the candidate and the current dictionary. The candidate
-// wins if it is clearly better. The writers do this work themselves, a little at a time, so that learning keeps
-// pace with a load however fast it runs.
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// learner makes a database's dictionaries from a sample of its values, wherever those come from. The writers do
+// this work themselves, a little at a time, so that learning keeps pace with a load however fast it runs.
+//
+// Each round fills a candidate dictionary, in one of two ways. Pieces of any values give what the data has in
+// common, and must then win a trial on later values. Whole values give the templates of single kinds (kinds.go).
+type learner struct {
+	round
+	recentValues, recentBytes int // of the samples, for their mean length
+	databaseBytes             int // an estimate, without compression
+	unsizedBytes              int // sampled since that estimate
+
+	seen    *sightings // nil while the database is small
+	seenRef mem.Ref
+	doubt   int // further sightings that a kind needs, because dictionaries were made in vain
+}
+
 type round struct {
 	phase         phase
-	values, bytes int  // sampled in this phase
-	waited        bool // the database was too small at the last look
-	extra         bool // the candidate is to be an extra dictionary
-	halved        bool // and has halved a large value of the trial
-	missed        int  // recurring anchors that only an extra candidate has
-	candidate     *dictionary
-	old, new      int // the sizes of the trial's values with each dictionary
+	candidate     *dictionary // nil while waiting
+	values, bytes int         // sampled in this phase, or since the last kind was added
+	gainBytes     int         // what the collected kinds would have saved so far
+	old, new      int         // the sizes of the trial's values without and with the candidate
 }
 
 type phase uint8
 
 const (
-	sizing     phase = iota // is the database large enough to pay for a dictionary?
-	collecting              // fill the candidate
+	waiting phase = iota // until the database can pay for another dictionary
+	collectingPieces
 	comparing
+	collectingKinds
 )
 
 const (
-	// A database needs about this many bytes of values for a dictionary of each size.
-	smallDatabase, smallDictionary = 256 << 10, 12 << 10
-	largeDatabase, largeDictionary = 2 << 20, 48 << 10
+	// A database needs about so many bytes of values for a dictionary, and for a search for kinds.
+	smallDatabase, largeDatabase = 320 << 10, 2 << 20
 
-	extraBytes = 3*largeDictionary + 2<<headBits + anchorSetBytes // an extra dictionary with its index
-	pieceBytes = 4 << 10                                          // the most that one value adds to a dictionary
-
-	firstStride, maxStride = 4, 32
-	// Until so many rounds in a row have changed nothing, all transferred values are sampled.
-	hurriedRounds = 6
+	pieceBytes = 4 << 10
+	// A kind must have been seen so often before it is collected.
+	leastSightings = 2
 
 	// The lengths of the phases.
-	sizingBytes             = 8 << 10
-	maxCollectingBytes      = 1 << 20
+	collectingBytes         = 256 << 10
 	trialBytes, trialValues = 48 << 10, 32
+
+	// All values are sampled for at most so many bytes after a sign that there is something to learn.
+	hurryBytes = 4 << 20
 )
 
-// learn uses a sampled value for the present round. b is scratch memory.
-func (c *Compressor) learn(text []byte, from Source, b *Buffer) {
+// picks decides whether to sample a value: one in 32, and up to one in 8 of the long ones. It picks at random,
+// so that it follows no pattern of the writers.
+func (c *Compressor) picks(text []byte) bool {
+	return c.hurry.Load() > 0 || rand.IntN(256<<10) < min(max(2*len(text), 8<<10), 32<<10)
+}
+
+// hurryFor changes how many more bytes are sampled without a gap. The caller holds c.learning.
+func (c *Compressor) hurryFor(bytes int) {
+	c.hurry.Store(min(max(c.hurry.Load()+int64(bytes), 0), hurryBytes))
+}
+
+// learn uses a sampled value for the present round.
+func (c *Compressor) learn(text []byte, keyHash uint64) {
 	// A writer that went on without the lock could store megabytes plain while its holder has no processor.
 	c.learning.Lock()
 	defer c.learning.Unlock()
 	if !c.set.Enabled() { // Reset may have run already
 		return
 	}
-	r := &c.round
-	r.values++
-	c.lengths.add(len(text))
-	switch r.phase {
-	case sizing:
-		r.bytes += len(text)
-		if r.bytes >= sizingBytes {
-			c.beginRound(c.keys() * (r.bytes / r.values))
-			r.extra = from == Transfer && c.losses.Load()%2 == 0 && cap(c.current.text) == largeDictionary
-		}
-	case collecting:
-		if r.extra {
-			if c.collectKind(text) {
-				c.beginTrial()
-			}
-			return
-		}
-		piece := pieceOf(text)
-		r.bytes += len(piece)
-		r.candidate.collect(piece)
-		if r.candidate.room() == 0 || r.bytes >= maxCollectingBytes {
-			c.beginTrial()
-		}
-	case comparing:
-		r.bytes += len(text)
-		d, old := c.encode(b, text, quick)
-		size := r.candidate.encode(b, text, quick)
-		if r.extra || d != c.current { // that dictionary would stay
-			size = min(size, old)
-		}
-		r.halved = r.extra && 2*size < old && old-size >= pieceBytes
-		r.old, r.new = r.old+old, r.new+size
-		if c.trialIsOver() {
-			c.judge()
-		}
-	}
-}
 
-func (c *Compressor) trialIsOver() bool {
-	r := &c.round
-	switch {
-	case r.extra:
-		return r.halved || r.bytes >= c.lengths.survey()
-	case c.current == &c.set.empty: // a load of a few large values must not end without a dictionary
-		return r.bytes >= trialBytes && r.values >= trialValues/4
-	}
-	return r.bytes >= trialBytes && r.values >= trialValues
-}
-
-// beginRound makes a candidate that suits a database with about so many bytes.
-func (c *Compressor) beginRound(bytes int) {
-	waited := c.round.waited
-	c.round = round{}
-	switch {
-	case bytes >= largeDatabase:
-		c.round.candidate = c.set.newCandidate(largeDictionary)
-	case bytes >= smallDatabase:
-		c.round.candidate = c.set.newCandidate(smallDictionary)
-	}
-	if c.round.candidate == nil {
-		c.pace(min(c.stride.Load()+1, 2*firstStride))
-		c.round.waited = true
+	l := &c.learner
+	c.count(len(text))
+	c.hurryFor(-len(text))
+	if l.phase == waiting {
+		c.beginRound(collectingPieces)
 		return
 	}
-	c.round.phase = collecting
-	if waited && c.current == &c.set.empty {
-		c.pace(1) // the first dictionary gains the most
+
+	b := NewBuffer()
+	defer b.Release()
+	chosen, start := c.choose(text, &b.sketch), text[:min(len(text), maxText)]
+	var found finding
+	if c.seeksKinds() {
+		found = l.observe(start, keyHash, chosen, &b.sketch)
+		c.hurryFor(32 * found.gainBytes) // so the work is in proportion to the gain
 	}
+
+	switch l.phase {
+	case collectingPieces:
+		c.collectPiece(pieceOf(text))
+	case comparing:
+		c.compare(text, chosen, b)
+	case collectingKinds:
+		c.collectKind(start, found)
+	}
+}
+
+// count records the length of a sample, and now and then estimates the size of the database.
+func (c *Compressor) count(length int) {
+	l := &c.learner
+	if l.recentValues == 1024 {
+		l.recentValues, l.recentBytes = l.recentValues/2, l.recentBytes/2
+	}
+	l.recentValues, l.recentBytes = l.recentValues+1, l.recentBytes+length
+	l.values, l.bytes = l.values+1, l.bytes+length
+
+	l.unsizedBytes += length
+	if l.unsizedBytes > min(max(l.databaseBytes/64, 8<<10), collectingBytes) { // counting the keys visits every slot
+		l.databaseBytes, l.unsizedBytes = c.keys()*(l.recentBytes/l.recentValues), 0
+	}
+}
+
+func (r *round) lasted(bytes, values int) bool { return r.bytes >= bytes && r.values >= values }
+
+// seeksKinds reports whether the learner has its sightings, and allocates them once the database is large enough.
+func (c *Compressor) seeksKinds() bool {
+	l := &c.learner
+	if l.seen == nil && l.databaseBytes >= largeDatabase {
+		memory := c.set.alloc(&l.seenRef, sightingsBytes)
+		if memory != nil {
+			l.seen = (*sightings)(view[sighting](memory))
+			c.hurryFor(hurryBytes)
+		}
+	}
+	return l.seen != nil
+}
+
+// beginRound ends the present round. It begins another if the database can pay for a dictionary.
+func (c *Compressor) beginRound(first phase) {
+	c.endRound()
+	size := c.learner.databaseBytes
+	if size < smallDatabase || c.unpaidBytes() > min(size/4, maxUnpaidBytes) {
+		return
+	}
+
+	if c.learner.seen == nil {
+		first = collectingPieces
+	}
+	d := c.set.newCandidate(maxText)
+	if d != nil {
+		c.learner.round = round{phase: first, candidate: d}
+	}
+}
+
+func (c *Compressor) endRound() {
+	if d := c.learner.candidate; d != nil {
+		c.set.retire(d)
+	}
+	c.learner.round = round{}
 }
 
 // pieceOf returns a random one of the equal pieces of a value.
@@ -128,84 +163,69 @@ func pieceOf(text []byte) []byte {
 	return text[rand.IntN(pieces)*size:][:size]
 }
 
-// collect adds a piece to a candidate if enough of it has occurred before. That keeps random data out.
-func (d *dictionary) collect(piece []byte) {
-	if known, all := d.recurring(piece, nil); 8*known >= all {
-		d.extend(piece[:min(len(piece), d.room())])
-	}
-}
-
-// recurring returns how many anchors of a piece a candidate has seen before, and the number of all. Until the
-// trial, head holds their fingerprints. except may be nil.
-func (d *dictionary) recurring(piece []byte, except *anchorSet) (known, all int) {
-	for i := 0; i+8 <= len(piece); i++ {
-		h, is := anchor(piece, i)
-		if !is {
-			continue
-		}
-		place, fingerprint := &d.head[h>>(60-headBits)], uint16(h>>(60-headBits-16))
-		all++
-		if *place == fingerprint && (except == nil || except.count(anchorBit(h)) == 0) {
+// collectPiece adds a piece to the candidate if enough of it has occurred before. That keeps random data out.
+// Until the trial, the candidate's head holds the fingerprints of the anchors.
+func (c *Compressor) collectPiece(piece []byte) {
+	r, d := &c.learner.round, c.learner.candidate
+	known, all := 0, 0
+	eachAnchor(piece, func(anchor uint32) {
+		place := &d.head[anchor>>(32-headBits)]
+		if *place == uint16(anchor) {
 			known++
 		}
-		*place = fingerprint
+		*place = uint16(anchor)
+		all++
+	})
+	if 8*known >= all {
+		d.extend(piece[:min(len(piece), d.room())])
 	}
-	return known, all
+
+	switch {
+	case d.room() > 0 && !r.lasted(collectingBytes, trialValues):
+	case len(d.text) < MinLen:
+		c.beginRound(collectingKinds)
+	default:
+		d.fill()
+		*r = round{phase: comparing, candidate: d}
+	}
 }
 
-func (c *Compressor) beginTrial() {
-	d := c.round.candidate
-	c.losses.Add(1) // unless it wins
-	if len(d.text) < MinLen {
-		if !c.round.extra {
-			c.pace(maxStride)
-		}
-		c.endRound()
+// compare adds a value to the trial, and ends that after enough of them. The candidate must save 5 %, and in the
+// whole database more than its own memory.
+func (c *Compressor) compare(text []byte, chosen *dictionary, b *Buffer) {
+	r := &c.learner.round
+	size := chosen.encode(b, text)
+	r.old += size
+	if anchors := b.sketch.spread(text); r.candidate.anchors.count(anchors) > chosen.anchors.count(anchors) {
+		size = r.candidate.encode(b, text)
+	}
+	r.new += size
+
+	first, values := len(c.active) == 0, trialValues
+	if first { // a load of a few large values must not end without a dictionary
+		values /= 4
+	}
+	if !r.lasted(trialBytes, values) {
 		return
 	}
-	d.fill()
-	c.round = round{phase: comparing, candidate: d, extra: c.round.extra}
+
+	pays := first || (r.old-r.new)*c.keys()/r.values > dictionaryBytes+indexBytes
+	if 20*r.new <= 19*r.old && pays {
+		c.adoptCandidate(first || 10*r.new <= 9*r.old)
+	}
+	c.beginRound(collectingKinds)
 }
 
-// judge ends a trial. The candidate must save 5 %, since each retired dictionary takes memory too. If it is
-// larger than the current one, any gain will do. An extra one must also save twice its own memory in the
-// whole database, unless it wins with a single large value, of a kind that is one among many.
-func (c *Compressor) judge() {
-	r, stride := &c.round, 2*c.stride.Load()+1
-	first := c.current == &c.set.empty
-	outgrown := !first && cap(r.candidate.text) > cap(c.current.text)
-	better := 20*r.new <= 19*r.old || outgrown && r.new < r.old
-	if r.extra {
-		better = r.halved || better && (r.old-r.new)*c.keys()/r.values >= 2*extraBytes
+// adoptCandidate makes a dictionary with the candidate's text. With revisit, the existing values are offered to it.
+func (c *Compressor) adoptCandidate(revisit bool) {
+	d := c.add(c.learner.candidate.text, c.set.maxPerDatabase)
+	if d == nil {
+		return
 	}
-	if better && c.set.register(r.candidate, c) {
-		changed := 5*r.new <= 4*r.old
-		switch {
-		case r.extra:
-			c.use(c.current, r.candidate)
-		case changed && cap(c.current.text) == largeDictionary: // the earlier kind may come again
-			c.use(r.candidate, c.current)
-		default:
-			c.use(r.candidate, nil)
-		}
-		r.candidate, stride = nil, firstStride
-		if first || changed || r.extra {
-			c.askRevisit()
-		}
-	}
-	if cap(c.current.text) == smallDictionary { // so that a growing database soon gets a large one
-		stride = min(stride, 2*firstStride)
-	}
-	c.endRound()
-	c.pace(stride)
-}
 
-func (c *Compressor) endRound() {
-	if d := c.round.candidate; d != nil {
-		c.set.retire(d)
+	d.unpaid = true
+	c.hurryFor(hurryBytes / 4)
+	if revisit {
+		c.askRevisit(AllValues)
 	}
-	c.round = round{}
 }
-
-// pace sets the share of values that are sampled next. It falls with each round that changes nothing.
-func (c *Compressor) pace(stride uint32) { c.stride.Store(min(stride, maxStride)) }

@@ -73,7 +73,7 @@ func CheckReader(r *Reader, types *store.Types, name string, nowMs int64, out io
 		switch event {
 		case EventAux:
 			name, value := r.Aux()
-			if string(name) == IndexesAux {
+			if string(name) == IndexesAux || string(name) == dictionaryAux {
 				value = fmt.Appendf(nil, "(%d bytes)", len(value))
 			}
 			say("AUX FIELD %s = '%s'", name, value)

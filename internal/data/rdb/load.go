@@ -176,6 +176,9 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 			if o.Aux != nil {
 				o.Aux(name, value)
 			}
+			if string(name) == dictionaryAux {
+				st.ImportDictionary(value)
+			}
 			if string(name) == ScriptAux && o.Function != nil && !IsLibrary(value) {
 				if err := o.Function(value); err != nil {
 					return s, err

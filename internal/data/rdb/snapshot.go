@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/yield"
+	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -35,7 +36,8 @@ type Collector struct {
 	opts    RecordOptions
 	plain   RecordOptions // opts without compression
 	imports []SlotImport
-	sizes   []dbSize // at the cut
+	sizes   []dbSize               // at the cut
+	strings []*compress.Compressor // of the databases at the cut
 	version int
 	w       *Writer        // used by the walk
 	turns   *yield.Yielder // likewise
@@ -51,6 +53,10 @@ type Collector struct {
 	inParts   atomic.Int64 // bytes that came in parts
 	written   atomic.Int64 // bytes that the output has taken
 }
+
+// dictionaryAux is the name of the AUX fields that each hold a dictionary of string-compression. Other servers
+// and earlier releases ignore them.
+const dictionaryAux = "skein-dictionary"
 
 type dbSize struct{ keys, expiring int }
 
@@ -68,6 +74,7 @@ func NewCollector(st *store.Store, opts RecordOptions) *Collector {
 		}
 		c.version = max(c.version, st.DB(i).RDBVersion())
 		c.sizes[i].keys, c.sizes[i].expiring = st.DB(i).Len(true)
+		c.strings = append(c.strings, st.DB(i).Compressor())
 	}
 	return c
 }
@@ -183,7 +190,7 @@ func (c *Collector) Bytes() int64 {
 	return c.taken + int64(len(c.buf)) + c.inParts.Load()
 }
 
-// Write walks the snapshot and writes it to w: AUX fields, libraries, then keys. The
+// Write walks the snapshot and writes it to w: AUX fields, libraries, dictionaries, then keys. The
 // caller closes w. An error of the output ends the walk.
 func (c *Collector) Write(s *store.Snapshot, w *Writer, info *Info) error {
 	w.Info(info) // w remembers an error
@@ -196,6 +203,11 @@ func (c *Collector) Write(s *store.Snapshot, w *Writer, info *Info) error {
 	}
 	for i := range c.imports {
 		w.slotImport(&c.imports[i])
+	}
+	for db, strings := range c.strings {
+		for field := range strings.Export(db) {
+			w.Aux(dictionaryAux, string(field))
+		}
 	}
 	c.w, c.spare = w, make([]byte, 0, 2*writerBuffer)
 	c.turns = yield.New()

@@ -46,12 +46,26 @@ func (o *Obj) Edit() {
 	b.Release()
 }
 
-// Recompress compresses a string that is plain or has an outdated dictionary, if that saves memory. It leaves other
-// values alone, and returns how many bytes it has worked on.
-func (o *Obj) Recompress(from compress.Source) (work int) {
-	try, must := o.Layout() == Raw && compress.Eligible(o.Bytes()), false
-	if o.Layout() == Compressed {
-		try, must = o.db.Compressor().Outdated(o.Bytes())
+// ImportDictionary takes a dictionary that a snapshot or a slot move has brought. It needs no lock.
+func (st *Store) ImportDictionary(field []byte) {
+	compress.Import(field, func(db int) *compress.Compressor {
+		if db >= st.MaxDBs() {
+			return nil
+		}
+		return st.DB(db).Compressor()
+	})
+}
+
+// Recompress stores a string again if its dictionary is to go. With AllValues, it also compresses one that is plain or has an
+// outdated dictionary, if that saves memory. It leaves other values alone, and returns how many bytes it has worked on.
+func (o *Obj) Recompress(which compress.Revisit) (work int) {
+	var try, must bool
+	switch c, all := o.db.Compressor(), which == compress.AllValues; o.Layout() {
+	case Raw:
+		try = all && compress.Eligible(o.Bytes())
+	case Compressed:
+		must = c.Stranded(o.Bytes())
+		try = must || (all && c.Outdated(o.Bytes()))
 	}
 	if !try || !o.db.Compresses() || o.Reader() != nil {
 		return 0
@@ -61,7 +75,7 @@ func (o *Obj) Recompress(from compress.Source) (work int) {
 		return 0
 	}
 	defer heap.Unclaim(need)
-	o.recode(from, must)
+	o.recode(which == compress.AllValues, must) // or else the retired dictionary might be learned again
 	return o.Len()
 }
 
@@ -69,7 +83,7 @@ func (o *Obj) Recompress(from compress.Source) (work int) {
 // compression is off, that would expand it, so it stays as it is. The caller has claimed AdoptBytes.
 func (o *Obj) Adopt() {
 	if o.Layout() == Compressed && o.db.Compresses() {
-		o.recode(compress.Transfer, true)
+		o.recode(true, true)
 	}
 }
 
@@ -81,11 +95,17 @@ func (o *Obj) AdoptBytes() int64 {
 	return int64(o.valOff) + int64(o.Len())
 }
 
-// recode stores a string again with the current dictionary. Only with must may it grow.
-func (o *Obj) recode(from compress.Source, must bool) {
+// recode stores a string again with the best dictionary. With learn it may be sampled. Only with must may it grow.
+func (o *Obj) recode(learn, must bool) {
 	text, expanded := o.Text()
 	defer expanded.Release()
-	b := o.db.Compressor().Compress(text, from)
+
+	var b *compress.Buffer
+	if learn {
+		b = o.db.Compressor().Compress(text, Hash(o.Key()))
+	} else {
+		b = o.db.Compressor().Encode(text)
+	}
 	defer b.Release()
 	switch {
 	case b != nil && (must || len(b.Bytes) < o.valLen()):

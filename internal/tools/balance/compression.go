@@ -72,7 +72,7 @@ func (p *probe) addStrings(db int, keys, sizes []resp.Reply) error {
 func (p *probe) estimateShare(u *stringUsage) error {
 	err := u.sample.Read(p.conn, replyTime)
 	if err == nil {
-		u.share, err = u.sample.OnArrival()
+		u.share, err = u.sample.Share()
 	}
 	u.sample = saving.Sample{}
 	if err != nil && !client.Refused(err) {

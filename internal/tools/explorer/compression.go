@@ -21,7 +21,7 @@ func (a *analyzer) estimateSaving(l *link, n *health.Node) {
 	share := 0.0
 	err := a.strings.Read(l.conn, replyTime)
 	if err == nil {
-		share, err = a.strings.InPlace()
+		share, err = a.strings.Share()
 	}
 	switch {
 	case client.Refused(err):

@@ -100,14 +100,9 @@ func (s *Sample) Read(conn *client.Conn, limit time.Duration) error {
 	return nil
 }
 
-// InPlace returns the share of Memory that is saved if compression is switched on where the keys are.
-func (s *Sample) InPlace() (float64, error) { return s.share(compress.Client) }
-
-// OnArrival returns the share of Memory that is saved if the keys go to a node that compresses.
-func (s *Sample) OnArrival() (float64, error) { return s.share(compress.Transfer) }
-
-// share makes a dictionary from one half of the sample, and measures the other half.
-func (s *Sample) share(from compress.Source) (float64, error) {
+// Share returns the share of Memory that compression saves. It makes dictionaries from one half of the sample, and
+// measures the other half.
+func (s *Sample) Share() (float64, error) {
 	if len(s.keys) == 0 {
 		return 0, nil
 	}
@@ -121,17 +116,17 @@ func (s *Sample) share(from compress.Source) (float64, error) {
 	c := set.NewCompressor(func() int { return int(s.count) })
 
 	training, measured := s.keys[:len(s.keys)/2], s.keys[len(s.keys)/2:]
-	const passes = 8     // a small sample is not enough for a round of learning
-	const forKinds = 500 // values that it takes to find several kinds among large ones
-	for i := 0; i < passes*len(training) && (i < forKinds || set.Stats().Dictionaries == 0); i++ {
-		c.Compress(training[i%len(training)].value, from).Release()
+	const passes = 4 // a small sample is not enough to find several kinds
+	for i := range passes * len(training) {
+		n := i % len(training)
+		c.Compress(training[n].value, uint64(n)).Release()
 	}
 	set.SetEnabled(false) // which ends the learning
 
 	var before, saved int64
 	for _, k := range measured {
 		before += k.memory
-		if b := c.Compress(k.value, from); b != nil {
+		if b := c.Compress(k.value, 0); b != nil {
 			saved += k.memory - int64(heap.SizeFor(len(k.name)+len(b.Bytes)+keyOverhead))
 			b.Release()
 		}

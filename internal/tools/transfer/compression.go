@@ -29,7 +29,7 @@ func (p *Plan) Compresses() bool { return slices.ContainsFunc(p.t.Primaries, p.c
 // estimateCompression sets Database.saving.
 func (p *Plan) estimateCompression() error {
 	for _, d := range p.from.Databases {
-		share, err := d.strings.OnArrival()
+		share, err := d.strings.Share()
 		if err != nil {
 			return err
 		}

@@ -57,11 +57,7 @@ func (compressedLayout) Debug(subcommand string, o *store.Obj, lim *store.Limits
 
 // putCompressed is putString for a value that may compress. It does nothing and returns false if it does not.
 func putCompressed(c *command.Ctx, i int, o *store.Obj, v []byte, expireAt int64) bool {
-	from := compress.Client
-	if c.Priority() == store.Replaying {
-		from = compress.Transfer
-	}
-	b := c.DB.Compressor().Compress(v, from)
+	b := c.DB.Compressor().Compress(v, store.Hash(c.Arg(i)))
 	if b == nil {
 		return false
 	}

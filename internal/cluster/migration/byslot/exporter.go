@@ -644,6 +644,7 @@ func (x *exporter) snapshot() bool {
 	if before := x.m.o.BeforeExport; before != nil {
 		before()
 	}
+	x.recs.dictionaryMessage = x.dictionaryMessage()
 	var snap *store.Snapshot
 	var functions [][]byte
 	tail, err := x.m.o.Repl.OpenTail(func() (err error) {

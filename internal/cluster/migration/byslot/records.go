@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -23,6 +24,9 @@ type records struct {
 	keys    int64
 	taken   int64 // bytes that have left buf
 	db      int   // selected at the end of buf
+
+	dictionaryMessage string // set before the snapshot; see dictionaries.go
+	dictionaries      compress.Exported
 }
 
 var _ store.Sink = (*records)(nil)
@@ -48,6 +52,7 @@ func (r *records) Record(db int, o *store.Obj) {
 	if r.many && (len(r.buf) == 0 || db != r.db) { // the log may have selected another database between two buffers
 		r.buf, r.db = resp.AppendCommandStrings(r.buf, "SELECT", strconv.Itoa(db)), db
 	}
+	r.addDictionary(db, o)
 	n := int64(5)
 	if idle > 0 || freq >= 0 {
 		n += 2

@@ -49,6 +49,8 @@ func (m *Mover) Ping(word []byte) {
 	}
 	if len(argv) == 5 && command.Word(argv[2], "conf") && command.Word(argv[3], "asm-task") {
 		m.hearNote(string(argv[4]))
+	} else if carriesDictionary(argv) {
+		m.o.Engine.Store.ImportDictionary(argv[4])
 	} else if msg, errText := ParseMsg(argv[2:]); errText == "" {
 		m.fromPrimary(&msg)
 	}

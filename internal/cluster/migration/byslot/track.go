@@ -240,10 +240,15 @@ func empty(st *store.Store, slot int) bool { return st.SlotKeys(uint16(slot)) ==
 
 // syncSlots runs CLUSTER SYNCSLOTS, which nodes send to each other.
 func (m *Mover) syncSlots(c *command.Ctx) {
+	s := engine.SessionOf(c)
+	if s.Link.Import != nil && carriesDictionary(c.Argv) {
+		m.importDictionary(c.Argv)
+		return
+	}
 	if m.syncTask(c) {
 		return
 	}
-	s := engine.SessionOf(c)
+
 	msg, errText := ParseMsg(c.Argv[2:])
 	i, importing := s.Link.Import.(*importer)
 	switch {
