@@ -42,6 +42,17 @@ groups:
           summary: "{{ $labels.instance }} has used more than 90% of the memory that its container allows for data"
           description: Raise the container's memory limit, delete keys or add a shard.
           runbook: docs/guides/alerts.md#containermemorynearlyused
+      - alert: ReplicaDataDoesNotFit
+        expr: >-
+          (redis_memory_used_bytes - redis_mem_not_counted_for_eviction_bytes > 1.05 * (redis_memory_max_bytes > 0) + 2^20
+          or redis_memory_used_bytes - redis_mem_not_counted_for_eviction_bytes > 1.05 * (redis_skein_container_room_bytes > 0) + 2^20)
+          and on (job, instance) redis_master_link_up
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data of the replica {{ $labels.instance }} exceeds its memory limit"
+          description: After a failover it would evict keys or refuse writes. Give it the limit and the settings of its primary.
+          runbook: docs/guides/alerts.md#replicadatadoesnotfit
       - alert: ReplicaWithoutPrimary
         expr: redis_master_link_up == 0
         for: 2m

@@ -22,7 +22,7 @@ const layerFolders = `
 	search: search/*
 	durable: role insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy proxy/lease unshard
-	tools: dbrule terminal cmdline status health prompt saving balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset transfer backup restorer inspect
+	tools: dbrule terminal cmdline status health prompt saving balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset keywriter transfer backup restorer inspect
 	server: netio alarm uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testseed testvalues fakepeer labtest
 `
@@ -175,10 +175,11 @@ const layers = `
 	archive: hashslot resp
 	s3store: archive progress
 	dataset: search/* compress glob hashslot resp mem store rdb command engine gate clientcmd config tunables types aof archive client
-	transfer: saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
-	importer: libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer rdb
+	keywriter: client hashslot resp
+	transfer: keywriter saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
+	importer: keywriter libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer rdb
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
-	restorer: transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
+	restorer: keywriter transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp rdb archive dataset client cmdline terminal
 	cli: replclient prompt config hashslot resp client clusteradmin cmdline terminal
 

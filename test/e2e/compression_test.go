@@ -313,3 +313,20 @@ func TestDashboardEstimatesCompression(t *testing.T) {
 		t.Errorf("the metrics lack %q", line)
 	}
 }
+
+func TestStatusReportsAReplicaWhoseDataWouldNotFit(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, "--maxmemory", "8mb", "--maxmemory-policy", "allkeys-lru", "--repl-backlog-size", "16kb", "--cluster-node-timeout", "60000")
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	(&workload.Values{Prefix: "k", Kind: testvalues.Random, Size: 1000}).Write(t, primary.Client(), 10_000)
+	proc.WaitForSync(t, primary, replica)
+
+	const finding = "after a failover it would evict keys"
+	out, _ := proc.Run(t, proc.Patience, "", proc.Binary(t), "status", primary.Addr())
+	if strings.Contains(strings.Join(strings.Fields(out), " "), finding) {
+		t.Errorf("the replica of a full cache is reported:\n%s", out)
+	}
+
+	replica.Must("CONFIG", "SET", "maxmemory", "3mb")
+	skeinSays(t, false, finding, "status", primary.Addr())
+}

@@ -136,6 +136,10 @@ type Snapshot struct {
 type Memory struct {
 	Used    int64 `json:"used"`
 	Indexes int64 `json:"indexes,omitempty"` // of Skein's search indexes
+	// Data is what Skein's keys and values took, with any dictionaries. Saved is how much more they would have
+	// taken without string-compression. Used includes both.
+	Data  int64 `json:"data,omitempty"`
+	Saved int64 `json:"saved,omitempty"`
 }
 
 // The dialects. The same command can have different effects in them.

@@ -233,13 +233,16 @@ func TestRepeatedRestoreLowersARaisedLimit(t *testing.T) {
 	t.Parallel()
 	dir, target := backupOf(t, documents(850, 8000)...), skeintest.Server(t, skeintest.Settings{"maxmemory": "8000000"})
 	raised := func() bool { return !strings.Contains(replies(t, target, "CONFIG GET maxmemory"), "8000000") }
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		if raised() {
+			interrupt()
 			return nil, net.ErrClosed
 		}
 		return client.Dial(ctx, addr)
 	}
-	err := restorer.Run(t.Context(), restorer.Options{Yes: true}, []string{dir}, client.Login{Dial: dial}, target.Addr(), nil, io.Discard)
+	err := restorer.Run(ctx, restorer.Options{Yes: true}, []string{dir}, client.Login{Dial: dial}, target.Addr(), nil, io.Discard)
 	if err == nil || !raised() {
 		t.Fatalf("the limit was not left raised: %v", err)
 	}

@@ -40,7 +40,7 @@ func intercept(before func(request string) error) client.Login {
 
 // backupOf returns the folder of a backup of what the commands write.
 func backupOf(t *testing.T, commands ...string) string {
-	source, dir := skeintest.Server(t), t.TempDir()
+	source, dir := skeintest.Server(t, skeintest.Settings{"enable-debug-command": "yes"}), t.TempDir()
 	do(t, source, commands...)
 	must(t, Command(nil), source.Addr(), dir)
 	return dir

@@ -162,6 +162,8 @@ func MemoryOf(info map[string]string) (m archive.Memory) {
 	if m.Used = client.Number(info, "used_memory"); info["skein_version"] != "" {
 		m.Used += client.Number(info, "string_compression_saved_bytes")
 		m.Indexes = client.Number(info, "search_used_memory_indexes")
+		m.Data = max(client.Number(info, "used_memory_dataset")-m.Indexes, 0)
+		m.Saved = max(client.Number(info, "string_compression_saved_bytes")-client.Number(info, "string_compression_dictionary_bytes"), 0)
 	}
 	return m
 }
@@ -170,7 +172,7 @@ func MemoryOf(info map[string]string) (m archive.Memory) {
 func viewPart(snapshots, log *archive.Archive, b *archive.Backup, v archive.View) *Part {
 	snap := v.Snapshot
 	return &Part{Name: "shard " + strconv.Itoa(snap.Shard), Slots: v.Slots, Time: v.Time, Overrides: v.Overrides,
-		Dialect: snap.Dialect, Settings: snap.Settings, db: snap.DB, snapshotSize: snap.RawSize, IndexBytes: snap.Memory.Indexes, SnapshotKeys: snap.Keys,
+		Dialect: snap.Dialect, Settings: snap.Settings, db: snap.DB, snapshotSize: snap.RawSize, Memory: snap.Memory, SnapshotKeys: snap.Keys,
 		revision: max(command.Revision(snap.Revision), command.FirstRevision),
 		snapshot: func(ctx context.Context, use func(io.Reader) error) error {
 			return snapshots.Read(ctx, b.ID, snap.File, use)

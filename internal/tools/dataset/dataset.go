@@ -51,8 +51,8 @@ type Part struct {
 	// Settings are those of that server, as AskSettings returns them. If they are nil, the caller may set them too.
 	Settings map[string]string
 
-	// IndexBytes is the memory that the search indexes of that server took while it had SnapshotKeys, by database.
-	IndexBytes   int64
+	// Memory is what that server used while it had SnapshotKeys, by database.
+	Memory       archive.Memory
 	SnapshotKeys map[int]int64
 
 	// Prepare sets these.

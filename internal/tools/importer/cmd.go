@@ -67,6 +67,7 @@ and the target may be another database of the same server or cluster.
 	fs.BoolVar(&t.now, "now", false, "hand over as soon as the target is in sync")
 	fs.BoolVar(&t.stopped, "stopped", false, "do not pause the origin, because its writers have been stopped")
 	fs.DurationVar(&t.hold, "hold", time.Minute, "how long writes at the origin stay paused after the hand-over")
+	fs.BoolVar(&t.assumeRoom, "assume-room", false, "go ahead although the data is estimated not to fit into the memory of the target")
 	fs.BoolVar(&o.noCheck, "no-check", false, "do not compare the keys")
 	return cmd
 }

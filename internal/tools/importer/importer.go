@@ -44,6 +44,7 @@ type tool struct {
 	noIndexes     bool
 	noDefinitions bool // the origin does not show them
 	noReplication bool
+	assumeRoom    bool
 	runIDs        map[string]string // of the origin's primaries, by address
 	libraries     map[string]bool   // the function libraries that were copied
 	indexes       indexdefs.Set     // likewise

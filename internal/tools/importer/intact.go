@@ -25,7 +25,7 @@ func (t *target) incarnations(ctx context.Context) (map[string]incarnation, erro
 	}
 	all := map[string]incarnation{}
 	for _, addr := range t.primaries() {
-		info, err := t.info(ctx, addr)
+		info, err := t.primaryInfo(ctx, addr)
 		if err != nil {
 			return nil, err
 		}

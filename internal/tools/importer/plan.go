@@ -51,7 +51,7 @@ func (r *round) plan(ctx context.Context) (*transfer.Plan, error) {
 // compareWith makes a plan. A conflict is an error, because the origin's clients would find something else at the target.
 func (r *round) compareWith(to *transfer.Target, from transfer.Contents) (*transfer.Plan, error) {
 	// With one database, the target's libraries may be those of other applications.
-	o := transfer.Options{MayShard: true, Replaces: func(name string) bool { return !r.to.oneDB || r.t.libraries[name] }}
+	o := transfer.Options{MayShard: true, AssumeRoom: r.t.assumeRoom, Replaces: func(name string) bool { return !r.to.oneDB || r.t.libraries[name] }}
 	o.Keeps = func(db int) bool { return r.from.isTarget && db == r.from.db }
 	if r.t.users {
 		o.Users = transfer.AddUsers

@@ -11,62 +11,84 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/keywriter"
 	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // target is where the keys go: one server, or a cluster of any shape.
 type target struct {
 	place
-	mu     sync.Mutex
-	owners []string // by slot; nil outside of a cluster
-	pins   hashslot.Pins
+	once  sync.Once
+	known *keywriter.Routes // see routes
+}
+
+// routes returns where the keys belong. Until learn, that is the named server.
+func (t *target) routes() *keywriter.Routes {
+	t.once.Do(func() { t.known = keywriter.NewRoutes(&keywriter.Layout{Source: t.addr}, t.readLayout) })
+	return t.known
 }
 
 // learn asks who has which slots.
-func (t *target) learn(ctx context.Context) error {
-	info, err := t.info(ctx, t.addr)
-	if err != nil {
-		return err
+func (t *target) learn(ctx context.Context) error { return t.routes().Refresh(ctx) }
+
+// readLayout is the target's keywriter.ReadFunc.
+func (t *target) readLayout(ctx context.Context, addr string) (*keywriter.Layout, error) {
+	info, err := t.info(ctx, addr)
+	switch {
+	case err != nil:
+		return nil, err
+	case info["cluster_enabled"] == "1":
+	case t.routes().Layout().Owners != nil:
+		return nil, errors.New(addr + " is no longer a node of a cluster")
+	case info["role"] != "master":
+		return nil, errors.New(addr + " is a replica: name its primary")
+	default:
+		return &keywriter.Layout{Source: addr}, nil
 	}
-	if info["cluster_enabled"] != "1" {
-		if info["role"] != "master" {
-			return errors.New(t.addr + " is a replica: name its primary")
-		}
-		return nil
-	}
-	l, err := t.open(ctx, t.addr)
+
+	l, err := t.open(ctx, addr)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer l.Close()
-	owners, err := slotOwners(l, t.addr)
+	owners, err := slotOwners(l, addr)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for slot, addr := range owners {
-		if addr == "" {
-			return fmt.Errorf("%s: slot %d has no owner; run skein cluster fix %[1]s", t.addr, slot)
-		}
+	if slot := slices.Index(owners, ""); slot >= 0 {
+		return nil, fmt.Errorf("%s: slot %d has no owner; run skein cluster fix %[1]s", addr, slot)
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.owners, t.pins = owners, hashslot.PinsOf(info)
-	return nil
+
+	layout := &keywriter.Layout{Source: addr, Owners: owners, Nodes: append(distinct(owners), t.addr), Pins: hashslot.PinsOf(info)}
+	v, _ := l.one("CLUSTER", "NODES") // without it, only primaries can be asked later
+	nodes, _ := client.ParseNodes(v.Text(), addr)
+	for _, n := range nodes {
+		layout.Nodes = append(layout.Nodes, n.Addr)
+	}
+	return layout, nil
+}
+
+// primaryInfo returns the INFO of a primary. It stops waiting for one that has been replaced.
+func (t *target) primaryInfo(ctx context.Context, addr string) (map[string]string, error) {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	stop := t.routes().Watch(ctx, addr, hangUp)
+	defer stop()
+	return t.info(ctx, addr)
 }
 
 // inspect returns the target for a plan. Its primaries keep the addresses that CLUSTER SLOTS gives to clients.
 func (t *target) inspect(ctx context.Context) (*transfer.Target, error) {
-	l, err := t.open(ctx, t.addr)
+	layout := t.routes().Layout()
+	seed, owners := layout.Source, layout.Owners
+	l, err := t.open(ctx, seed)
 	if err != nil {
 		return nil, err
 	}
 	l.Close()
-	t.mu.Lock()
-	owners := t.owners
-	t.mu.Unlock()
 	var nodes []client.Node
 	if owners != nil {
-		if nodes, err = l.login.Nodes(ctx, t.addr); err != nil {
+		if nodes, err = l.login.Nodes(ctx, seed); err != nil {
 			nodes = []client.Node{{Failed: true}} // only unsharding needs the others
 		}
 		nodes = slices.DeleteFunc(nodes, func(n client.Node) bool { return len(n.Slots) > 0 })
@@ -78,29 +100,21 @@ func (t *target) inspect(ctx context.Context) (*transfer.Target, error) {
 		}
 		nodes[i].Slots = append(nodes[i].Slots, [2]int{slot, slot})
 	}
-	return transfer.OpenTarget(ctx, l.login, t.addr, nodes)
-}
-
-func (t *target) owner(db int, name string) string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.owners == nil {
-		return t.addr
-	}
-	return t.owners[t.pins.Slot(t.db+db, []byte(name))]
+	return transfer.OpenTarget(ctx, l.login, seed, nodes)
 }
 
 // primaries returns the addresses of all primaries that have slots.
-func (t *target) primaries() (addrs []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.owners == nil {
-		return []string{t.addr}
+func (t *target) primaries() []string {
+	if owners := t.routes().Layout().Owners; owners != nil {
+		return distinct(owners)
 	}
-	seen := map[string]bool{}
-	for _, addr := range t.owners {
-		if !seen[addr] {
-			seen[addr] = true
+	return []string{t.addr}
+}
+
+// distinct returns each of the owners of the slots once.
+func distinct(owners []string) (addrs []string) {
+	for _, addr := range slices.Compact(slices.Clone(owners)) {
+		if !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)
 		}
 	}
@@ -109,34 +123,25 @@ func (t *target) primaries() (addrs []string) {
 
 // writer sends commands to the nodes of the target. One goroutine uses it.
 type writer struct {
-	t     *target
-	links map[string]*link
+	out     keywriter.Writer
+	firstDB int // the target's number for database 0
 }
 
-func (t *target) writer() *writer { return &writer{t, map[string]*link{}} }
-
-func (w *writer) close() {
-	for _, l := range w.links {
-		l.Close()
+func (t *target) writer() *writer {
+	open := func(ctx context.Context, addr string) (*client.Conn, error) {
+		l, err := t.open(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		return l.Conn, nil
 	}
+	return &writer{keywriter.Writer{Routes: t.routes(), Open: open, Patience: steadyTime}, t.db}
 }
 
-func (w *writer) link(ctx context.Context, addr string) (*link, error) {
-	if l := w.links[addr]; l != nil {
-		return l, nil
-	}
-	l, err := w.t.open(ctx, addr)
-	if err == nil {
-		w.links[addr] = l
-	}
-	return l, err
-}
+func (w *writer) close() { w.out.Close() }
 
 // steadyTime is how long the target may be busy with itself, for instance with a failover.
 const steadyTime = time.Minute
-
-// passing are the errors of a cluster that changes, or of a node that is not ready.
-var passing = []string{"MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN", "BUSY"}
 
 // keyOf returns the key of a command as this package sends them.
 func keyOf(args []string) string {
@@ -149,57 +154,24 @@ func keyOf(args []string) string {
 // run sends each command to the node that has its key, and passes on the replies. It repeats
 // what a cluster that changes refuses.
 func (w *writer) run(ctx context.Context, db int, cmds [][]string, each func(i int, v resp.Reply)) error {
-	todo := make([]int, len(cmds))
-	for i := range todo {
-		todo[i] = i
+	w.out.Reply = func(_ string, c *keywriter.Command, v resp.Reply) error {
+		each(int(c.Tag), v)
+		return nil
 	}
-	for end := time.Now().Add(steadyTime); ; {
-		by := map[string][]int{}
-		for _, i := range todo {
-			addr := w.t.owner(db, keyOf(cmds[i]))
-			by[addr] = append(by[addr], i)
-		}
-		todo = todo[:0:0]
-		var why error
-		for addr, list := range by {
-			answered := 0
-			l, err := w.link(ctx, addr)
-			if err == nil {
-				part := make([][]string, len(list))
-				for n, i := range list {
-					part[n] = cmds[i]
-				}
-				err = l.run(db, part, func(n int, v resp.Reply) {
-					answered++
-					if client.HasCode(v.Err(), passing...) {
-						todo, why = append(todo, list[n]), fmt.Errorf("%s: %s", addr, v.Text())
-						return
-					}
-					each(list[n], v)
-				})
-			}
-			if client.Refused(err) {
-				return err // there is no such database
-			}
-			if err != nil {
-				if l != nil {
-					l.Close()
-				}
-				delete(w.links, addr)
-				todo, why = append(todo, list[answered:]...), err
-			}
-		}
-		if len(todo) == 0 {
-			return nil
-		}
-		if time.Now().After(end) {
-			return fmt.Errorf("the target refuses the data: %w", why)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(100 * time.Millisecond):
-		}
-		w.t.learn(ctx) // if that fails, the next try says so
+
+	var err error
+	c := keywriter.Command{DB: w.firstDB + db}
+	for i := 0; i < len(cmds) && err == nil; i++ {
+		c.Bytes = resp.AppendCommandStrings(c.Bytes[:0], cmds[i]...)
+		c.Slot, c.Tag = hashslot.Slot([]byte(keyOf(cmds[i]))), int64(i)
+		err = w.out.Put(ctx, c)
 	}
+	if err == nil {
+		err = w.out.Flush(ctx)
+	}
+
+	if err != nil {
+		w.close()
+	}
+	return err
 }

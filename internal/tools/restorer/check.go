@@ -29,10 +29,10 @@ type needs struct {
 	samples  map[format]sample
 
 	transfer.Contents
-	scale    *dataset.Scale // nil: sizes in RDB form will do
-	names    *nameSet       // nil if no key of the target is overwritten
-	payload  []byte
-	partKeys map[partDB]int64
+	scale   *dataset.Scale // nil: sizes in RDB form will do
+	names   *nameSet       // nil with --replace, which deletes them first
+	payload []byte
+	parts   map[partDB]partSize
 
 	fieldTTLs  bool               // are set with commands
 	crossRules map[int]crossRules // by database
@@ -41,6 +41,12 @@ type needs struct {
 type partDB struct {
 	part *dataset.Part
 	db   int // at the target
+}
+
+// partSize describes the restored keys of one database of a part.
+type partSize struct {
+	keys, bytes  int64 // uncompressed
+	compressible int64 // of bytes
 }
 
 // crossRules are compaction rules between slots, which do not work in a sharded database.
@@ -79,12 +85,14 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		return
 	}
 	d, slot, memory := n.Database(k.DB), hashslot.Slot(k.Name), int64(len(k.Name)+len(k.Body))
+	part := n.parts[partDB{p, k.DB}]
 	if n.scale != nil {
 		n.payload = rdb.AppendPayload(n.payload[:0], k.Type, k.Body)
 		_, measured, _ := n.scale.Measure(k.Name, n.payload, k.ExpireAtMs) // the target judges a value that cannot be built
 		memory = cmp.Or(measured, memory)
 		if text := n.scale.Compressible(); len(text) > 0 {
 			d.AddString(int(slot), k.Name, text, memory, 1)
+			part.compressible += memory
 		}
 	}
 	d.Bytes[int(slot)] += memory
@@ -95,9 +103,8 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		n.names.add(k.DB, k.Name)
 	}
 	d.Keys, d.Unsharded, n.expiring = d.Keys+1, d.Unsharded || k.Unsharded, n.expiring || k.ExpireAtMs != 0
-	if p.IndexBytes > 0 {
-		n.partKeys[partDB{p, k.DB}]++
-	}
+	part.keys, part.bytes = part.keys+1, part.bytes+memory
+	n.parts[partDB{p, k.DB}] = part
 	for _, name := range timeseries.RuleTargets(k.Type, k.Body) {
 		if r.target.Cluster && hashslot.Slot(name) != slot {
 			n.crossRules[k.DB] = crossRules{n.crossRules[k.DB].count + 1, fmt.Sprintf("from %.100q to %.100q", k.Name, name)}
@@ -149,13 +156,32 @@ func (r *restore) collect(p *dataset.Part) {
 	n.Indexes = n.Indexes.Merge(indexes)
 	for db, d := range n.Databases {
 		if len(indexes.In(db)) > 0 {
-			d.CountIndexes(n.partKeys[partDB{p, db}], p.IndexBytes, p.Indexes, p.SnapshotKeys)
+			d.CountIndexes(n.parts[partDB{p, db}].keys, p.Memory.Indexes, p.Indexes, p.SnapshotKeys)
 		}
 	}
 	for db := range p.Pins { // also the empty ones
 		if db, ok := r.renumber(db); ok {
 			n.Database(db).Unsharded = true
 		}
+	}
+}
+
+// countSaving adds what string-compression has saved on the restored keys of a part. They may be only some of its
+// keys, so all that is known is that they took no more than the whole.
+func (n *needs) countSaving(p *dataset.Part) {
+	var all partSize
+	for db := range n.Databases {
+		all.bytes += n.parts[partDB{p, db}].bytes
+		all.compressible += n.parts[partDB{p, db}].compressible
+	}
+
+	margin := p.Memory.Data / 25 // the target makes its own dictionaries
+	saved := min(all.bytes-p.Memory.Data, p.Memory.Saved, all.compressible) - margin
+	if saved <= 0 {
+		return
+	}
+	for db, d := range n.Databases {
+		d.KnownSaving += int64(float64(saved) * float64(n.parts[partDB{p, db}].compressible) / float64(all.compressible))
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/tools/keywriter"
 )
 
 // maxPasses bounds how often the shards are cleared while slots keep moving.
@@ -66,12 +68,15 @@ func (t *target) flush(deleted map[int]int64) error {
 // deleteMatches deletes the keys that match a pattern, and adds them to deleted.
 func (t *target) deleteMatches(pattern string, deleted map[int]int64) error {
 	w := t.writer(t.ctx)
+	defer w.out.Close()
 	for _, p := range t.Primaries {
 		c, err := t.Login.Open(t.ctx, p.Addr)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
+		stop := t.Routes.Watch(t.ctx, p.Addr, func() { c.Close() })
+		defer stop()
 		info, err := c.Ask(client.ReplyTime, "INFO", "keyspace")
 		if err != nil {
 			return fmt.Errorf("%s: INFO: %w", p.Addr, err)
@@ -91,7 +96,7 @@ func (t *target) deleteMatches(pattern string, deleted map[int]int64) error {
 					return fmt.Errorf("%s: the reply to SCAN is malformed", p.Addr)
 				}
 				for _, name := range v.Elems[1].Elems {
-					if err := w.send(t.Pins.Slot(db, name.Str), db, []byte("DEL"), name.Str); err != nil {
+					if err := w.send(keywriter.Command{DB: db, Slot: hashslot.Slot(name.Str)}, []byte("DEL"), name.Str); err != nil {
 						return err
 					}
 					deleted[db]++

@@ -4,7 +4,7 @@
 // It first reads and checks the whole source (package dataset), then shows its plan (package transfer), and
 // only then changes the target. Every key is sent with its final value, so a restore can be repeated.
 //
-// Read cmd.go, check.go, steps.go, target.go, writer.go. A few parts of the source are written at the same time, each
+// Read cmd.go, check.go, steps.go, target.go, writer.go, evictions.go. A few parts of the source are written at the same time, each
 // over connections of its own.
 package restorer
 
@@ -35,6 +35,7 @@ type Options struct {
 	To, Match                            string
 	Yes, Merge, Replace, ShiftTTL, Users bool
 	Add, AllowPartial, RequireKeys       bool
+	AssumeRoom                           bool
 	// With OneDatabase, only Database is restored, under the number Into.
 	OneDatabase    bool
 	Database, Into int
@@ -52,6 +53,7 @@ type restore struct {
 	warnings []string
 	inUse    bool // the target had keys of its own, which stay
 	tally    tally
+	began    time.Time // when the last attempt began to write keys
 }
 
 // Command returns "skein restore".
@@ -90,6 +92,7 @@ With --database, all of that applies to one database, and the others are left al
 	fs.BoolVar(&r.Users, "users", false, "also restore the ACL users")
 	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "restore a backup that lacks a shard, or a time at which a slot move leaves a transaction or script restored in part")
 	fs.BoolVar(&r.RequireKeys, "require-keys", false, "fail, and change nothing, if there is no key to restore")
+	fs.BoolVar(&r.AssumeRoom, "assume-room", false, "go ahead although the data is estimated not to fit into the memory of the target")
 	cmdline.FallbackFlag(fs, &r.Fallbacks)
 	cmd.MarkFlagsMutuallyExclusive("add", "merge", "replace")
 	cmd.MarkFlagsMutuallyExclusive("add", "users")
@@ -241,13 +244,13 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source, loans string
 	}
 	r.out.Linef("Checking %s.", src.Name)
 	n := &r.needs
-	n.samples, n.partKeys, n.crossRules, n.Functions = map[format]sample{}, map[partDB]int64{}, map[int]crossRules{}, map[string]string{}
+	n.samples, n.parts, n.crossRules, n.Functions = map[format]sample{}, map[partDB]partSize{}, map[int]crossRules{}, map[string]string{}
 	if n.scale, err = r.target.Scale(); err != nil {
 		return nil, err
 	} else if n.scale != nil {
 		defer n.scale.Close()
 	}
-	if !r.Replace && r.target.keys > 0 {
+	if !r.Replace { // also an empty target has keys if the restore starts over
 		n.names = newNameSet()
 	}
 	now, dialect := archive.TimeOf(time.Now()), archive.DialectOf(r.target.Primaries[0].Info)
@@ -273,6 +276,7 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source, loans string
 		if p.Dialect == archive.Valkey && dialect != archive.Valkey {
 			r.warn("the source has the dialect valkey and the target does not, so numbers in JSON documents may be rounded")
 		}
+		n.countSaving(p)
 		if r.Match == "" && !p.StaleFunctions {
 			r.collect(p)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/tools/keywriter"
 	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
@@ -61,8 +62,9 @@ func (r *restore) makePlan(loans string) error {
 		return err
 	}
 	o := transfer.Options{Flush: r.flushes(), FlushAll: r.Replace && r.whole(), InUse: r.inUse, KeepPolicies: r.Match != "" && r.Database == r.Into, LendRoom: true, Loans: loans,
-		Replaces: func(string) bool { return r.whole() && !r.Add },
-		Keeps:    func(db int) bool { return r.Add && t.covers(db) },
+		AssumeRoom: r.AssumeRoom,
+		Replaces:   func(string) bool { return r.whole() && !r.Add },
+		Keeps:      func(db int) bool { return r.Add && r.inUse && t.covers(db) },
 		Overwrites: func(db int, key []byte) bool {
 			deleted := r.Replace && t.covers(db) && glob.Match([]byte(r.Match), key, false)
 			return deleted || r.needs.names.has(db, key) || string(key) == markerKey
@@ -98,7 +100,16 @@ func (r *restore) renewPlan(loans string) error {
 	return r.check()
 }
 
-var errUnprepared = errors.New("the databases cannot be prepared")
+var (
+	errUnprepared = errors.New("the databases cannot be prepared")
+	errReplaced   = errors.New("a primary of the target has lost its slots")
+)
+
+// unsteady reports whether an attempt has failed because the target was changing.
+func unsteady(err error) bool {
+	return client.HasCode(err, "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "BUSY", "NOREPLICAS") ||
+		errors.Is(err, keywriter.ErrUnsteady) || errors.Is(err, errUnprepared) || errors.Is(err, errReplaced)
+}
 
 // maxAttempts is how often a restore begins if the target keeps changing.
 const maxAttempts = 5
@@ -112,13 +123,16 @@ func (r *restore) carryOut(ctx context.Context, src *dataset.Source, m *marker) 
 		if unseen != nil {
 			return cmp.Or(err, unseen)
 		}
-		evicted := r.countEvictions(now)
+		suspects := r.countEvictions(now)
 		cause := now.CheckPrimaries(r.target.Target)
-		if cause == nil && (unsteady(err) || client.HasCode(err, "MOVED", "ASK") || errors.Is(err, errUnprepared)) {
+		if cause == nil && unsteady(err) {
 			cause = err
 		}
+		if cause == nil && err == nil {
+			return r.checkKeys(ctx, src, suspects)
+		}
 		if cause == nil || attempt == maxAttempts {
-			return cmp.Or(cause, err, evicted)
+			return cmp.Or(cause, err)
 		}
 		r.out.Linef("Starting over: %v.", cause)
 		time.Sleep(time.Duration(attempt-1) * time.Second)
@@ -138,7 +152,8 @@ func (r *restore) attempt(ctx context.Context, src *dataset.Source, m *marker) e
 	if err := r.plan.Prepare(); err != nil { // first, because it is refused while slots move
 		return fmt.Errorf("%w: %w", errUnprepared, err)
 	}
-	r.target.Pins, m.loans = r.plan.Pins, r.plan.Loans()
+	r.target.SetPins(r.plan.Pins)
+	m.loans = r.plan.Loans()
 	if r.Replace {
 		if err := r.clear(); err != nil {
 			return err
@@ -177,28 +192,27 @@ func (r *restore) define() (err error) {
 
 func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 	defer r.plan.LendRoom(r.out)()
-	began := time.Now()
+	r.began = time.Now()
 	for _, overrides := range []bool{r.Add, !r.Add} { // with --add, the first value of a key stays
 		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })
 		err := parallel(ctx, parts, func(ctx context.Context, p *dataset.Part) error {
-			w := r.target.writer(ctx)
-			w.compressed = r.plan.Compresses()
+			w := r.partWriter(ctx, p)
 			defer r.tally.addWriter(w)
 			if r.Add {
 				w.kept = map[int]int64{}
 			}
-			if r.ShiftTTL {
-				w.shiftMs = archive.TimeOf(began).Sub(p.Time).Milliseconds()
-			}
 			err := p.Each(ctx, r.selecting(func(k *dataset.Key) error {
-				if k.ExpireAtMs != 0 && k.ExpireAtMs <= began.UnixMilli()-w.shiftMs {
+				if r.expired(w, k) {
 					r.tally.expired.Add(1)
 					return nil
 				} else if string(k.Name) == markerKey {
 					return nil
 				}
 				if n := r.tally.read.Add(1); n%1024 == 0 {
-					r.out.Count(int(n+r.tally.expired.Load()), int(r.needs.keys), "keys", began)
+					r.out.Count(int(n+r.tally.expired.Load()), int(r.needs.keys), "keys", r.began)
+					if r.target.LostPrimary() { // the restore will start over anyway
+						return errReplaced
+					}
 				}
 				return w.put(k)
 			}))
@@ -212,4 +226,19 @@ func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 		}
 	}
 	return nil
+}
+
+// partWriter returns a writer for the keys of a part.
+func (r *restore) partWriter(ctx context.Context, p *dataset.Part) *writer {
+	w := r.target.writer(ctx)
+	w.out.AwaitRoom = r.plan.Compresses()
+	if r.ShiftTTL {
+		w.shiftMs = archive.TimeOf(r.began).Sub(p.Time).Milliseconds()
+	}
+	return w
+}
+
+// expired reports whether a key is left out because of its TTL.
+func (r *restore) expired(w *writer, k *dataset.Key) bool {
+	return k.ExpireAtMs != 0 && k.ExpireAtMs <= r.began.UnixMilli()-w.shiftMs
 }

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/terminal"
 	"github.com/skeindb/skein/internal/tools/transfer"
 )
@@ -28,49 +27,14 @@ func (t *tally) beginAttempt() {
 	t.sent, t.kept = map[int]int64{}, map[int]int64{}
 }
 
-// addWriter adds the keys of a writer that has ended, without the batches that failed or were not answered. Any goroutine may call it.
+// addWriter adds the keys that the target has confirmed to a writer that has ended. Any goroutine may call it.
 func (t *tally) addWriter(w *writer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, p := range w.pipes {
-		for _, b := range []batch{p.filling, p.sent} {
-			if len(b.ends) > 0 {
-				w.sent[b.db] = max(w.sent[b.db]-int64(len(b.ends)), w.kept[b.db])
-			}
-		}
-	}
 	for db, n := range w.sent {
 		t.sent[db] += n
 		t.kept[db] += w.kept[db]
 	}
-}
-
-// countEvictions adds what the primaries have evicted during an attempt. It returns an error if a restored
-// database has lost keys, beyond what the plan has announced.
-func (r *restore) countEvictions(now *target) (err error) {
-	for _, p := range r.target.Primaries {
-		info := now.InfoOf(p.Addr)
-		if info["run_id"] != p.Info["run_id"] {
-			continue
-		}
-		for db, n := range transfer.Evictions(p.Info, info) {
-			r.tally.evicted[db] += n
-		}
-		restored := func(db int) bool { return r.needs.Databases[db] != nil }
-		unplanned := func(db int) bool { return restored(db) && !r.plan.MayLose(db) }
-		allowed := client.KeyspaceTotal(info, "keys") / 4 // more shows that the plan was wrong
-		for db, n := range client.Keyspace(p.Info, "keys") {
-			if !r.flushes() || !r.target.covers(db) {
-				allowed += n
-			}
-		}
-		evicted := func(in func(db int) bool) int64 { return transfer.Evicted(p.Info, info, in, r.needs.expiring) }
-		anyUnplanned := slices.ContainsFunc(slices.Collect(maps.Keys(r.tally.sent)), unplanned)
-		if anyUnplanned && evicted(unplanned) > 0 || evicted(restored) > allowed {
-			err = fmt.Errorf("%s has evicted keys; raise its maxmemory, or protect the database with database-maxmemory-policy", p.Addr)
-		}
-	}
-	return err
 }
 
 // printDatabases prints a line for each database that has changed.

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/tools/keywriter"
 	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
@@ -46,14 +48,19 @@ func (t *target) look() (now *target, err error) {
 	if !t.Cluster {
 		return t.with(t.Login, nil)
 	}
-	for _, addr := range append([]string{t.seed}, t.Nodes...) {
-		var nodes []client.Node
-		nodes, err = t.Login.Nodes(t.ctx, addr)
-		if err == nil && nodes != nil {
-			return t.with(t.Login, nodes)
+
+	addrs := append([]string{t.Routes.Layout().Source, t.seed}, t.Nodes...)
+	nodes, err := keywriter.AskAny(t.ctx, slices.Compact(addrs), func(ctx context.Context, addr string) ([]client.Node, error) {
+		nodes, err := t.Login.Nodes(ctx, addr)
+		if err == nil && nodes == nil {
+			err = errors.New("the target is no longer a cluster")
 		}
+		return nodes, err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return nil, cmp.Or(err, errors.New("the target is no longer a cluster"))
+	return t.with(t.Login, nodes)
 }
 
 // lookPatiently is look, but gives a cluster the time to replace a primary.
@@ -117,7 +124,9 @@ func (t *target) mark(ctx context.Context, m marker) error {
 }
 
 func (t *target) onMarker(ctx context.Context, args ...string) error {
-	return t.writer(ctx).slowly(t.markerNode(t.db), t.db, resp.AppendCommandStrings(nil, args...))
+	w := t.writer(ctx)
+	defer w.out.Close()
+	return w.run(keywriter.Command{DB: t.db, Slot: hashslot.Slot([]byte(markerKey)), Bytes: resp.AppendCommandStrings(nil, args...)})
 }
 
 // finish sets the definitions and users, and removes the marker.

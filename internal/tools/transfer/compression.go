@@ -33,7 +33,7 @@ func (p *Plan) estimateCompression() error {
 		if err != nil {
 			return err
 		}
-		d.saving = int64(share * d.strings.Memory())
+		d.saving = max(int64(share*d.strings.Memory()), d.KnownSaving) // a sample cannot show many kinds of values
 	}
 	return nil
 }

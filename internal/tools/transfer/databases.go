@@ -22,6 +22,7 @@ type Database struct {
 	Bytes         map[int]int64
 	ExpiringBytes int64 // of those with a TTL
 	IndexBytes    int64 // as at the source
+	KnownSaving   int64 // what string-compression saved at the source, at least
 
 	strings     saving.Sample
 	stringBytes map[int]int64 // of the keys that were offered to strings, by slot

@@ -108,6 +108,9 @@ func (p *Plan) Commands() (all [][]string) {
 	if len(p.libraries) > 0 {
 		all = append(all, []string{"FUNCTION", "LOAD", "REPLACE", ""})
 	}
+	if p.needsLoan {
+		all = append(all, []string{"CONFIG", "SET", "maxmemory", "0"})
+	}
 	return all
 }
 

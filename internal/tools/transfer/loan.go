@@ -15,11 +15,23 @@ type loan struct {
 	limit int64 // before and afterwards
 }
 
-// spare is the room that a full server needs for the buffers of a transfer.
-func spare(limit int64) int64 { return limit/50 + 2<<20 }
+// overshoot is by how much the data of a full server may exceed its limit. The check for room allows it, and a loan covers it.
+func overshoot(limit int64) int64 { return limit / 20 }
 
-// explains reports whether a maxmemory is one of the loan's two values. Any other was set by an operator.
-func (l loan) explains(limit int64) bool { return limit == l.limit || limit == l.limit+spare(l.limit) }
+// spare is the size of a loan, with room for the buffers of a transfer.
+func spare(limit int64) int64 { return overshoot(limit) + 2<<20 }
+
+// explains reports whether a maxmemory is one of the loan's values. Any other was set by an operator.
+func (l loan) explains(limit int64) bool {
+	more := limit - l.limit
+	return more == 0 || more == spare(l.limit) || more == l.limit/50+2<<20 // as releases up to 0.6.0 lent
+}
+
+// canLend reports whether raising a primary's maxmemory would give it room.
+func (p *Plan) canLend(r *room) bool {
+	container := client.Number(p.t.InfoOf(r.Node.Addr), "mem_container_room")
+	return p.o.LendRoom && p.t.setLimit(r.Node.Addr) == r.Limit && (container == 0 || container > r.Limit+r.Excess())
+}
 
 // setLimit returns a node's maxmemory, or 0 if that is unknown or the limit comes from its container.
 func (t *Target) setLimit(addr string) int64 {
@@ -44,7 +56,8 @@ func (p *Plan) earlierLoan(n Primary) (loan, bool) {
 
 // LendRoom raises the limits that the plan has named. takeBack lowers them again, also after an interruption.
 func (p *Plan) LendRoom(out *terminal.Progress) (takeBack func()) {
-	t := &Target{ctx: context.WithoutCancel(p.t.ctx), Login: p.t.Login}
+	t := *p.t
+	t.ctx = context.WithoutCancel(t.ctx)
 	set := func(spares int64) {
 		for _, l := range p.lent {
 			limit := l.limit + spares*spare(l.limit)

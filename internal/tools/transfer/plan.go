@@ -44,6 +44,8 @@ type Options struct {
 	InUse bool
 	// LendRoom says that the caller uses Plan.LendRoom, so that the data of a full server fits into its like.
 	LendRoom bool
+	// AssumeRoom turns a lack of room, which is only estimated, into a warning.
+	AssumeRoom bool
 	// Loans is Plan.Loans of an interrupted transfer to the same target.
 	Loans string
 	// MayShard lets a database arrive sharded, with a warning, if the user has no right to unshard it.
@@ -78,6 +80,7 @@ type Plan struct {
 	databases        int                     // the value to which cluster-databases is raised, or 0
 	tight            bool                    // a primary gets close to its memory limit
 	needsCompression bool                    // a primary would get close to it without string-compression
+	needsLoan        bool                    // a primary that is flushed could not take the data without LendRoom
 	victims          map[int]bool            // see Victims
 	policies         config.DatabasePolicies // all that the target will have; nil: as before
 	early            []Definition            // for SetPolicies

@@ -127,36 +127,44 @@ func (p *Plan) judge(r *room) error {
 	p.tight = true
 	addr, short := r.Node.Addr, r.Shortage()
 	excess := short.Excess - r.indexes/2 // a rebuilt index may be smaller than one that has seen many changes
-	if len(r.Keys) == 0 {
-		excess -= r.Limit / 20 // the data of a full server, which is a little over its limit, fits into its like
+	victims := r.victims()
+	lends, evicts := r.lent || p.canLend(r), evictsAny(r, victims)
+	if len(r.Keys) == 0 && (lends || evicts || !p.o.Flush) { // the data of a full server fits into its like
+		p.needsLoan = p.needsLoan || (p.o.Flush && excess > 0 && !evicts && !p.o.AssumeRoom)
+		excess -= overshoot(r.Limit)
 	}
+
 	facts := fmt.Sprintf("%s would get about %s of data", addr, terminal.Size(r.Added))
 	if kept := r.Node.CountedMemory() - r.Freed; kept > r.Limit/10 {
 		facts += " beside the " + terminal.Size(kept) + " that it keeps using"
 	}
 	limit := balance.LimitName(r.Node) + " of " + terminal.Size(r.Limit)
-	if excess > short.Evictable {
+	overruled := false
+	if excess > short.Evictable && p.o.AssumeRoom {
+		overruled = true
+	} else if excess > short.Evictable {
 		if !r.compresses && r.Node.CanCompress() && excess-r.saving <= short.Evictable {
 			limit += ", or switch string-compression on, which would save about " + terminal.Size(r.saving)
 		}
-		return fmt.Errorf("%s; raise its %s", facts, limit)
+		return fmt.Errorf("%s; raise its %s. If you know that the data fits, add --assume-room", facts, limit)
 	}
-	victims := short.Databases
-	for db, size := range r.arriving {
-		if size.Evictable(r.Policy(db)) > 0 && !slices.Contains(victims, db) {
-			victims = append(victims, db)
-		}
-	}
-	slices.Sort(victims)
 	for _, db := range victims {
 		kept := p.keeps(db) && r.Keys[db].All > 0
 		if short.Excess > 0 && (kept || p.protects(db)) {
+			if p.o.AssumeRoom {
+				overruled = true
+				continue
+			}
 			return fmt.Errorf("%s, and would evict keys of database %d; raise its %s", facts, db, limit)
 		}
 	}
+	if overruled {
+		note(&p.Warnings, "%s, which is too much for its %s. --assume-room has overruled this estimate", facts, limit)
+	}
+
 	switch {
-	case r.lent || short.Excess+r.Limit/5 < short.Evictable || evictsAny(r, victims):
-	case p.o.LendRoom && p.t.setLimit(addr) == r.Limit:
+	case r.lent || short.Excess+r.Limit/5 < short.Evictable || evicts:
+	case lends:
 		p.lent = append(p.lent, loan{addr, r.Limit})
 		note(&p.Warnings, "%s, and will be about full. Its %s is raised by %s until the keys are written", facts, limit, terminal.Size(spare(r.Limit)))
 	default:
@@ -169,6 +177,18 @@ func (p *Plan) judge(r *room) error {
 		p.victims[db] = p.victims[db] || r.Added > r.Limit/2 && r.Added > 4*short.Evictable
 	}
 	return nil
+}
+
+// victims returns the databases from which a primary can evict, once it has the data.
+func (r *room) victims() []int {
+	victims := r.Shortage().Databases
+	for db, size := range r.arriving {
+		if size.Evictable(r.Policy(db)) > 0 && !slices.Contains(victims, db) {
+			victims = append(victims, db)
+		}
+	}
+	slices.Sort(victims)
+	return victims
 }
 
 // evictsAny reports whether a primary can evict any of most of the keys that it gets, and so never refuses one.

@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/keywriter"
 )
 
 // Target is one server, or a cluster as it was at one time.
@@ -21,6 +22,7 @@ type Target struct {
 	Primaries []Primary
 	Owners    [hashslot.Count]int // indexes of Primaries
 	Pins      hashslot.Pins
+	Routes    *keywriter.Routes // begin as the fields above, and then follow the cluster
 
 	ctx        context.Context
 	incomplete bool // Nodes lacks some that have failed
@@ -48,6 +50,7 @@ const ThroughProxy = "Through the proxy port, no database becomes unsharded, and
 // OpenTarget inspects the nodes of a cluster or, if there are none, the server at addr.
 func OpenTarget(ctx context.Context, login client.Login, addr string, nodes []client.Node) (*Target, error) {
 	t := &Target{ctx: ctx, Login: login, Cluster: nodes != nil, Pins: hashslot.Pins{}}
+	t.Routes = keywriter.NewRoutes(layoutOf(addr, nodes, t.Pins), t.readLayout)
 	if !t.Cluster {
 		nodes = []client.Node{{Addr: addr, Slots: [][2]int{{0, hashslot.Count - 1}}}}
 	}
@@ -68,6 +71,7 @@ func OpenTarget(ctx context.Context, login client.Login, addr string, nodes []cl
 				t.Owners[slot], assigned = len(t.Primaries), assigned+1
 			}
 		}
+		t.Primaries = append(t.Primaries, Primary{Addr: n.Addr})
 		v, err := t.Ask(n.Addr, "INFO")
 		info := client.Fields(v.Text())
 		if err != nil {
@@ -78,7 +82,7 @@ func OpenTarget(ctx context.Context, login client.Login, addr string, nodes []cl
 			return nil, fmt.Errorf("%s is loading its data; try again later", n.Addr)
 		}
 		maps.Copy(t.Pins, hashslot.PinsOf(info))
-		t.Primaries = append(t.Primaries, Primary{n.Addr, info})
+		t.Primaries[len(t.Primaries)-1].Info = info
 	}
 	if assigned < hashslot.Count {
 		return nil, fmt.Errorf("%d slots of the target have no owner; run skein cluster fix %s", hashslot.Count-assigned, addr)
@@ -94,7 +98,9 @@ func (t *Target) InfoOf(addr string) map[string]string {
 	return nil
 }
 
-func (t *Target) isPrimary(addr string) bool { return t.InfoOf(addr) != nil }
+func (t *Target) isPrimary(addr string) bool {
+	return slices.ContainsFunc(t.Primaries, func(p Primary) bool { return p.Addr == addr })
+}
 
 // SameLayout reports whether every key has the same place in t as in an earlier look at the target.
 func (t *Target) SameLayout(earlier *Target) bool {
@@ -131,13 +137,23 @@ func (t *Target) Keys() map[int]int64 {
 }
 
 // Ask sends one command over a new connection, since the user may take long to confirm the plan.
+// It stops waiting for a primary that has been replaced.
 func (t *Target) Ask(addr string, args ...string) (resp.Reply, error) {
 	return t.AskIn(0, addr, args...)
 }
 
 // AskIn is Ask in a database.
 func (t *Target) AskIn(db int, addr string, args ...string) (v resp.Reply, err error) {
-	c, err := t.Login.Open(t.ctx, addr)
+	ctx, hangUp := context.WithCancel(t.ctx)
+	defer hangUp()
+	limit := client.ReplyTime
+	if t.isPrimary(addr) { // which may have to flush much data
+		limit *= 10
+		stop := t.Routes.Watch(ctx, addr, hangUp)
+		defer stop()
+	}
+
+	c, err := t.Login.Open(ctx, addr)
 	if err != nil {
 		return v, err
 	}
@@ -146,7 +162,7 @@ func (t *Target) AskIn(db int, addr string, args ...string) (v resp.Reply, err e
 		_, err = c.Ask(client.ReplyTime, "SELECT", strconv.Itoa(db))
 	}
 	if err == nil {
-		v, err = c.Ask(10*client.ReplyTime, args...)
+		v, err = c.Ask(limit, args...)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s: %s: %w", addr, args[0], err)
