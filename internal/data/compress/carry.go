@@ -37,6 +37,13 @@ func (c *Compressor) Export(db int) iter.Seq[[]byte] {
 	}
 }
 
+// Resume makes new dictionaries from those that Reset has retired, so that their values do not grow when they leave them.
+func (c *Compressor) Resume() {
+	for field := range c.Export(0) {
+		Import(field, func(int) *Compressor { return c })
+	}
+}
+
 // Exported remembers the dictionaries that one receiver has got. The zero value is empty. It is not safe for concurrent use.
 type Exported struct{ serials map[uint64]bool }
 

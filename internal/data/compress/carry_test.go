@@ -95,6 +95,39 @@ func TestDataTakesTheSameMemoryAgain(t *testing.T) {
 	}
 }
 
+// A page changes a little with each release. Its versions arrive mixed, and without dictionaries.
+func TestOverlappingKindsAreLearnedInAMixedOrder(t *testing.T) {
+	var texts [][]byte
+	page := testvalues.Random(-1, 10_000)
+	for version := range 100 {
+		copy(page[rand.IntN(20)*500:], testvalues.Random(-2-version, 500))
+		for range 40 {
+			texts = append(texts, slices.Concat(page, testvalues.Random(len(texts), 50)))
+		}
+	}
+	rand.Shuffle(len(texts), func(i, j int) { texts[i], texts[j] = texts[j], texts[i] })
+
+	db := newDatabase(t, len(texts))
+	size := db.fill(texts)
+	t.Logf("%d kB with %d dictionaries", size>>10, len(db.active))
+	if size > 6<<20 {
+		t.Error("want at most 6 MB of 40")
+	}
+}
+
+func TestSwitchingOffAndOnExpandsNothing(t *testing.T) {
+	db := newDatabase(t, 1e6)
+	db.write(testvalues.Form(1), 1000)
+	before := db.set.Stats().Saved
+
+	db.Reset()
+	db.Resume()
+	db.moveStranded()
+	if got := db.set.Stats().Saved; got < before {
+		t.Errorf("%d bytes are saved, and %d were", got, before)
+	}
+}
+
 func TestOnlyDictionariesWithValuesAreExported(t *testing.T) {
 	db := newDatabase(t, 1e6)
 	db.adopt(testvalues.Form(1))

@@ -145,6 +145,7 @@ func TestLeastUsefulDictionariesGoAtTheLimit(t *testing.T) {
 		t.Errorf("%d dictionaries, want %d", got, limit)
 	}
 
+	db.TakeRevisit()
 	db.set.MakeRoom()
 	db.moveStranded()
 	if db.write(testvalues.Form(0), 10) > 0.3 {

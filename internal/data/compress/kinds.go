@@ -36,6 +36,7 @@ func (k *sketch) lowest(text []byte) []uint32 {
 // finding is what a sample says about its kind. It is zero unless the kind needs a dictionary.
 type finding struct {
 	gainBytes int  // about what the sample would save with one
+	sightings int  // about how many samples would have saved as much
 	wanted    bool // the candidate lacks a part of the sample that recurs
 }
 
@@ -43,7 +44,7 @@ type finding struct {
 func (l *learner) observe(text []byte, keyHash uint64, chosen *dictionary, k *sketch) finding {
 	anchors, key := k.lowest(text), uint16(keyHash)
 	earlierKeys := make([]uint16, 0, len(k))
-	missing, uncollected, recurring := 0, 0, 0
+	missing, uncollected, recurring, counts := 0, 0, 0, 0
 	for _, anchor := range anchors {
 		if chosen.anchors.has(anchor) {
 			continue
@@ -56,6 +57,7 @@ func (l *learner) observe(text []byte, keyHash uint64, chosen *dictionary, k *sk
 		} else if s.key != key {
 			if int(s.count) >= leastSightings+l.doubt {
 				earlierKeys = append(earlierKeys, s.key)
+				counts += min(int(s.count)+1, mostSightings)
 			}
 			s.key, s.count = key, min(s.count, 254)+1
 		}
@@ -72,7 +74,7 @@ func (l *learner) observe(text []byte, keyHash uint64, chosen *dictionary, k *sk
 	if shared < 3 || 4*shared < missing {
 		return finding{}
 	}
-	return finding{gainBytes: len(text) * shared / len(anchors), wanted: recurring >= max(2, uncollected/8)}
+	return finding{gainBytes: len(text) * shared / len(anchors), sightings: counts / len(earlierKeys), wanted: recurring >= max(2, uncollected/8, shared/6)}
 }
 
 // mostEqual returns how often the most frequent of some keys occurs. It sorts them.
@@ -99,7 +101,8 @@ func (c *Compressor) collectKind(text []byte, found finding) {
 		r.gainBytes += found.gainBytes
 	}
 
-	proven := r.gainBytes >= dictionaryBytes
+	// The more dictionaries there are, the longer a candidate waits for further kinds.
+	proven, patience := r.proven(), trialBytes*(1+len(c.active)/4)
 	switch {
 	case full:
 		if proven {
@@ -109,7 +112,7 @@ func (c *Compressor) collectKind(text []byte, found finding) {
 		if r.candidate != nil {
 			r.addKind(text, found)
 		}
-	case proven && r.lasted(trialBytes, 4):
+	case proven && (r.lasted(min(patience, hurryBytes/4), 4) || r.gainBytes > hurryBytes):
 		c.adoptCandidate(true)
 		c.beginRound(collectingKinds)
 	case r.lasted(collectingBytes+64*r.gainBytes, trialValues):
@@ -117,8 +120,11 @@ func (c *Compressor) collectKind(text []byte, found finding) {
 	}
 }
 
+// proven reports whether the collected kinds are worth a dictionary.
+func (r *round) proven() bool { return r.gainBytes >= dictionaryBytes }
+
 func (r *round) addKind(text []byte, found finding) {
 	r.candidate.extend(text)
-	r.gainBytes += (leastSightings + 1) * found.gainBytes
+	r.gainBytes += found.sightings * found.gainBytes
 	r.values, r.bytes = 0, 0
 }

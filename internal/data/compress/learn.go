@@ -44,8 +44,8 @@ const (
 	smallDatabase, largeDatabase = 320 << 10, 2 << 20
 
 	pieceBytes = 4 << 10
-	// A kind must have been seen so often before it is collected.
-	leastSightings = 2
+	// A kind must have been seen so often before it is collected, and counts as seen at most so often.
+	leastSightings, mostSightings = 2, 32
 
 	// The lengths of the phases.
 	collectingBytes         = 256 << 10

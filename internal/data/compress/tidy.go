@@ -38,6 +38,11 @@ func (c *Compressor) Tidy() {
 	c.learning.Lock()
 	defer c.learning.Unlock()
 
+	if c.learner.proven() { // the writes that would end the round may never come
+		c.adoptCandidate(true)
+		c.beginRound(collectingKinds)
+	}
+
 	for _, d := range slices.Clone(c.active) {
 		before := d.savedAtTidy
 		d.savedAtTidy = d.saved.Load()
@@ -68,11 +73,13 @@ func (s *Set) leastUseful() []*dictionary {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.crowded
+	if c == nil || Revisit(c.revisit.Load()) == AllValues { // that walk would learn the retired ones again, without end
+		return nil
+	}
 	s.crowded = nil
 
 	var all []*dictionary
 	switch {
-	case c == nil:
 	case len(c.owned) >= s.maxPerDatabase:
 		all = slices.Clone(c.owned)
 	case !slices.Contains(s.byID[:], nil):

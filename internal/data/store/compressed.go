@@ -13,8 +13,14 @@ import (
 func (st *Store) SetCompression(on bool) {
 	was := st.Strings.Enabled()
 	st.Strings.SetEnabled(on)
-	if was && !on {
-		for _, db := range st.AllDBs() {
+	if was == on {
+		return
+	}
+
+	for _, db := range st.AllDBs() {
+		if on {
+			db.strings.Resume()
+		} else {
 			db.strings.Reset()
 		}
 	}

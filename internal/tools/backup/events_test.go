@@ -16,11 +16,13 @@ import (
 	"github.com/skeindb/skein/skeintest"
 )
 
-// atBatch returns a login that calls event before the nth batch of a restore is sent. Its error breaks the connection.
+// atBatch returns a login that calls event during about the nth batch of a restore. Its error breaks the connection.
 func atBatch(n int64, event func() error) client.Login {
-	var batches atomic.Int64
+	var sent atomic.Int64
 	return intercept(func(request string) error {
-		if len(request) > 100_000 && batches.Add(1) == n {
+		size, mark := int64(len(request)), n<<17
+		total := sent.Add(size)
+		if total >= mark && total-size < mark {
 			return event()
 		}
 		return nil
@@ -105,7 +107,7 @@ func TestRestoreLeavesASilentPrimaryThatWasReplaced(t *testing.T) {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := client.Dial(ctx, addr)
 		return muted{conn, func(request []byte) bool {
-			if len(request) > 100_000 {
+			if len(request) > 10_000 {
 				freeze()
 			}
 			return addr == old.Addr() && silent.Load()

@@ -11,6 +11,8 @@ import (
 
 const (
 	batchBytes = 128 << 10
+	// A node that answers, but closes so many connections in a row under a batch, will never take it.
+	maxBreaks = 5
 	// silenceTime is how long a node that keeps its slots may be silent. It may be decoding a huge value.
 	silenceTime = 10 * client.ReplyTime
 )
@@ -19,6 +21,7 @@ const (
 type pipe struct {
 	addr          string
 	filling, sent batch
+	breaks        int // connections that have failed under a batch since the last reply to one
 
 	ctx    context.Context // of the connection; nil before prepare
 	hangUp func()          // ends ctx
@@ -42,6 +45,12 @@ func (p *pipe) connect(open func(context.Context, string) (*client.Conn, error))
 			return err
 		}
 		p.conn, p.db = conn, 0
+
+		if p.breaks > 0 { // a load balancer accepts connections also while its server is down
+			if _, err := conn.Ask(client.ReplyTime, "PING"); err != nil && !client.Refused(err) {
+				return err
+			}
+		}
 	}
 
 	if db := p.filling.commands[0].DB; db != p.db {

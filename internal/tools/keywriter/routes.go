@@ -53,19 +53,19 @@ func NewRoutes(first *Layout, read ReadFunc) *Routes {
 func (r *Routes) Layout() *Layout { return r.layout.Load() }
 
 // Refresh reads the layout again, if possible from the node that has told the last one.
-func (r *Routes) Refresh(ctx context.Context) error { return r.refresh(ctx, r.Layout().Source, "") }
+func (r *Routes) Refresh(ctx context.Context) error { return r.refresh(ctx, "", "") }
 
 // refresh reads the layout again. It asks first before the other nodes, and suspect after them. Each may be "".
 func (r *Routes) refresh(ctx context.Context, first, suspect string) error {
 	old := r.Layout()
-	var addrs []string
-	for _, addr := range append([]string{first, old.Source}, old.Nodes...) {
-		if addr != "" && addr != suspect && !slices.Contains(addrs, addr) {
+	addrs := []string{cmp.Or(first, old.Source)}
+	for _, addr := range old.Nodes {
+		if addr != "" && !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)
 		}
 	}
-	if suspect != "" {
-		addrs = append(addrs, suspect)
+	if i := slices.Index(addrs, suspect); i >= 0 {
+		addrs = append(slices.Delete(addrs, i, i+1), suspect)
 	}
 
 	now, err := AskAny(ctx, addrs, r.read)

@@ -164,6 +164,7 @@ func (w *Writer) exchange(ctx context.Context, p *pipe) error {
 		if err != nil {
 			return w.broken(p, p.sent.commands[i:], err)
 		}
+		p.breaks = 0
 		if err := w.judge(p.addr, c, v); err != nil {
 			return err
 		}
@@ -220,7 +221,12 @@ func (w *Writer) broken(p *pipe, unanswered []Command, err error) error {
 	p.sent.clear()
 	p.filling.clear()
 	w.setback.cause, w.setback.suspect = fmt.Errorf("%s: %w", p.addr, err), p.addr
-	if client.TimedOut(err) && len(unanswered) > 0 { // silenceTime has passed, and the node has no successor
+	if len(unanswered) == 0 {
+		return nil
+	}
+
+	p.breaks++
+	if p.breaks >= maxBreaks || client.TimedOut(err) { // after silenceTime without a successor
 		return w.setback.cause
 	}
 	return nil
