@@ -101,8 +101,12 @@ func (c *Compressor) collectKind(text []byte, found finding) {
 		r.gainBytes += found.gainBytes
 	}
 
-	// The more dictionaries there are, the longer a candidate waits for further kinds.
+	// The more dictionaries there are, the longer a candidate waits for further kinds, if several would fit.
 	proven, patience := r.proven(), trialBytes*(1+len(c.active)/4)
+	if r.candidate.room() < 2*len(text) {
+		patience = trialBytes
+	}
+
 	switch {
 	case full:
 		if proven {
