@@ -53,6 +53,8 @@ type link struct {
 	db    int          // selected, by the server's number
 	first int          // the server's number for database 0
 	oneDB bool         // the other databases are ignored
+
+	seesRedirects bool // KeepClusterErrors has been called
 }
 
 // open connects to a server that belongs to this place. The connection ends with ctx.
@@ -97,6 +99,13 @@ func (l *link) run(db int, cmds [][]string, each func(i int, v resp.Reply)) erro
 	if len(cmds) == 0 {
 		return nil
 	}
+	if !l.seesRedirects {
+		if err := l.KeepClusterErrors(replyTime); err != nil {
+			return err
+		}
+		l.seesRedirects = true
+	}
+
 	if db += l.first; db != l.db { // not pipelined: if SELECT fails, the commands must not run
 		if _, err := l.Ask(replyTime, "SELECT", strconv.Itoa(db)); err != nil {
 			return fmt.Errorf("%s: database %d: %w", l.RemoteAddr(), db, err)

@@ -46,10 +46,9 @@ func (p *pipe) connect(open func(context.Context, string) (*client.Conn, error))
 		}
 		p.conn, p.db = conn, 0
 
-		if p.breaks > 0 { // a load balancer accepts connections also while its server is down
-			if _, err := conn.Ask(client.ReplyTime, "PING"); err != nil && !client.Refused(err) {
-				return err
-			}
+		// This also shows that the node is up. A load balancer accepts connections while it is down.
+		if err := conn.KeepClusterErrors(silenceTime); err != nil {
+			return err
 		}
 	}
 

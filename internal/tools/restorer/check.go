@@ -238,6 +238,10 @@ func (r *restore) checkCommands(addr string, commands ...[]string) error {
 		return err
 	}
 	defer c.Close()
+	if err := c.KeepClusterErrors(client.ReplyTime); err != nil {
+		return fmt.Errorf("%s: %w", addr, err)
+	}
+
 	if _, err := c.Ask(client.ReplyTime, "MULTI"); client.Refused(err) {
 		r.warn("the target refuses MULTI, so it is not checked whether it allows the commands of the restore")
 		return nil

@@ -158,7 +158,10 @@ func (t *Target) AskIn(db int, addr string, args ...string) (v resp.Reply, err e
 		return v, err
 	}
 	defer c.Close()
-	if db != 0 {
+	if t.Cluster {
+		err = c.KeepClusterErrors(limit)
+	}
+	if err == nil && db != 0 {
 		_, err = c.Ask(client.ReplyTime, "SELECT", strconv.Itoa(db))
 	}
 	if err == nil {
