@@ -28,7 +28,7 @@ const wallReadings = `
 	for a command that begins or goes on: engine.Session.retry engine.Session.relock engine.Session.Replay engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.publish
 	a deadline that is over: progress.Conn.check netio.longAgo migration.byslot.exporter.connect
-	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.write
+	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.expired restorer.restore.countMissing
 	the date functions of FT.AGGREGATE: search.*.timeOf search.*.secondsOf
 	when files changed: tlsconf.fileStates aside.Keeper.stampOf
 	which of two histories is later: changelog.generationTime
