@@ -52,7 +52,7 @@ func Specs() []*command.Spec {
 				"O(N) with the connections", "Describes the connections.", admin|command.AllowPaused, clientList, "nondeterministic_output").Proxied(command.ListsClients),
 			sub("no-evict", "7.0.0", 3, "<enabled: ON | OFF>", "O(1)", "Exempts the connection from client eviction.", admin, clientNoEvict),
 			sub("no-touch", "7.2.0", 3, "<enabled: ON | OFF>", "O(1)", "Makes the connection's commands leave the access times of keys alone.", 0, clientNoTouch),
-			sub("pause", "3.0.0", -3, "timeout [mode@6.2.0: WRITE | ALL]", "O(1)", "Pauses the commands of clients for a given time.", admin|command.OwnLocks, clientPause).Proxied(command.PausesClients),
+			sub("pause", "3.0.0", -3, "timeout [mode@6.2.0: WRITE | ALL]", "O(1)", "Pauses the commands of clients for a given time. WRITE DB index pauses only the writes to one database.", admin|command.OwnLocks, clientPause).Proxied(command.PausesClients),
 			sub("reply", "3.2.0", 3, "<action: ON | OFF | SKIP>", "O(1)", "Turns replies to this connection on or off.", command.NoMultiInValkey, clientReply),
 			sub("setinfo", "7.2.0", 4, "<attr: LIB-NAME libname | LIB-VER libver>", "O(1)", "Sets the name or version of the client's library.", 0, clientSetInfo,
 				"request_policy:all_nodes", "response_policy:all_succeeded"),
