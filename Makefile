@@ -90,7 +90,7 @@ nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator
 lint: LINTED = $(filter-out test/package test/bench/search,$(MODULES))
 lint-all: LINTED = $(MODULES)
 lint: ## style, gofmt, go vet and staticcheck; lint-all includes test/package and test/bench/search
-lint lint-all: style
+lint lint-all: style lint-workflows
 	@out=$$(gofmt -l *.go cmd internal scripts skeintest test); if [ -n "$$out" ]; then echo "gofmt: not formatted:"; echo "$$out"; exit 1; fi
 	@for m in $(LINTED); do echo "vet and staticcheck: $$m"; \
 		(cd $$m && $(GO) vet ./... && GO=$(GO) $(CURDIR)/scripts/staticcheck.sh ./...) || exit 1; done
@@ -354,6 +354,23 @@ release: ## dist/: binaries for Linux and macOS, and their checksums; VERSION=1.
 .PHONY: deb
 deb: ## dist/: a Debian package, for ARCH=amd64 or arm64; with VERSION as above, MAINTAINER="Name <address>"
 	@GO=$(GO) VERSION=$(VERSION) ARCH=$(ARCH) MAINTAINER="$(MAINTAINER)" scripts/deb.sh
+
+.PHONY: image
+image: ## dist/: the container image for amd64 and arm64; needs podman
+	@GO=$(GO) VERSION=$(VERSION) scripts/image.sh
+
+.PHONY: dist dist-tools
+dist-tools: ## as root on Debian or Ubuntu: install what make dist needs
+	apt-get update -q && apt-get install -y -q debhelper podman ca-certificates
+dist: ## dist/: all files of a release, and their checksums
+	$(MAKE) deb ARCH=amd64
+	$(MAKE) deb ARCH=arm64
+	$(MAKE) image
+	$(MAKE) release
+
+.PHONY: lint-workflows
+lint-workflows: ## check .github/workflows with actionlint
+	@$$($(GO) tool -C scripts/staticcheck -n actionlint) -shellcheck= -pyflakes= .github/workflows/*.yml
 
 .PHONY: package-test
 package-test: ## the packages in use: Debian with systemd, a container, a Helm chart, the guide for three machines; T=Debian selects

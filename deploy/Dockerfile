@@ -10,20 +10,13 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION TARGETOS=linux TARGETARCH
-RUN VERSION="$VERSION" scripts/binary.sh "$TARGETOS" "${TARGETARCH:-$(go env GOARCH)}" /image/usr/bin/skein \
-    && ln -s skein /image/usr/bin/skein-server \
-    && ln -s skein /image/usr/bin/skein-entrypoint \
-    && mkdir -p /image/usr/local/bin \
-    && for name in redis valkey; do for program in server cli check-rdb check-aof; do \
-           ln -s ../../bin/skein /image/usr/local/bin/$name-$program; done; done \
-    && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \
-    && install -d -m 1777 /image/tmp \
-    && install -d -o 999 -g 999 -m 750 /image/data
+ARG VERSION TARGETARCH
+RUN VERSION="$VERSION" scripts/image-files.sh "${TARGETARCH:-$(go env GOARCH)}" /files
 
 FROM ${SHELL_BASE} AS shell
 RUN echo 'skein:x:999:999::/data:/bin/sh' >> /etc/passwd && echo 'skein:x:999:' >> /etc/group
-COPY --from=build /image /
+COPY --from=build /files/image /
+COPY --from=build --chown=999:999 /files/volume /
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 USER 999:999
 WORKDIR /data
@@ -34,8 +27,10 @@ HEALTHCHECK --interval=10s --timeout=5s --start-period=10s --retries=6 CMD ["ske
 ENTRYPOINT ["skein-entrypoint"]
 CMD ["--protected-mode", "no"]
 
+# scripts/image.sh builds this stage alone.
 FROM scratch
-COPY --from=build /image /
+COPY --from=build /files/image /
+COPY --from=build --chown=999:999 /files/volume /
 ENV PATH=/usr/local/bin:/usr/bin
 USER 999:999
 WORKDIR /data

@@ -13,6 +13,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/skein"
 scripts/binary.sh linux "$arch" "$work/skein/skein"
+scripts/notices.sh linux "$arch" "$work/skein/THIRD-PARTY-NOTICES"
 cp -R deploy/debian "$work/skein/debian"
 cp deploy/package/* "$work/skein"
 scripts/manuals.sh "$work/skein"

@@ -66,6 +66,7 @@ func newEngine(t *testing.T) *engine {
 		"--change", "ENV GOMODCACHE=/cache/mod", "--change", "ENV GOCACHE=/cache/build", base, "docker.io/library/golang:1.26")
 	os.Remove(base)
 	run(t, "go", "-C", repo, "mod", "download") // into the cache that the build mounts, so it needs no network
+	run(t, "go", "-C", repo+"/scripts/licenses", "mod", "download")
 	for tag, target := range map[string][]string{image: nil, shellImage: {"--target", "shell"}} {
 		e.must(append(append([]string{"build", "--isolation", "chroot", "--pull=never", "--network", "host", "--format", "docker", "--layers",
 			"--build-arg", "VERSION=0.0.1", "--build-arg", "SHELL_BASE=docker.io/library/golang:1.26", // which is Debian here
