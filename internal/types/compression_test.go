@@ -38,7 +38,7 @@ func TestRecompressionLeavesOneReferenceForEachValue(t *testing.T) {
 	for i := range 2000 {
 		key, value := fmt.Append(nil, "k", i), testvalues.JSON(i, 1000)
 		if i < 5 {
-			value = bytes.Repeat([]byte{byte(200 + i)}, 1000)
+			value = bytes.Repeat(testvalues.Random(i, 50), 20)
 		}
 		keys = append(keys, key)
 		w.run([]byte("SET"), key, value)
