@@ -14,6 +14,7 @@ import (
 // releaseBefore puts the held invalidations before the next reply, except those that may be about the replies to
 // the given calls, which the client does not have yet.
 func (k *caching) releaseBefore(b engine.Batch, unanswered ...*call) {
+	k.followView()
 	k.pushMu.Lock()
 	defer k.pushMu.Unlock()
 	if len(k.held) == 0 {
@@ -46,10 +47,18 @@ func (k *caching) releaseBefore(b engine.Batch, unanswered ...*call) {
 	})
 }
 
+// followView lets the flush for a slot's new owner precede the next reply, instead of waiting for Proxy.supervise.
+func (k *caching) followView() {
+	if p := k.c.p; p.cachesView.Load() != p.o.View() {
+		p.checkCaches()
+	}
+}
+
 // catchUp waits for the invalidations that the primaries have sent so far. If one is too slow, the client is told to
 // drop its cache instead.
 func (k *caching) catchUp() {
 	p, complete := k.c.p, true
+	k.followView()
 
 	k.mu.Lock()
 	answers, asked := make(chan bool, len(k.at)), 0

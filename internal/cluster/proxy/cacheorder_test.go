@@ -20,13 +20,9 @@ func TestCachingClientOfOneShardOutlivesAPlannedFailover(t *testing.T) {
 
 	nodes[1].Failover()
 	for _, c := range clients {
-		c.hears("[invalidate nil]")
-		got := c.do("STRLEN a")
-		for got == "[invalidate nil]" {
-			got = c.next()
-		}
-		if got != "0" {
-			t.Errorf("after the failover: got %q, want 0", got)
+		c.send("STRLEN a")
+		if got := c.untilReplies(1); !matches(got, "[invalidate nil]...0") {
+			t.Errorf("after the failover: got %q, want a flush and 0", got)
 		}
 	}
 }

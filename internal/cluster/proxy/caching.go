@@ -186,8 +186,13 @@ func (c *Client) stopCaching() {
 	k.at, c.caching = nil, nil
 }
 
-// checkCaches repairs the registrations after a link has closed, or the view has changed from old to v.
-func (p *Proxy) checkCaches(old, v *model.View) {
+// checkCaches repairs the registrations after a link has closed, or the view has changed.
+func (p *Proxy) checkCaches() {
+	p.cachesMu.Lock()
+	defer p.cachesMu.Unlock()
+	old, v := p.cachesView.Load(), p.o.View()
+	defer p.cachesView.Store(v)
+
 	moved := old != v && slices.ContainsFunc(v.Nodes, func(n *model.NodeView) bool {
 		was := old.Node(n.ID)
 		return hasSlots(n) && (was == nil || !hasSlots(was) || *was.Slots != *n.Slots || was.ConfigEpoch != n.ConfigEpoch)

@@ -89,6 +89,7 @@ func (p *Proxy) Serve(s *engine.Session, conn Conn) *Client {
 func (p *Proxy) start() {
 	p.started.Do(func() {
 		p.policies = newPolicies(p.o.Engine.Table)
+		p.cachesView.Store(p.o.View())
 		p.spawn(p.supervise)
 	})
 }

@@ -90,12 +90,14 @@ type Proxy struct {
 	contacts sync.Map  // model.NodeID → *contact
 	readers  sync.Pool // of *bufio.Reader
 
-	idBase    int64
-	draining  atomic.Int32              // calls of Drain in force
-	resetAt   atomic.Pointer[time.Time] // see NoteReset
-	standIns  standIns
-	caches    sync.Map    // client ID → *caching
-	cachesDue atomic.Bool // a registration may have been lost
+	idBase     int64
+	draining   atomic.Int32              // calls of Drain in force
+	resetAt    atomic.Pointer[time.Time] // see NoteReset
+	standIns   standIns
+	caches     sync.Map                   // client ID → *caching
+	cachesDue  atomic.Bool                // a registration may have been lost
+	cachesMu   sync.Mutex                 // for checkCaches; taken before caching.mu
+	cachesView atomic.Pointer[model.View] // the last that checkCaches has dealt with
 
 	replicas sync.Map // the client IDs of relays that may replicate from this node
 }
@@ -237,7 +239,7 @@ const (
 func (p *Proxy) supervise() {
 	tick := p.o.Clock.Unmoved().NewAlignedTicker(checkEvery)
 	defer tick.Stop()
-	for old, ticks := p.o.View(), 0; ; ticks++ {
+	for ticks := 0; ; ticks++ {
 		select {
 		case <-p.ctx.Done():
 			return
@@ -257,12 +259,12 @@ func (p *Proxy) supervise() {
 			viewer.check(v)
 		}
 		p.mu.RUnlock()
-		p.checkCaches(old, v)
+		p.checkCaches()
 		if ticks%int(lease.RenewEvery/checkEvery) == 0 {
 			p.grants.Sweep(p.now(), lease.RenewEvery)
 			p.checkContacts(v)
 		}
-		if old = v; ticks%10 == 0 {
+		if ticks%10 == 0 {
 			p.standIns.sweep(p.o.Engine)
 		}
 		if ticks%int(keepIdle/checkEvery/2) == 0 {
