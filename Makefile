@@ -147,7 +147,7 @@ fault-smoke: test-bin
 	$(call PROCESS_TEST,test) $(SHORT) ./fault/...
 
 .PHONY: apps
-apps: test-bin tools ## job queues, locks and limiters that use scripts, on Skein and redis-server; T=Node selects
+apps: test-bin tools ## client libraries, job queues and locks, also through all kinds of outages; T=Node or T=Outages selects
 	$(call PROCESS_TEST,test/apps) -v .
 
 .PHONY: sentinel
@@ -157,6 +157,10 @@ sentinel: test-bin tools ## how soon four clients recover from six failures, on 
 .PHONY: apps-smoke
 apps-smoke: test-bin
 	$(call PROCESS_TEST,test/apps) -short .
+
+.PHONY: lint-apps
+lint-apps: ## lint the Java and Python programs of test/apps
+	test/apps/install.sh check
 
 .PHONY: clients
 clients: ## clusters of package skeintest with the client libraries that its users have

@@ -25,4 +25,7 @@ jobs:
           fetch-depth: 0 # the upgrade tests build an earlier release
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v4 # newer than that of Debian 12
+        with:
+          node-version: 20
       - run: .ci/run

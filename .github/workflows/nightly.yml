@@ -33,6 +33,9 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v4 # newer than that of Debian 12
+        with:
+          node-version: 20
       - uses: mamba-org/setup-micromamba@v2 # scripts/peers.sh installs Redis 8.8 with it
       - name: Install the peers and the tests' programs
         run: |

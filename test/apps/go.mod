@@ -7,6 +7,7 @@ require (
 	github.com/hibiken/asynq v0.26.0
 	github.com/redis/go-redis/v9 v9.23.0
 	github.com/skeindb/skein v0.0.0
+	github.com/skeindb/skein/test v0.0.0
 )
 
 require (
@@ -21,3 +22,5 @@ require (
 )
 
 replace github.com/skeindb/skein => ../..
+
+replace github.com/skeindb/skein/test => ..

@@ -28,7 +28,7 @@ var npm = sync.OnceValue(func() string {
 
 func needNode(t *testing.T) {
 	if why := npm(); why != "" {
-		t.Skip(why)
+		missing(t, why)
 	}
 }
 

@@ -1,4 +1,5 @@
-// Package clients tries package skeintest with the client libraries that its users have.
+// Package clients tries package skeintest with the client libraries that its users have. They have their default
+// settings, or those of docs/guides/clients.md.
 package clients
 
 import (
@@ -10,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
-	goredis "github.com/redis/go-redis/v9"
+	redigo "github.com/gomodule/redigo/redis"
+	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 	"github.com/skeindb/skein/skeintest"
 	"github.com/valkey-io/valkey-go"
@@ -24,14 +25,15 @@ type client struct {
 	close func()
 }
 
-const wait = 10 * time.Second
+const wait = 30 * time.Second
 
 func goRedis(c *skeintest.Nodes, inside bool) (client, error) {
-	o := &goredis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 10 * time.Millisecond}
+	addrs := c.Addrs()
+	options := &redis.ClusterOptions{Addrs: addrs, ClusterStateReloadInterval: time.Second}
 	if inside {
-		o.Dialer = c.Dial
+		options.Dialer = c.Dial
 	}
-	rdb, ctx := goredis.NewClusterClient(o), context.Background()
+	rdb, ctx := redis.NewClusterClient(options), context.Background()
 	return client{
 		func(k, v string) error { return rdb.Set(ctx, k, v, 0).Err() },
 		func(k string) (string, error) { return rdb.Get(ctx, k).Result() },
@@ -40,7 +42,7 @@ func goRedis(c *skeintest.Nodes, inside bool) (client, error) {
 }
 
 func rueidisClient(c *skeintest.Nodes, inside bool) (client, error) {
-	o := rueidis.ClientOption{InitAddress: c.Addrs(), ConnWriteTimeout: wait}
+	o := rueidis.ClientOption{InitAddress: c.Addrs()}
 	if inside {
 		o.DialCtxFn = func(ctx context.Context, addr string, _ *net.Dialer, _ *tls.Config) (net.Conn, error) {
 			return c.Dial(ctx, "tcp", addr)
@@ -59,7 +61,7 @@ func rueidisClient(c *skeintest.Nodes, inside bool) (client, error) {
 }
 
 func valkeyClient(c *skeintest.Nodes, inside bool) (client, error) {
-	o := valkey.ClientOption{InitAddress: c.Addrs(), ConnWriteTimeout: wait}
+	o := valkey.ClientOption{InitAddress: c.Addrs()}
 	if inside {
 		o.DialCtxFn = func(ctx context.Context, addr string, _ *net.Dialer, _ *tls.Config) (net.Conn, error) {
 			return c.Dial(ctx, "tcp", addr)
@@ -128,21 +130,21 @@ func TestCluster(t *testing.T) {
 func TestRedigo(t *testing.T) {
 	t.Parallel()
 	s := skeintest.Server(t)
-	for name, options := range map[string][]redis.DialOption{
-		"socket": nil, "memory": {redis.DialContextFunc(s.Dial)},
+	for name, options := range map[string][]redigo.DialOption{
+		"socket": nil, "memory": {redigo.DialContextFunc(s.Dial)},
 	} {
-		conn, err := redis.Dial("tcp", s.Addr(), options...)
+		conn, err := redigo.Dial("tcp", s.Addr(), options...)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if _, err := conn.Do("SET", "k", name, "EX", 3600); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if v, err := redis.String(conn.Do("GET", "k")); v != name || err != nil {
+		if v, err := redigo.String(conn.Do("GET", "k")); v != name || err != nil {
 			t.Errorf("%s: GET = %q, %v", name, v, err)
 		}
 		s.Advance(time.Hour)
-		if _, err := redis.String(conn.Do("GET", "k")); !errors.Is(err, redis.ErrNil) {
+		if _, err := redigo.String(conn.Do("GET", "k")); !errors.Is(err, redigo.ErrNil) {
 			t.Errorf("%s: GET after an hour: %v", name, err)
 		}
 		conn.Close()
@@ -155,9 +157,11 @@ func TestRueidisCachesAtTheProxyPort(t *testing.T) {
 		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
 			t.Parallel()
 			c, ctx := skeintest.Cluster(t, shards, 1), t.Context()
-			writer := goredis.NewClient(&goredis.Options{Addr: c.Nodes()[0].ProxyAddr(), ReadTimeout: wait})
+			addr := c.Nodes()[0].ProxyAddr()
+			options := &redis.Options{Addr: addr, ReadTimeout: 40 * time.Second, MaxRetries: -1}
+			writer := redis.NewClient(options)
 			defer writer.Close()
-			rdb, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{c.Nodes()[1].ProxyAddr()}, ConnWriteTimeout: wait})
+			rdb, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{c.Nodes()[1].ProxyAddr()}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -8,7 +8,7 @@ from redis import RedisError
 from redis.sentinel import Sentinel
 
 password, ports = sys.argv[2] or None, sys.argv[3:]
-sentinel = Sentinel([("127.0.0.1", int(p)) for p in ports], sentinel_kwargs={"password": password, "socket_timeout": 5}, socket_timeout=5)
+sentinel = Sentinel([("127.0.0.1", int(p)) for p in ports], sentinel_kwargs={"password": password, "socket_timeout": 1}, socket_timeout=5)
 db = sentinel.master_for("mymaster")
 reader = sentinel.slave_for("mymaster")  # with safe writes, it finds none and reads from the primary
 
