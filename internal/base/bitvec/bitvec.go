@@ -1,5 +1,5 @@
 // Package bitvec works on long strings of bits, for the commands on bitmaps. Whole blocks go to the
-// processor's vector instructions where there is code for them (blocks_amd64.s); the rest, and
+// processor's vector instructions where there is code for them (amd64 and arm64); the rest, and
 // everything on other processors, is done by words.
 package bitvec
 
