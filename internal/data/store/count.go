@@ -61,6 +61,12 @@ type Count struct{ Keys, Volatile int }
 // delta is a change of a database's Count.
 type delta struct{ db, keys, volatile int32 }
 
+// fits reports whether o is for the same database, and can be added to d without overflow.
+func (d delta) fits(o delta) bool {
+	return d.db == o.db && int64(d.keys+o.keys) == int64(d.keys)+int64(o.keys) &&
+		int64(d.volatile+o.volatile) == int64(d.volatile)+int64(o.volatile)
+}
+
 // addKeys changes the number of keys in a slot, and of those with an expiry.
 func (db *DB) addKeys(slot uint16, keys, volatile int32) {
 	s := db.slot(slot)
@@ -107,7 +113,7 @@ func (st *Store) note(slot uint16, d delta) {
 	switch i, s := StripeOf(slot), &st.stripes[StripeOf(slot)]; {
 	case !s.mu.changed:
 		s.mu.changed, s.first = true, d
-	case s.first.db == d.db:
+	case s.first.fits(d):
 		s.first.keys += d.keys
 		s.first.volatile += d.volatile
 	default:
@@ -118,10 +124,10 @@ func (st *Store) note(slot uint16, d delta) {
 	}
 }
 
-// merge adds d to a list that has one entry for each database.
+// merge adds d to a list that has one entry for each database, or several if one cannot hold the sum.
 func merge(list []delta, d delta) []delta {
 	for i := len(list) - 1; i >= 0; i-- {
-		if l := &list[i]; l.db == d.db {
+		if l := &list[i]; l.fits(d) {
 			l.keys += d.keys
 			l.volatile += d.volatile
 			return list

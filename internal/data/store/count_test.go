@@ -219,3 +219,22 @@ func TestLockMoreLate(t *testing.T) {
 		t.Errorf("alone: began %v, ok %v", began, ok)
 	}
 }
+
+// SWAPDB and FLUSHDB note the keys of all slots at once. Their sum can exceed 32 bits, even within one stripe.
+func TestCountsOfBillionsOfKeys(t *testing.T) {
+	st := newTest(t, 3)
+	const each = 1 << 29
+	for _, step := range []struct{ change, want int }{{each, Slots * each}, {-each, 0}} {
+		st.LockGlobal()
+		for slot := range uint16(Slots) {
+			st.note(slot, delta{keys: int32(step.change), volatile: int32(step.change / 2)})
+		}
+		st.UnlockGlobal()
+
+		var got [1]Count
+		st.Counts(got[:], 0, false)
+		if want := (Count{step.want, step.want / 2}); got[0] != want {
+			t.Errorf("the count is %v, want %v", got[0], want)
+		}
+	}
+}

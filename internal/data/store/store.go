@@ -55,7 +55,7 @@ type stripe struct {
 type Store struct {
 	stripes [Stripes]stripe // first, so that each begins at a cache line
 
-	more [Stripes]*[]delta // by stripe: the changes of other databases than its first
+	more [Stripes]*[]delta // by stripe: the changes that do not fit into its first
 
 	traits [256]traits // of Types, one load nearer
 
