@@ -15,7 +15,7 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: rawio resp reasons client replclient bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
+	base: rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem compress ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo gate engine expire evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
@@ -24,7 +24,7 @@ const layerFolders = `
 	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy proxy/lease unshard
 	tools: dbrule terminal cmdline status health prompt saving balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset keywriter transfer backup restorer inspect
 	server: netio alarm uring tlsconf network web process memlimit confcheck dataload shutdown embedded
-	testkit: testlimit testport testseed testvalues fakepeer labtest
+	testkit: testlimit testport testredis testseed testvalues fakepeer labtest
 `
 
 // shortName is how layers calls a package: by its path without the layer.
@@ -54,19 +54,20 @@ const layers = `
 	logfmt:
 	journal:
 	yield:
-	lua:
+	libm:
+	lua: libm
 	lualib: lua
 	uring:
 	alarm:
 	rawio:
 	progress:
 	clock:
-	mem:
 	procs:
+	mem: procs
 	disk: procs
 	disk/disktest: disk
 	stats:
-	connlimit:
+	connlimit: procs
 	compat: stats
 	config: compat disk glob
 	client: hashslot resp reasons progress
@@ -95,12 +96,12 @@ const layers = `
 	ds/dstest: ds mem
 	compress: mem
 	store: compress ds hashslot mem
-	rdb: compress ds hashslot lzf mem resp store yield
+	rdb: procs compress ds hashslot lzf mem resp store yield
 
 	# commands
 	command: compat glob hashslot rdb resp store
 	# The packages below internal/types share one rule, and may import each other.
-	types/*: bitvec command compress ds glob hashslot mem rdb resp store lzf
+	types/*: libm bitvec command compress ds glob hashslot mem rdb resp store lzf
 	types: types/* command store
 	# features that the engine has one value of
 	pubsub: command glob hashslot resp
@@ -112,7 +113,7 @@ const layers = `
 	clientinfo:
 	gate: command hashslot
 	outage: resp stats
-	engine: outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
+	engine: procs outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	defrag: config engine gate stats store yield
@@ -121,14 +122,14 @@ const layers = `
 	evict: command engine gate resp store
 	tunables: command config
 	clientcmd: clientinfo command engine gate tracking
-	netio: connlimit engine clock stats uring alarm rawio progress
+	netio: procs connlimit engine clock stats uring alarm rawio progress
 	acl: command config engine glob clock
 	admin: command compat compress config engine gate glob rdb store
 	observe: procs resp command compat config engine hotkeys journal mem stats store
 	function: command compat engine gate glob lua lualib rdb resp stats store
 
 	# The packages below internal/search share one rule, and may import each other.
-	search/*: bitvec command config ds engine gate glob hashslot mem rdb resp route stats store types/* yield
+	search/*: libm procs bitvec command config ds engine gate glob hashslot mem rdb resp route stats store types/* yield
 
 	# files and replicas: the change log and snapshots lie below their three users
 	changelog: command engine gate rdb resp
@@ -151,7 +152,7 @@ const layers = `
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
 	courier: clock command engine glob model pubsub resp peers
 	proxy/lease:
-	proxy: outage rawio proxy/lease courier client clientinfo tracking acl clock command config engine gate hashslot model nodelogin peers pubsub resp store progress
+	proxy: procs outage rawio proxy/lease courier client clientinfo tracking acl clock command config engine gate hashslot model nodelogin peers pubsub resp store progress
 	commands: bus model command config engine gate insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	definitions/kinds: acl command config definitions definitions/legacy engine gate function model search/* unshard
@@ -174,7 +175,7 @@ const layers = `
 	indexcopy: client resp search/*
 	archive: hashslot resp
 	s3store: archive progress
-	dataset: search/* compress glob hashslot resp mem store rdb command engine gate clientcmd config tunables types aof archive client
+	dataset: disk search/* compress glob hashslot resp mem store rdb command engine gate clientcmd config tunables types aof archive client
 	keywriter: client hashslot resp
 	transfer: keywriter saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
 	importer: keywriter libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer rdb
@@ -199,6 +200,7 @@ const layers = `
 	# for tests: free ports; nodes without connections
 	testlimit:
 	testport:
+	testredis:
 	testseed:
 	testvalues:
 	parttest: model step membership
@@ -253,6 +255,7 @@ const outside = `
 
 // modules are the imports from other modules; what is not listed has none.
 const modules = `
+	observe: golang.org/x/sys/unix
 	bitvec: golang.org/x/sys/cpu
 	rdb: golang.org/x/sys/cpu
 	compress: github.com/klauspost/compress/s2

@@ -7,6 +7,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testredis"
 )
 
 // The configuration files that Debian's packages of Redis and Valkey install start a node
@@ -14,7 +17,10 @@ import (
 // files that are installed, or lie beside the servers that $PEERS names; the folders that
 // a package makes are made elsewhere.
 func TestPackagedConfigurations(t *testing.T) {
-	files := []string{"/etc/redis/redis.conf", "/etc/valkey/valkey.conf"}
+	var files []string
+	if !testlimit.Short() { // on a developer's machine, they may be edited, or of any version
+		files = []string{"/etc/redis/redis.conf", "/etc/valkey/valkey.conf"}
+	}
 	if peers := os.Getenv("PEERS"); peers != "" {
 		for _, name := range []string{"redis/redis.conf", "valkey/valkey.conf"} {
 			files = append(files, filepath.Join(peers, "../etc", name))
@@ -47,7 +53,7 @@ func TestPackagedConfigurations(t *testing.T) {
 			foreground := []string{"--daemonize", "no", "--logfile", "", "--supervised", "no"}
 			skein := start(t, with(serverCommand), foreground...)
 			var real *peer
-			if redis, err := exec.LookPath("redis-server"); err == nil && file == "/etc/redis/redis.conf" {
+			if redis, err := testredis.Find("redis-server"); err == nil && file == "/etc/redis/redis.conf" {
 				real = start(t, with(func(args ...string) *exec.Cmd { return exec.Command(redis, args...) }), foreground...)
 			}
 			asked := 0
@@ -74,6 +80,6 @@ func TestPackagedConfigurations(t *testing.T) {
 		})
 	}
 	if found == 0 {
-		t.Skip("no package of Redis or Valkey is installed, and PEERS names none")
+		t.Skip("PEERS names no package of Redis or Valkey, and an installed one counts only with LONG=1")
 	}
 }

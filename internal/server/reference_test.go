@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testredis"
 )
 
 // peer is a connection to a server of either make.
@@ -61,10 +62,7 @@ func start(t *testing.T, make func(args ...string) *exec.Cmd, args ...string) *p
 // both starts a Skein and a redis-server; without the latter the test is
 // skipped.
 func both(t *testing.T) (skein, redis *peer) {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
+	path := testredis.Need(t, "redis-server")
 	return start(t, serverCommand), start(t, func(args ...string) *exec.Cmd { return exec.Command(path, args...) })
 }
 
@@ -512,10 +510,7 @@ func TestShutdownCommand(t *testing.T) {
 // Goal: what a user line says of the default user holds, as in redis-server: its
 // passwords, channels or none, and what CONFIG REWRITE and ACL show of it.
 func TestUserLineAgainstRedis(t *testing.T) {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
+	path := testredis.Need(t, "redis-server")
 	line := strings.Fields("--user default on >one >two ~* +@all")
 	skein := start(t, serverCommand, line...)
 	redis := start(t, func(args ...string) *exec.Cmd { return exec.Command(path, args...) }, line...)

@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/logfmt"
 	"github.com/skeindb/skein/internal/server/confcheck"
+	"github.com/skeindb/skein/internal/testkit/testredis"
 )
 
 // Whatever this server can do may be renamed: the loader, which has no table, goes
@@ -39,10 +40,7 @@ func TestKnownCommandsAreComplete(t *testing.T) {
 // Goal: clients see renamed and removed commands as redis-server shows them.
 // Method: the same calls to both, replies compared byte by byte.
 func TestRenamesAgainstRedis(t *testing.T) {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
+	path := testredis.Need(t, "redis-server")
 	renames := []string{"--rename-command", "FLUSHDB", "first", "--rename-command", "FLUSHALL", "", "--rename-command", "First", "Wipe",
 		"--rename-command", "CONFIG", "x-config", "--rename-command", "EXEC", "doit", "--rename-command", "SCRIPT", "", "--rename-command", "GETSET", "swap",
 		"--rename-command", "DEL", "getset"}
@@ -100,10 +98,7 @@ func TestLogOutlivesRenames(t *testing.T) {
 	check(p, "with the renames")
 	stop(p)
 
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
+	path := testredis.Need(t, "redis-server")
 	dir = t.TempDir()
 	p = run(func(args ...string) *exec.Cmd { return exec.Command(path, args...) }, renames...)
 	write(p)

@@ -19,6 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/testkit/testredis"
 )
 
 // A dialogue is a file testdata/*.txt, here or in the folder of a type, of requests and the
@@ -492,13 +493,7 @@ func compareDialogues(t *testing.T, conn net.Conn, paths []string) {
 // referenceServer starts redis-server 7.0 with the given arguments, where it is
 // installed, and returns a connection to it; the test is skipped where it is not.
 func referenceServer(t *testing.T, args ...string) net.Conn {
-	server, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
-	if v, _ := exec.Command(server, "--version").Output(); !bytes.Contains(v, []byte("v=7.0.")) {
-		t.Skipf("the dialogues are written for redis-server 7.0, not %s", v)
-	}
+	server := testredis.Need(t, "redis-server")
 	return startReference(t, server, args...)
 }
 

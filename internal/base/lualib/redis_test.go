@@ -12,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/lua"
+	"github.com/skeindb/skein/internal/testkit/testredis"
 )
 
 var rounds = flag.Int("rounds", 3000, "random expressions that are compared with redis-server")
@@ -19,13 +20,7 @@ var rounds = flag.Int("rounds", 3000, "random expressions that are compared with
 // redisServer starts redis-server 7.0; the test is skipped without it.
 func redisServer(t *testing.T) *client.Conn {
 	t.Helper()
-	server, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
-	if v, _ := exec.Command(server, "--version").Output(); !strings.Contains(string(v), "v=7.0.") {
-		t.Skipf("the libraries are those of redis-server 7.0, not %s", v)
-	}
+	server := testredis.Need(t, "redis-server")
 	sock := filepath.Join(t.TempDir(), "s")
 	cmd := exec.Command(server, "--port", "0", "--unixsocket", sock, "--save", "", "--dir", t.TempDir())
 	if err := cmd.Start(); err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/testkit/testport"
+	"github.com/skeindb/skein/internal/testkit/testredis"
 )
 
 var update = flag.Bool("update", false, "record the messages and files of the real server as golden ones")
@@ -32,10 +33,8 @@ func TestRealBus(t *testing.T) {
 	if testlimit.Short() {
 		t.Skip("starts real servers")
 	}
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed: the codec is not compared with a real server")
-	}
+	testredis.Need(t, "redis-cli")
+	path := testredis.Need(t, "redis-server")
 	version := realVersion(t, path)
 	peer := newRealPeer(t)
 	dir := t.TempDir()
@@ -108,10 +107,8 @@ func TestRealBus(t *testing.T) {
 
 // A real server takes over from our nodes.conf: same id, epochs and slots.
 func TestRealServerLoadsOurConf(t *testing.T) {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed: nodes.conf is not tried on a real server")
-	}
+	testredis.Need(t, "redis-cli")
+	path := testredis.Need(t, "redis-server")
 	dir := t.TempDir()
 	port := uint16(testport.Free(t))
 	c := &model.NodesConf{CurrentEpoch: 12, LastVoteEpoch: 11, Nodes: []model.ConfNode{

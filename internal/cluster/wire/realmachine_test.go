@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/protocol"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/testkit/testport"
+	"github.com/skeindb/skein/internal/testkit/testredis"
 )
 
 // live runs one machine on real sockets, in one goroutine, with no data: the
@@ -234,6 +235,10 @@ func TestMachineAmongRealServers(t *testing.T) {
 		"peers valkey":       filepath.Join(peers, "valkey-server"),
 	} {
 		t.Run(name, func(t *testing.T) {
+			testredis.Need(t, "redis-cli")
+			if name == "redis-server" {
+				testredis.Need(t, name)
+			}
 			path, err := exec.LookPath(path)
 			if err != nil || name != "redis-server" && peers == "" {
 				t.Skipf("no %s: the machine is not tried among such servers", name)

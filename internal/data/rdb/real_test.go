@@ -19,6 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/testkit/testport"
+	"github.com/skeindb/skein/internal/testkit/testredis"
 )
 
 // startRedis runs a real redis-server with its data in dir until the test ends.
@@ -40,6 +41,9 @@ func peer(t *testing.T, name string) string {
 // startServer is startRedis for any kind of server.
 func startServer(t *testing.T, name, dir string, args ...string) *client.Conn {
 	t.Helper()
+	if filepath.Base(name) == name { // from PATH, not one of the peers
+		testredis.Need(t, name)
+	}
 	bin, err := exec.LookPath(name)
 	if err != nil {
 		t.Skipf("%s is not installed: not compared with it", name)
@@ -202,7 +206,7 @@ func TestRealServerThereAndBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			out.Close()
-			if check, err := exec.LookPath("redis-check-rdb"); err == nil {
+			if check, err := testredis.Find("redis-check-rdb"); err == nil {
 				if said, err := exec.Command(check, path).CombinedOutput(); err != nil || !strings.Contains(string(said), "Checksum OK") {
 					t.Errorf("redis-check-rdb: %v\n%s", err, said)
 				}

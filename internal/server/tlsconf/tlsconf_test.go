@@ -59,6 +59,9 @@ func TestKeysWithPassword(t *testing.T) {
 	if err != nil {
 		t.Skip("openssl is not installed")
 	}
+	if v, _ := exec.Command(openssl, "version").Output(); !strings.HasPrefix(string(v), "OpenSSL ") {
+		t.Skipf("OpenSSL is not installed: %s is %q, which has other options", openssl, v)
+	}
 	plain, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/testkit/testport"
+	"github.com/skeindb/skein/internal/testkit/testredis"
 )
 
 func TestPlan(t *testing.T) {
@@ -199,10 +199,7 @@ func (s *session) end(t *testing.T) {
 // With redis-server as the node: a cluster is formed, a node that dies comes
 // back, and the next run finds the same nodes and the data.
 func TestCluster(t *testing.T) {
-	redis, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("no redis-server")
-	}
+	redis := testredis.Need(t, "redis-server")
 	o := Options{Primaries: 3, Replicas: 1, Port: testport.FreeRange(t, 6), Dir: t.TempDir(), Server: []string{redis}, Args: []string{"--requirepass", "secret"}}
 	s := start(t, o)
 	s.out.await(t, `cluster is ready after .*redis-cli -c -p `+strconv.Itoa(o.Port)+` -a <password>\n`)
