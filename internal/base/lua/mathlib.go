@@ -3,18 +3,21 @@ package lua
 import (
 	"math"
 	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/base/libm"
 )
 
-var mathLib = map[string]func(float64) float64{"acos": math.Acos, "asin": math.Asin, "atan": math.Atan, "ceil": math.Ceil, "cos": math.Cos,
-	"cosh": math.Cosh, "deg": func(x float64) float64 { return x / (math.Pi / 180) }, "exp": math.Exp, "floor": math.Floor, "log": math.Log, "log10": math.Log10,
-	"rad": func(x float64) float64 { return x * (math.Pi / 180) }, "sin": math.Sin, "sinh": math.Sinh, "sqrt": math.Sqrt, "tan": math.Tan, "tanh": math.Tanh}
+var mathLib = map[string]func(float64) float64{"atan": libm.Atan, "ceil": math.Ceil, "cos": libm.Cos,
+	"cosh": libm.Cosh, "deg": func(x float64) float64 { return x / (math.Pi / 180) }, "exp": libm.Exp, "floor": math.Floor, "log": libm.Log,
+	"rad": func(x float64) float64 { return x * (math.Pi / 180) }, "sin": libm.Sin, "sinh": libm.Sinh, "sqrt": math.Sqrt, "tan": libm.Tan, "tanh": libm.Tanh}
 
 func (st *State) mathLibrary() Value {
 	v := st.Library(map[string]GoFunc{
 		"atan2": func(t *Thread, a []Value) []Value {
 			x, y := t.twoNumbers(a)
-			return t.Return(Number(invalid(math.Atan2(x, y), x, y)))
+			return t.Return(Number(invalid(libm.Atan2(x, y), x, y)))
 		},
+		"acos": withPlainNaN(libm.Acos), "asin": withPlainNaN(libm.Asin), "log10": withPlainNaN(libm.Log10),
 		"fmod": mathFmod,
 		"abs":  func(t *Thread, a []Value) []Value { return t.Return(Number(math.Abs(t.ArgNumber(a, 1)))) },
 		"frexp": func(t *Thread, a []Value) []Value {
@@ -23,14 +26,14 @@ func (st *State) mathLibrary() Value {
 		},
 		"ldexp": func(t *Thread, a []Value) []Value {
 			x, n := t.twoNumbers(a)
-			return t.Return(Number(math.Ldexp(x, toInt(n))))
+			return t.Return(Number(math.Ldexp(x, int(int32(toInt(n))))))
 		},
 		"max": func(t *Thread, a []Value) []Value { return t.extreme(a, func(x, y float64) bool { return x > y }) },
 		"min": func(t *Thread, a []Value) []Value { return t.extreme(a, func(x, y float64) bool { return x < y }) },
 		"modf": func(t *Thread, a []Value) []Value {
 			x := t.ArgNumber(a, 1)
 			if math.IsInf(x, 0) {
-				return t.Return(Number(x), Number(0))
+				return t.Return(Number(x), Number(math.Copysign(0, x)))
 			}
 			i := math.Trunc(x)
 			return t.Return(Number(i), Number(math.Copysign(x-i, x)))
@@ -63,6 +66,14 @@ func (t *Thread) twoNumbers(args []Value) (x, y float64) {
 func mathFmod(t *Thread, a []Value) []Value {
 	x, y := t.twoNumbers(a)
 	return t.Return(Number(invalid(math.Mod(x, y), x, y)))
+}
+
+// withPlainNaN is for the C functions whose nan has no minus, unlike those of invalid.
+func withPlainNaN(f func(float64) float64) GoFunc {
+	return func(t *Thread, a []Value) []Value {
+		x := t.ArgNumber(a, 1)
+		return t.Return(Number(invalid(f(x), x, math.NaN())))
+	}
 }
 
 // invalid returns the result f of a function. If f is a nan it gets the sign that C

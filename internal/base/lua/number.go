@@ -4,6 +4,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/skeindb/skein/internal/base/libm"
 )
 
 // parseNumber parses a number as C's strtod does, and allows white space around it.
@@ -50,7 +52,7 @@ func parseNumber(s string) (float64, bool) {
 			if d < 0 || digits[i] < '0' {
 				return 0, false
 			}
-			f = 16*f + float64(d)
+			f = float64(16*f) + float64(d)
 		}
 		if len(digits) == 2 {
 			return 0, false
@@ -159,5 +161,5 @@ func power(a, b float64) float64 {
 	if b == 2 {
 		return a * a
 	}
-	return invalid(math.Pow(a, b), a, b)
+	return invalid(libm.Pow(a, b), a, b)
 }

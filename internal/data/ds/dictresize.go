@@ -104,7 +104,7 @@ func (d *Dict) maySpread(a Arena, passed uint32, of HashOf) {
 	// With even entries, a run of 40/free² places has a probability of about e^-20. In huge
 	// tables, entries that share their place24 add to it.
 	free := 1 - float64(d.used)/(float64(d.n)*perBucket)
-	if float64(passed) <= 40/(free*free)/perBucket+float64(d.n>>20) || of == nil || a.Exhausted() {
+	if float64(passed) <= float64(40/(free*free)/perBucket)+float64(d.n>>20) || of == nil || a.Exhausted() {
 		return
 	}
 	if n := min(grown(d.n), uint32(uint64(d.used)*100/(32*perBucket))); n > d.n+d.n/16 {

@@ -209,7 +209,7 @@ func (h *Hybrid) Fuse(text, vector []Input, limits Limits) (rows [][]Pair, total
 			}
 			hit := &fused[i].Hit
 			if hit.Distances[side] = own; h.linear {
-				hit.Score += h.weights[side] * own
+				hit.Score += float64(h.weights[side] * own)
 			} else {
 				hit.Score += 1 / (h.constant + float64(rank+1))
 			}
@@ -226,5 +226,5 @@ func (h *Hybrid) similarity(distance float64) float64 {
 	if h.metric == schema.L2 {
 		return 1 / (1 + distance)
 	}
-	return 1 - distance/2
+	return 1 - float64(distance/2)
 }

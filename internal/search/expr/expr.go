@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/libm"
 	"github.com/skeindb/skein/internal/search/query"
 )
 
@@ -134,7 +135,7 @@ var arithmetic = map[string]func(x, y float64) float64{
 		return x / y
 	},
 	"%": math.Mod,
-	"^": math.Pow,
+	"^": libm.Pow,
 }
 
 func operator(op string, a, b evaluator) evaluator {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/libm"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/text"
 )
@@ -28,9 +29,9 @@ var functions = map[string]function{
 	"abs":   ofNumber(math.Abs),
 	"ceil":  ofNumber(math.Ceil),
 	"floor": ofNumber(math.Floor),
-	"exp":   ofNumber(math.Exp),
-	"log":   ofNumber(math.Log),
-	"log2":  ofNumber(math.Log2),
+	"exp":   ofNumber(libm.Exp),
+	"log":   ofNumber(libm.Log),
+	"log2":  ofNumber(libm.Log2),
 	"sqrt":  ofNumber(math.Sqrt),
 
 	"lower":      ofString(text.Lower),

@@ -3,6 +3,7 @@ package index
 import (
 	"math"
 
+	"github.com/skeindb/skein/internal/base/libm"
 	"github.com/skeindb/skein/internal/search/offheap"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
@@ -21,7 +22,7 @@ func (n number) follows(o number) bool {
 
 // Points are ordered by bands of latitude, about 11 km high, and by longitude within a band.
 func band(lat float64) float64       { return math.Floor((lat + 90) * 10) }
-func cell(band, lon float64) float64 { return band*512 + lon }
+func cell(band, lon float64) float64 { return float64(band*512) + lon }
 
 // eachNumber visits the entries that a document has in f.numbers.
 func (f *field) eachNumber(r record, position int, id uint32, visit func(number)) {
@@ -68,7 +69,7 @@ func (m *numberMatcher) eachInterval(visit func(low, high float64)) {
 		visit(cell(band(south), -180), cell(band(north), 180))
 		return
 	}
-	reach := math.Asin(min(1, math.Sin(angle)/math.Cos(n.Lat*query.Degree))) / query.Degree
+	reach := libm.Asin(min(1, libm.Sin(angle)/libm.Cos(n.Lat*query.Degree))) / query.Degree
 	for b := band(south); b <= band(north); b++ {
 		for _, turn := range [...]float64{-360, 0, 360} {
 			if west, east := max(n.Lon-reach+turn, -180), min(n.Lon+reach+turn, 180); west <= east {

@@ -152,7 +152,7 @@ func (m *intersection) spread(id uint32, d *document) float64 {
 			}
 			least = min(least, b[0]-a[0])
 		}
-		sum += float64(least) * float64(least)
+		sum += float64(float64(least) * float64(least))
 	}
 	return max(1, math.Floor(math.Sqrt(sum)))
 }

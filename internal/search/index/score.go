@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/libm"
 	"github.com/skeindb/skein/internal/search/query"
 )
 
@@ -97,7 +98,7 @@ func (r *reader) idf(id uint32) float64 {
 	n, all := float64(max(count, 1)), float64(max(r.stats.Docs, count, 1))
 	switch r.scorer {
 	case BM25Std, BM25StdNorm, BM25StdTanh:
-		return math.Log(1 + (all-n+0.5)/(n+0.5))
+		return libm.Log(1 + (all-n+0.5)/(n+0.5))
 	case BM25, TFIDF, TFIDFDocNorm:
 		return math.Logb(1 + (all+1)/n)
 	}
@@ -109,9 +110,9 @@ func (s *scoring) termScore(freq float64, d *document) float64 {
 	const k1, b = 1.2, 0.75
 	switch s.scorer {
 	case BM25Std, BM25StdNorm, BM25StdTanh:
-		return freq * (k1 + 1) / (freq + k1*(1-b+b*float64(d.length)*s.perLength))
+		return freq * (k1 + 1) / (freq + float64(k1*(1-b+float64(b*float64(d.length)*s.perLength))))
 	case BM25:
-		return freq / (freq + float64(float32(k1))*(0.5+0.5*s.meanLength)) // rounded as in the replies of Redis
+		return freq / (freq + float64(float64(float32(k1))*(0.5+float64(0.5*s.meanLength)))) // rounded as in the replies of Redis
 	case TFIDF:
 		return freq / float64(d.maxFreq)
 	case TFIDFDocNorm:
@@ -130,7 +131,7 @@ func (r *reader) finalScore(root matcher, id uint32, d *document, score float64)
 	case DisMax:
 		return score
 	case BM25StdTanh:
-		return math.Tanh(score * float64(d.score) / 4)
+		return libm.Tanh(score * float64(d.score) / 4)
 	case BM25, TFIDF, TFIDFDocNorm:
 		if m, ok := root.(*intersection); ok {
 			score /= m.spread(id, d)

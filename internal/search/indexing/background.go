@@ -3,10 +3,10 @@ package indexing
 import (
 	"context"
 	"maps"
-	"runtime"
 	"slices"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
@@ -74,7 +74,7 @@ func (cat *Catalog) plan(ctx context.Context) []chore {
 			planned[s], scans = true, append(scans, func() bool { return !cat.Starved(x) && cat.lockAndStep(x, s, stopped) })
 		case x == st.former(x.id):
 		case b.Parked > 0 && !cat.e.Store.Full():
-			others = append(others, func() bool { x.Link(runtime.GOMAXPROCS(0)); return x.Backlog().Parked > 0 })
+			others = append(others, func() bool { x.Link(procs.Count()); return x.Backlog().Parked > 0 })
 		case x == second || st.former(x.id) != nil: // x is built, so the other one goes
 			others = append(others, func() bool { return cat.replace(st, first, x, nil, stopped) })
 		case second != nil || !cleanupDue:

@@ -4,6 +4,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/skeindb/skein/internal/base/libm"
 )
 
 // EarthRadius is in meters, as in the GEO commands.
@@ -25,6 +27,6 @@ func ParsePoint(s string) (lon, lat float64, ok bool) {
 
 // Meters returns the distance between two points, by the haversine formula.
 func Meters(lon1, lat1, lon2, lat2 float64) float64 {
-	u, v := math.Sin((lat2-lat1)*Degree/2), math.Sin((lon2-lon1)*Degree/2)
-	return 2 * EarthRadius * math.Asin(min(1, math.Sqrt(u*u+math.Cos(lat1*Degree)*math.Cos(lat2*Degree)*v*v)))
+	u, v := libm.Sin((lat2-lat1)*Degree/2), libm.Sin((lon2-lon1)*Degree/2)
+	return 2 * EarthRadius * libm.Asin(min(1, math.Sqrt(float64(u*u)+float64(libm.Cos(lat1*Degree)*libm.Cos(lat2*Degree)*v*v))))
 }

@@ -39,9 +39,9 @@ func (s *Set) withSketch(blob []byte) []byte {
 	scale := float64(math.Float32frombits(largest) / 127)
 	inverse, squares, lost := 1/scale, 0, 0.0
 	for i, x := range module.AsSlice[float32](blob) {
-		n := int(float64(x)*inverse+128.5) - 128
-		d := float64(x) - float64(n)*scale
-		out[sketchHeaderBytes+i], squares, lost = byte(n), squares+n*n, lost+d*d
+		n := int(float64(float64(x)*inverse)+128.5) - 128
+		d := float64(x) - float64(float64(n)*scale)
+		out[sketchHeaderBytes+i], squares, lost = byte(n), squares+n*n, lost+float64(d*d)
 	}
 	*module.As[sketch](out) = sketch{float64(squares) * scale * scale, float32(scale), float32(math.Sqrt(lost))}
 	return out
@@ -54,13 +54,13 @@ func (s *Set) beyond(a, b hnsw.Vector, bound float32) bool {
 	dot := float64(hnsw.DotInt8(a.Data[sketchHeaderBytes:s.sketchBytes], b.Data[sketchHeaderBytes:s.sketchBytes])) * float64(p.scale) * float64(q.scale)
 	if s.Metric == schema.IP {
 		lp, lq := math.Sqrt(p.squares), math.Sqrt(q.squares)
-		slack := (lp+float64(p.loss))*(lq+float64(q.loss))*(1+rounding) - lp*lq
-		return 1-dot-slack-rounding > float64(bound)
+		slack := float64((lp+float64(p.loss))*(lq+float64(q.loss))*(1+rounding)) - float64(lp*lq)
+		return 1-float64(dot)-slack-rounding > float64(bound)
 	}
 	squared := float64(bound)
 	if s.Metric == schema.Cosine { // which is half the squared distance of unit vectors
 		squared = 2*squared + rounding
 	}
 	reach := math.Sqrt(squared) + float64(p.loss+q.loss)
-	return p.squares+q.squares-2*dot > reach*reach*(1+rounding)
+	return p.squares+q.squares-float64(2*dot) > reach*reach*(1+rounding)
 }

@@ -83,7 +83,7 @@ func (s *Set) Check(blob []byte) (hnsw.Vector, error) {
 func normalize[T float32 | float64](v []T) {
 	var squares float64
 	for _, x := range v {
-		squares += float64(x) * float64(x)
+		squares += float64(float64(x) * float64(x))
 	}
 	if length := T(math.Sqrt(squares)); length > 0 {
 		for i := range v {
@@ -116,9 +116,9 @@ func (s *Set) sum(a, b []byte, differences bool) (sum float64) {
 		y := module.AsSlice[float64](b)
 		for i, x := range module.AsSlice[float64](a) {
 			if differences {
-				sum += (x - y[i]) * (x - y[i])
+				sum += float64((x - y[i]) * (x - y[i]))
 			} else {
-				sum += x * y[i]
+				sum += float64(x * y[i])
 			}
 		}
 		return sum

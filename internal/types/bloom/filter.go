@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/skeindb/skein/internal/base/libm"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -70,8 +71,8 @@ const (
 
 // newLayer returns the shape of a layer, or false if it would be too big.
 func newLayer(capacity uint64, rate float64, options uint32) (l layerHeader, ok bool) {
-	l = layerHeader{Capacity: capacity, Rate: rate, BitsPerItem: -math.Log(rate) / ln2Square}
-	bits := float64(capacity) * l.BitsPerItem
+	l = layerHeader{Capacity: capacity, Rate: rate, BitsPerItem: -libm.Log(rate) / ln2Square}
+	bits := float64(float64(capacity) * l.BitsPerItem)
 	if !(bits < 4*prob.MaxBytes) {
 		return l, false
 	}

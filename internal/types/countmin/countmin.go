@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/bits"
 
+	"github.com/skeindb/skein/internal/base/libm"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
@@ -98,7 +99,7 @@ func initByProb(c *command.Ctx) {
 	var e, p float64
 	if prob.CheckData(c, !c.Peek(1, c.Obj(0)), errExists) && prob.Float(c, 2, &e, badError) && prob.Check(c, e > 0 && e < 1, badError) &&
 		prob.Float(c, 3, &p, badProb) && prob.Check(c, p > 0 && p < 1, badProb) {
-		log := func(x float64) float32 { return float32(math.Log10(float64(float32(x)))) } // Redis uses single precision
+		log := func(x float64) float32 { return float32(libm.Log10(float64(float32(x)))) } // Redis uses single precision
 		create(c, uint64(min(math.Ceil(2/e), prob.MaxBytes)), uint64(min(math.Ceil(float64(log(p)/log(0.5))), prob.MaxBytes)))
 	}
 }

@@ -59,7 +59,7 @@ func (s Space) Encode(x []float32) Vector {
 	if sum < 0x1p-100 || sum > math.MaxFloat32 { // beyond its range
 		squares = 0
 		for _, c := range x {
-			squares += float64(c) * float64(c)
+			squares += float64(float64(c) * float64(c))
 		}
 	}
 	v := Vector{Data: make([]byte, s.Bytes()), Length: float32(min(math.Sqrt(squares), math.MaxFloat32))}
@@ -147,7 +147,7 @@ func dotFloat(a, b []byte) (sum float32) {
 	}
 	y := module.AsSlice[float32](b)
 	for i, x := range module.AsSlice[float32](a) {
-		sum += x * y[i]
+		sum += float32(x * y[i])
 	}
 	return sum
 }
@@ -165,7 +165,7 @@ func SquaredDistance(a, b []byte) (sum float32) {
 	}
 	y := module.AsSlice[float32](b)
 	for i, x := range module.AsSlice[float32](a) {
-		sum += (x - y[i]) * (x - y[i])
+		sum += float32((x - y[i]) * (x - y[i]))
 	}
 	return sum
 }

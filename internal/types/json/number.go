@@ -6,6 +6,8 @@ import (
 	"math"
 	"math/big"
 	"strconv"
+
+	"github.com/skeindb/skein/internal/base/libm"
 )
 
 // floatMark follows a floating-point number whose text looks like an integer. Only arithmetic in the
@@ -223,5 +225,5 @@ func calculateFloats(a float64, op byte, b float64) float64 {
 	case '%':
 		return math.Mod(a, b)
 	}
-	return math.Pow(a, b)
+	return libm.Pow(a, b)
 }

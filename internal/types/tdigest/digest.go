@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/libm"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -98,7 +99,7 @@ func (d *digest) compress() {
 	d.out.changing(d.nodes)
 	slices.SortStableFunc(d.nodes, byMean)
 	total, before, out := d.weight, 0.0, d.nodes[:1]
-	scale := float64(d.compression) / (2 * math.Pi * total * math.Log(total))
+	scale := float64(d.compression) / (2 * math.Pi * total * libm.Log(total))
 	for _, c := range d.nodes[1:] {
 		last := &out[len(out)-1]
 		joint := last.weight + c.weight
@@ -128,16 +129,16 @@ func (d *digest) quantile(q float64) float64 {
 	case index < 1:
 		return d.min
 	case first.weight > 1 && index < first.weight/2:
-		return d.min + float64((index-1)/(first.weight/2-1)*(first.mean-d.min))
+		return d.min + float64((index-1)/(float64(first.weight/2)-1)*(first.mean-d.min))
 	case index > total-1:
 		return d.max
 	case last.weight > 2 && total-index <= last.weight/2:
-		return d.max - float64((total-index-1)/(last.weight/2-1)*(d.max-last.mean))
+		return d.max - float64((total-index-1)/(float64(last.weight/2)-1)*(d.max-last.mean))
 	}
-	at := first.weight / 2
+	at := float64(first.weight / 2)
 	for i, right := range d.nodes[1:] {
 		left := d.nodes[i]
-		next := at + (left.weight+right.weight)/2
+		next := at + float64((left.weight+right.weight)/2)
 		if next <= index {
 			at = next
 			continue
@@ -177,9 +178,9 @@ func (d *digest) cdf(x float64) float64 {
 	case x < first.mean && x == d.min:
 		return 0.5 / total
 	case x < first.mean:
-		return (1 + float64((x-d.min)/(first.mean-d.min)*(first.weight/2-1))) / total
+		return (1 + float64((x-d.min)/(first.mean-d.min)*(float64(first.weight/2)-1))) / total
 	case x > last.mean && x < d.max:
-		return 1 - (1+float64((d.max-x)/(d.max-last.mean)*(last.weight/2-1)))/total
+		return 1 - (1+float64((d.max-x)/(d.max-last.mean)*(float64(last.weight/2)-1)))/total
 	}
 	before := 0.0
 	for i, right := range d.nodes[1:] {
@@ -189,10 +190,10 @@ func (d *digest) cdf(x float64) float64 {
 			for ; i < len(d.nodes) && d.nodes[i].mean == x; i++ {
 				equal += d.nodes[i].weight
 			}
-			return (before + equal/2) / total
+			return (before + float64(equal/2)) / total
 		case x < right.mean:
-			between := (left.weight+right.weight)/2 - left.exact() - right.exact()
-			return (before + left.weight/2 + left.exact() + between*(x-left.mean)/(right.mean-left.mean)) / total
+			between := float64((left.weight+right.weight)/2) - left.exact() - right.exact()
+			return (before + float64(left.weight/2) + left.exact() + between*(x-left.mean)/(right.mean-left.mean)) / total
 		default:
 			before += left.weight
 		}

@@ -188,7 +188,17 @@ func area(from uint64, a float64, to uint64, b float64) float64 {
 }
 
 // result returns the aggregate of a valid accumulator.
-func (a *accumulator) result() float64 {
+func (a *accumulator) result() float64 { return a.portable(a.compute()) }
+
+// portable gives a NaN from arithmetic the bits that it has on amd64. On arm64 it has the other sign.
+func (a *accumulator) portable(v float64) float64 {
+	if math.IsNaN(v) && a.kind != aggFirst && a.kind != aggLast {
+		return math.Float64frombits(0xfff8 << 48)
+	}
+	return v
+}
+
+func (a *accumulator) compute() float64 {
 	n := float64(a.n)
 	switch a.kind {
 	case aggMin:

@@ -116,23 +116,23 @@ func (s *series) writeChunks(w *module.Writer) {
 func (a *accumulator) write(w *module.Writer) {
 	switch l := &a.line; a.kind {
 	case aggMin, aggMax, aggRange:
-		w.Double(a.x, a.y)
+		w.Double(a.portable(a.x), a.y)
 	case aggAvg:
-		w.Double(a.x, float64(a.n))
+		w.Double(a.portable(a.x), float64(a.n))
 		w.Uint(flag(a.mean))
 	case aggFirst:
-		w.Double(a.x)
+		w.Double(a.portable(a.x))
 		w.Uint(flag(!a.valid))
 	case aggStdP, aggStdS, aggVarP, aggVarS:
-		w.Double(a.x, a.y)
+		w.Double(a.portable(a.x), a.y)
 		w.Uint(a.n)
 	case aggTWA:
-		w.Double(a.x)
+		w.Double(a.portable(a.x))
 		w.Uint(uint64(l.previous.time))
 		w.Double(l.previous.value)
 		w.Uint(l.entry, l.exit, l.first, l.last, flag(!l.continued), a.n, 0)
 	default:
-		w.Double(a.x)
+		w.Double(a.portable(a.x))
 	}
 }
 

@@ -249,7 +249,7 @@ func vsetattr(c *command.Ctx) {
 	}
 }
 
-func score(distance float32) float64 { return 1 - float64(distance)/2 }
+func score(distance float32) float64 { return 1 - float64(float64(distance)/2) }
 
 func vsim(c *command.Ctx) {
 	s, ok := lookUp(c)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/skeindb/skein/internal/base/libm"
 )
 
 // filter is a compiled FILTER expression, in postfix order. Its values are nil, bool, float64, string and []any.
@@ -230,7 +232,7 @@ func apply(op string, a, b any) any {
 	case "%":
 		return math.Mod(x, y)
 	case "**":
-		return math.Pow(x, y)
+		return libm.Pow(x, y)
 	default:
 		return x < y && op[0] == '<' || x > y && op[0] == '>' || x == y && len(op) == 2
 	}

@@ -149,7 +149,7 @@ func (s *set) project(x []float32) []float32 {
 	for i := range out {
 		var sum float64
 		for j, c := range x {
-			sum += float64(c) * float64(entries[i*len(x)+j])
+			sum += float64(float64(c) * float64(entries[i*len(x)+j]))
 		}
 		out[i] = float32(min(max(sum, -math.MaxFloat32), math.MaxFloat32))
 	}

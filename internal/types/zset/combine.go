@@ -92,12 +92,12 @@ func (s *zsource) each(visit func(member ds.Elem, score float64) bool) {
 	}
 }
 
-// weighted returns the score multiplied by the weight; infinity times 0 is 0.
+// weighted returns the score multiplied by the weight, which is NaN for infinity times 0.
 func (s *zsource) weighted(score float64) float64 {
 	if s.counts {
 		return s.weight
 	}
-	return notNaN(s.weight * score)
+	return float64(s.weight * score)
 }
 
 func notNaN(f float64) float64 {
@@ -289,7 +289,7 @@ func zsetUnion(r *zsetResult, sources []zsource, aggregate zaggregate) {
 	for i := range sources {
 		s := &sources[i]
 		s.each(func(e ds.Elem, score float64) bool {
-			score = s.weighted(score)
+			score = notNaN(s.weighted(score))
 			at := places.find(r.entries, e.Text(tmp[:]))
 			if *at != 0 {
 				old := &r.entries[*at-1]
@@ -312,13 +312,13 @@ func zsetInter(sources []zsource, aggregate zaggregate, visit func(e ds.Elem, sc
 	var room [4]finder
 	finders := zfinders(&room, others, first.len())
 	first.each(func(e ds.Elem, score float64) bool {
-		score = first.weighted(score)
+		score = notNaN(first.weighted(score))
 		for i := range finders {
 			other, ok := finders[i].score(e)
 			if !ok {
 				return true
 			}
-			score = aggregate(score, others[i].weighted(other))
+			score = aggregate(score, others[i].weighted(other)) // as in Redis, a NaN makes a sum 0, and MIN and MAX ignore it
 		}
 		return visit(e, score)
 	})

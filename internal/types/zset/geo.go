@@ -623,7 +623,7 @@ func (q *geoQuery) store(c *command.Ctx, o *store.Obj) {
 	var r zsetResult
 	for _, h := range hits {
 		if q.storeDist {
-			h.score = exactDistance(q.shape.middle, h.at) / q.unit
+			h.score = geoDistance(q.shape.middle, h.at) / q.unit
 		}
 		r.add(h.member, h.score)
 	}

@@ -1,6 +1,10 @@
 package zset
 
-import "math"
+import (
+	"math"
+
+	"github.com/skeindb/skein/internal/base/libm"
+)
 
 // A position is stored as the score of a sorted set, a number of 52 bits. Its odd bits,
 // counted from bit 1, are the cell of the longitude among 2^26, its even bits that of the
@@ -70,7 +74,10 @@ func geoScore(p geoPoint) uint64 { return cellOf(p, geoLatMax, geoSteps).bits() 
 
 // geoPosition returns the middle of the cell that a score stands for.
 func geoPosition(score float64) geoPoint {
-	b := uint64(int64(score))
+	b := uint64(1 << 63) // processors differ in how they convert a score that is out of range
+	if math.Abs(score) < 1<<63 {
+		b = uint64(int64(score))
+	}
 	min, max := geoCell{gather(b >> 1), gather(b), geoSteps}.bounds()
 	middle := func(a, b, top float64) float64 { return math.Max(-top, math.Min(top, (a+b)/2)) }
 	return geoPoint{middle(min.lon, max.lon, geoLonMax), middle(min.lat, max.lat, geoLatMax)}
@@ -113,22 +120,22 @@ func gather(x uint64) uint32 {
 	return uint32(x | x>>16)
 }
 
-func radians(deg float64) float64 { return deg * (math.Pi / 180) }
+func radians(deg float64) float64 { return float64(deg * (math.Pi / 180)) }
 func degrees(rad float64) float64 { return rad / (math.Pi / 180) }
 
 // geoDistance returns the distance between two positions on a sphere, in metres.
-func geoDistance(a, b geoPoint) float64 { return distanceFrom(a, math.Cos(radians(a.lat)), b) }
+func geoDistance(a, b geoPoint) float64 { return distanceFrom(a, libm.Cos(radians(a.lat)), b) }
 
 // distanceFrom is geoDistance for callers that know the cosine of a's latitude.
 func distanceFrom(a geoPoint, cosLat float64, b geoPoint) float64 {
 	lat1, lat2 := radians(a.lat), radians(b.lat)
-	v := math.Sin((radians(b.lon) - radians(a.lon)) / 2)
+	v := libm.Sin((radians(b.lon) - radians(a.lon)) / 2)
 	if v == 0 {
 		return latDistance(a.lat, b.lat)
 	}
-	u := math.Sin((lat2 - lat1) / 2)
-	h := float64(u*u) + float64(cosLat*math.Cos(lat2)*v*v)
-	return 2 * earthRadius * math.Asin(math.Sqrt(h))
+	u := libm.Sin((lat2 - lat1) / 2)
+	h := float64(u*u) + float64(cosLat*libm.Cos(lat2)*v*v)
+	return 2 * earthRadius * libm.Asin(math.Sqrt(h))
 }
 
 // latDistance returns the distance between two latitudes, in metres.
@@ -146,7 +153,7 @@ type geoShape struct {
 }
 
 // settle must be called when the shape is complete, before contains.
-func (s *geoShape) settle() { s.cosLat = math.Cos(radians(s.middle.lat)) }
+func (s *geoShape) settle() { s.cosLat = libm.Cos(radians(s.middle.lat)) }
 
 // setPolygon makes the shape a polygon. Its middle is that of its corners on the sphere:
 // the direction of the sum of the vectors to them.
@@ -155,11 +162,11 @@ func (s *geoShape) setPolygon(corners []geoPoint) {
 	var x, y, z float64
 	for _, p := range corners {
 		lon, lat := radians(p.lon), radians(p.lat)
-		x += float64(math.Cos(lat) * math.Cos(lon))
-		y += float64(math.Cos(lat) * math.Sin(lon))
-		z += math.Sin(lat)
+		x += float64(libm.Cos(lat) * libm.Cos(lon))
+		y += float64(libm.Cos(lat) * libm.Sin(lon))
+		z += libm.Sin(lat)
 	}
-	s.middle = geoPoint{degrees(math.Atan2(y, x)), degrees(math.Atan2(z, math.Sqrt(float64(x*x)+float64(y*y))))}
+	s.middle = geoPoint{degrees(libm.Atan2(y, x)), degrees(libm.Atan2(z, math.Sqrt(float64(x*x)+float64(y*y))))}
 }
 
 // inPolygon reports whether p is inside the polygon: then a line from p to the east crosses
@@ -229,13 +236,13 @@ func (s *geoShape) window() (w geoWindow) {
 	if lat+up >= math.Pi/2 {
 		return w // a pole is inside, and so all longitudes
 	}
-	aside := math.Asin(math.Min(math.Sin(up)/math.Cos(lat), 1)) // where a meridian touches the circle
+	aside := libm.Asin(math.Min(libm.Sin(up)/libm.Cos(lat), 1)) // where a meridian touches the circle
 	if s.box {
 		half := s.width / 4 / earthRadius // of the angle to a side
 		if half >= math.Pi/2 {
 			return w
 		}
-		aside = 2 * math.Asin(math.Min(math.Sin(half)/math.Cos(lat+up), 1))
+		aside = 2 * libm.Asin(math.Min(libm.Sin(half)/libm.Cos(lat+up), 1))
 	}
 	west, east := s.middle.lon-degrees(aside), s.middle.lon+degrees(aside)
 	if west > -geoLonMax && east < geoLonMax { // else it continues on the opposite side
@@ -248,7 +255,7 @@ func (s *geoShape) window() (w geoWindow) {
 // another. A cell more at both ends makes up for rounding. top is the largest that there is.
 func gridRange(from, to, top float64) (first, last uint32) {
 	const cells = 1 << geoSteps
-	at := func(deg float64) float64 { return (deg + top) / (2 * top) * cells }
+	at := func(deg float64) float64 { return float64((deg + top) / (2 * top) * cells) }
 	if f := at(from) - 2; f > 0 {
 		first = uint32(math.Min(f, cells-2))
 	}
@@ -279,7 +286,7 @@ func (s *geoShape) bounds() (min, max geoPoint) {
 	if s.middle.lat < 0 {
 		wide = s.middle.lat - dLat
 	}
-	dLon := degrees(width / earthRadius / math.Cos(radians(wide)))
+	dLon := degrees(width / earthRadius / libm.Cos(radians(wide)))
 	return geoPoint{s.middle.lon - dLon, s.middle.lat - dLat}, geoPoint{s.middle.lon + dLon, s.middle.lat + dLat}
 }
 
@@ -292,7 +299,7 @@ type geoCells [9]geoCell
 func (s *geoShape) cells(room *geoCells) []geoCell {
 	reach := s.radius
 	if s.box {
-		reach = math.Sqrt(s.width/2*(s.width/2) + s.height/2*(s.height/2))
+		reach = math.Sqrt(float64(s.width/2*(s.width/2)) + float64(s.height/2*(s.height/2)))
 	}
 	min, max := s.bounds()
 	if s.polygon != nil {

@@ -208,12 +208,15 @@ func hllEstimate(histogram *[64]int) uint64 {
 		alpha = 0.721347520444481703680 // 1/(2 ln 2)
 		q     = hllRankMax - 1
 	)
-	z := m * hllTau((m-float64(histogram[q+1]))/m)
+	z := m * hllTau(float64((m-float64(histogram[q+1]))/m))
 	for k := q; k >= 1; k-- {
 		z = float64(z+float64(histogram[k])) * 0.5
 	}
 	z += float64(m * hllSigma(float64(histogram[0])/m))
-	return uint64(math.Round(alpha * m * m / z))
+	if estimate := math.Round(alpha * m * m / z); estimate < 1<<64 {
+		return uint64(estimate)
+	}
+	return 1 << 63 // processors differ in how they convert a number that is out of range
 }
 
 func hllSigma(x float64) float64 {
