@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/logfmt"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -134,7 +135,7 @@ func (s *Server) diskFree() int64 {
 	if syscall.Statfs(s.Config.Path("."), &fs) != nil {
 		return 0
 	}
-	return int64(fs.Bavail * uint64(fs.Bsize))
+	return disk.FreeBytes(&fs)
 }
 
 // safeReplicas returns how many replicas a safe write needs: a lone primary takes none, unless

@@ -5,11 +5,13 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/tools/archive"
 )
@@ -85,8 +87,8 @@ func (h *overflowHeap) tend() {
 		case <-ticker.C:
 		}
 		unix.Madvise(h.mapped, unix.MADV_DONTNEED)
-		var fs unix.Statfs_t
-		if h.Taken() > residentBytes && unix.Fstatfs(int(h.file.Fd()), &fs) == nil && fs.Bavail*uint64(fs.Bsize) < leastFreeBytes {
+		var fs syscall.Statfs_t
+		if h.Taken() > residentBytes && syscall.Fstatfs(int(h.file.Fd()), &fs) == nil && disk.FreeBytes(&fs) < leastFreeBytes {
 			h.diskFull.Store(true)
 		}
 	}

@@ -1,0 +1,8 @@
+//go:build unix && !linux
+
+package disk
+
+import "syscall"
+
+// FreeBytes returns the space that is available to an ordinary user.
+func FreeBytes(fs *syscall.Statfs_t) int64 { return int64(fs.Bavail) * int64(fs.Bsize) }
