@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
@@ -18,7 +19,7 @@ import (
 
 // newBudget returns the budget that the connections of all ports share.
 func (s *Server) newBudget() *connlimit.Budget {
-	return connlimit.New(connlimit.Options{Limit: process.FileLimit, Pollers: netio.OwnFiles(), Timeout: s.Config.RequestTime,
+	return connlimit.New(connlimit.Options{Limit: process.FileLimit, Pollers: netio.FilesPerProcessor * procs.Count(), Timeout: s.Config.RequestTime,
 		Clients: func() int { return s.net.Connections() },
 		Nodes: func() int {
 			if s.bus == nil {

@@ -28,6 +28,7 @@ import (
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/commands"
 	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
@@ -203,10 +204,13 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 			return d.DialContext(ctx, "tcp", addr)
 		}
 	}
+	sizing := chooseProcessors(log)
 	heap, err := mem.New(mem.Options{Reserve: cfg.MemoryReserve.Get(), Spare: spareReserve, HugePages: cfg.HugePages.Get(), SmallPages: !cfg.HugePages.Get(), Unwatched: env.Guest})
 	if err != nil {
 		return nil, fmt.Errorf("server: %w", err)
 	}
+	log.Info("Sized for this machine", append(sizing, "max_network_loops", procs.Count(), "allocator_shards", heap.Stats().Shards)...)
+
 	events := journal.New(journal.Most)
 	events.Now = env.Clock.Now
 	plainLog := log

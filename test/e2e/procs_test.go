@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/skeindb/skein/test/proc"
@@ -30,5 +31,22 @@ func TestServersRunWithMixedProcessors(t *testing.T) {
 	}
 	if got := cores(proc.Skein(t).WithProcs(5)); got != 5 {
 		t.Errorf("WithProcs(5): the server has %d processors", got)
+	}
+}
+
+func TestManyCoresLeaveDescriptorsForClients(t *testing.T) {
+	t.Parallel()
+	limited := proc.Skein(t).WithProcs(384)
+	limited.Path, limited.Args = "sh", append([]string{"-c", `ulimit -n 1024; exec "$0" "$@"`, limited.Path}, limited.Args...)
+	n := proc.StartNode(t, limited, "--maxclients", "800")
+
+	if got := n.InfoInt("clients", "maxclients"); got != 800 {
+		t.Errorf("maxclients is %d, want 800", got)
+	}
+	for range 790 {
+		wantReply(t, connectAndSend(t, n.Port, "PING\r\n"), "+PONG\r\n")
+	}
+	if !strings.Contains(n.Log(), "cores=384 limited_by=") {
+		t.Error("the log does not say how the server was sized")
 	}
 }

@@ -76,8 +76,10 @@ func (g group) get(file string) string {
 	return strings.Join(strings.Fields(string(text)), " ")
 }
 
-func (g group) start(args ...string) *proc.Node {
-	return proc.StartNode(g.t, proc.Program{Name: "skein", Path: "/init", Skein: true, Procs: 2, Args: []string{g.dir, proc.Binary(g.t), "server"}}, args...)
+func (g group) start(args ...string) *proc.Node { return g.startOn(2, args...) }
+
+func (g group) startOn(cores int, args ...string) *proc.Node {
+	return proc.StartNode(g.t, proc.Program{Name: "skein", Path: "/init", Skein: true, Procs: cores, Args: []string{g.dir, proc.Binary(g.t), "server"}}, args...)
 }
 
 const patience = 5 * time.Minute
@@ -138,6 +140,19 @@ func TestGuestCacheStaysFull(t *testing.T) {
 	awaitField(t, n, "loading", "0")
 	if loaded := n.Must("DBSIZE").(int64); loaded < keys/10*9 {
 		t.Errorf("%d of %d keys are left after a restart", loaded, keys)
+	}
+}
+
+// A small container without a CPU limit sees all the cores of a large machine.
+func TestGuestManyCores(t *testing.T) {
+	for _, mb := range []int64{128, 256} {
+		t.Run(fmt.Sprint(mb, "MB"), func(t *testing.T) {
+			n := newGroup(t, mb<<20).startOn(192, "--maxmemory-policy", "allkeys-lru")
+			workload.FillCache(t, n, mb<<19, []workload.Sizes{{256, 8000}, {256, 32_000}, {16_000, 32_000}})
+			if cores, evicted := n.InfoInt("server", "skein_cores"), n.InfoInt("stats", "evicted_keys"); cores != mb/32 || evicted == 0 {
+				t.Errorf("the server has %d processors, want %d, and has evicted %d keys", cores, mb/32, evicted)
+			}
+		})
 	}
 }
 

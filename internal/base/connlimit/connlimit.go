@@ -17,9 +17,10 @@ package connlimit
 import (
 	"container/list"
 	"io"
-	"runtime"
 	"sync"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/procs"
 )
 
 // maxStrangers bounds their memory where the limit on open files is very high.
@@ -48,7 +49,7 @@ type Budget struct {
 
 // New returns a budget without connections.
 func New(o Options) *Budget {
-	processors := runtime.GOMAXPROCS(0)
+	processors := procs.Count()
 	return &Budget{o: o, turns: turns{free: max(processors/2, 1), maxExtra: max(4*processors, 16), runnable: runnableGoroutines}}
 }
 

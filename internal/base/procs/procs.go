@@ -10,8 +10,10 @@ import (
 
 var state struct {
 	sync.Mutex
-	owned bool
-	extra int // processors that are borrowed
+	owned  bool
+	extra  int  // processors that are borrowed
+	limit  int  // see Limit; 0: none
+	capped bool // GOMAXPROCS was lowered to the limit, and no longer follows the runtime's default
 }
 
 // Own says whether the process only runs a server, which may then change the number of processors.
@@ -21,11 +23,26 @@ func Own(owned bool) {
 	state.owned = owned
 }
 
-// Count returns the number of processors, without borrowed ones.
+// Limit bounds Count, and GOMAXPROCS too if the process is owned. Call it before anything is sized by Count.
+// It returns the number of processors that the runtime had before.
+func Limit(most int) (available int) {
+	state.Lock()
+	defer state.Unlock()
+	available = runtime.GOMAXPROCS(0) - state.extra
+	state.limit = most
+	applyLimit()
+	return available
+}
+
+// Count returns the number of processors by which a server sizes itself. It leaves out borrowed ones.
 func Count() int {
 	state.Lock()
 	defer state.Unlock()
-	return runtime.GOMAXPROCS(0) - state.extra
+	n := runtime.GOMAXPROCS(0) - state.extra
+	if state.limit > 0 {
+		return min(n, state.limit)
+	}
+	return n
 }
 
 // Chosen reports whether the user has set the number of processors.
@@ -48,8 +65,8 @@ func Return() {
 	state.Lock()
 	defer state.Unlock()
 	state.extra--
-	if state.extra == 0 && !Chosen() {
-		runtime.SetDefaultGOMAXPROCS() // the system's limit may have changed
+	if state.extra == 0 && !Chosen() && !state.capped {
+		useDefault() // the system's limit may have changed
 	} else {
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - 1)
 	}
@@ -59,7 +76,23 @@ func Return() {
 func Refresh() {
 	state.Lock()
 	defer state.Unlock()
+	state.capped = false
 	if state.extra == 0 && !Chosen() { // otherwise Return does it
-		runtime.SetDefaultGOMAXPROCS()
+		useDefault()
+	}
+}
+
+// useDefault goes back to the runtime's choice, within the limit. The caller holds the lock.
+func useDefault() {
+	runtime.SetDefaultGOMAXPROCS()
+	applyLimit()
+}
+
+// applyLimit lowers GOMAXPROCS to the limit. The caller holds the lock.
+func applyLimit() {
+	most := state.limit + state.extra
+	if state.owned && state.limit > 0 && runtime.GOMAXPROCS(0) > most {
+		state.capped = true
+		runtime.GOMAXPROCS(most)
 	}
 }

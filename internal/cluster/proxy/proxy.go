@@ -30,7 +30,6 @@ package proxy
 import (
 	"context"
 	"net"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -38,6 +37,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/cluster/courier"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
@@ -119,7 +119,7 @@ func (p *Proxy) unwatchView(v viewer) {
 
 // New returns a Proxy that works until ctx ends.
 func New(ctx context.Context, o Options) *Proxy {
-	p := &Proxy{o: o, lanes: min(max(1, runtime.GOMAXPROCS(0)/2), 16), links: map[*link]struct{}{}, shared: map[linkKey]*link{},
+	p := &Proxy{o: o, lanes: min(max(1, procs.Count()/2), 16), links: map[*link]struct{}{}, shared: map[linkKey]*link{},
 		idle: map[linkKey][]*link{}, watches: map[watchKey]*keyWatch{}, viewers: map[viewer]struct{}{}}
 	p.idBase, p.standIns.byID = newIDBase(), map[int64]*standIn{}
 	p.ctx, p.stop = context.WithCancel(ctx)

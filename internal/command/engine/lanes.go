@@ -2,12 +2,12 @@ package engine
 
 import (
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -50,7 +50,7 @@ type CommandStats struct {
 }
 
 func newStats(t *command.Table, dbs int) *Stats {
-	st := &Stats{specs: t.All(), lanes: make([]lane, min(2*runtime.GOMAXPROCS(0), MaxLanes)), errorKinds: map[string]bool{}}
+	st := &Stats{specs: t.All(), lanes: make([]lane, min(2*procs.Count(), MaxLanes)), errorKinds: map[string]bool{}}
 	for i := range st.lanes {
 		l := &st.lanes[i]
 		l.perDB = make([]dbCounters, dbs)

@@ -1,9 +1,10 @@
 package engine
 
 import (
-	"runtime"
 	"sync/atomic"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/procs"
 )
 
 // scriptQueue limits how many scripts run at once. Go shares the processors equally, so behind hundreds of running
@@ -18,7 +19,7 @@ type scriptQueue struct {
 }
 
 func newScriptQueue() *scriptQueue {
-	return &scriptQueue{limit: int32(max(16, 4*runtime.GOMAXPROCS(0))), first: make(chan struct{}, 1)}
+	return &scriptQueue{limit: int32(max(16, 4*procs.Count())), first: make(chan struct{}, 1)}
 }
 
 // enter takes a place, and reports whether one was free. waited says that the script comes from await.

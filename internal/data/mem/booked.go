@@ -1,6 +1,9 @@
 package mem
 
-import "sync/atomic"
+import (
+	"math/bits"
+	"sync/atomic"
+)
 
 // A memory limit is checked before every write, but Used reads a counter of every shard, and one
 // shared counter would be written by every allocation. So each shard books bytes on a shared counter in
@@ -10,6 +13,9 @@ type booking struct {
 	total atomic.Int64 // Used plus the credit of all shards
 	_     [64]byte
 	chunk atomic.Int64 // a shard has at most twice this credit
+
+	// unsettled has a bit for each shard that may have credit. A bit is written under its shard's lock.
+	unsettled []atomic.Uint64
 }
 
 // maxChunk is the chunk of a heap whose owner has not asked for more precision.
@@ -30,12 +36,28 @@ func (h *Heap) SetSlack(bytes int64) {
 }
 
 // Settle takes back the credit of all shards, so that Booked equals Used until the next allocation.
+// It locks only the shards that were used since the last call, because each refused write may call it.
 func (h *Heap) Settle() {
-	for i := range h.shards {
-		s := &h.shards[i]
-		s.mu.Lock()
-		h.setCredit(s, 0)
-		s.mu.Unlock()
+	for w := range h.booked.unsettled {
+		word := &h.booked.unsettled[w]
+		for left := word.Load(); left != 0; left &= left - 1 {
+			bit := bits.TrailingZeros64(left)
+			s := &h.shards[w*64+bit]
+
+			s.mu.Lock()
+			h.setCredit(s, 0)
+			s.unsettled = false
+			word.And(^(uint64(1) << bit))
+			s.mu.Unlock()
+		}
+	}
+}
+
+// unsettle makes the next Settle visit a shard. The caller holds its lock.
+func (h *Heap) unsettle(s *shard) {
+	if !s.unsettled {
+		s.unsettled = true
+		h.booked.unsettled[s.index/64].Or(1 << (s.index % 64))
 	}
 }
 

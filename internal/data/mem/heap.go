@@ -37,10 +37,11 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"unsafe"
+
+	"github.com/skeindb/skein/internal/base/procs"
 )
 
 // Ref is the byte offset of an allocation in the region. 0 is nil. It is a
@@ -106,6 +107,8 @@ type Heap struct {
 	poison bool
 	live   []uint64 // Poison: a bit per 8 bytes, set where a live allocation starts
 
+	bounded atomic.Bool // room is kept up to date; see Capacity. It is seldom written.
+
 	booked booking
 	spread spread
 	pages  pageHeap
@@ -134,7 +137,7 @@ type Resizing struct{ Tables, Bytes atomic.Int64 }
 // refuses it all the same, New halves the size. Stats().Reserved is the size it got.
 func New(o Options) (*Heap, error) {
 	if o.Shards == 0 {
-		o.Shards = 1 << bits.Len(uint(4*runtime.GOMAXPROCS(0)-1))
+		o.Shards = 1 << bits.Len(uint(4*procs.Count()-1))
 	}
 	if o.Shards < 1 || o.Shards&(o.Shards-1) != 0 {
 		return nil, fmt.Errorf("mem: %d shards: want a power of two", o.Shards)
@@ -163,6 +166,10 @@ func New(o Options) (*Heap, error) {
 			h.limit = limitOf(size, o.Reserve)
 			h.pages.publishRoom()
 			h.booked.chunk.Store(maxChunk)
+			h.booked.unsettled = make([]atomic.Uint64, (o.Shards+63)/64)
+			for i := range h.shards {
+				h.shards[i].index = uint32(i)
+			}
 			if small {
 				h.sys.apply(h.sys.adviseSmall, h.region)
 			} else if o.HugePages {

@@ -7,12 +7,12 @@ import (
 )
 
 // Alloc cannot fail, because a command that stopped halfway would leave half-changed data.
-// So where the region can run out (Limit is not 0), work must ask for room before it changes
+// So where the region can run out (Capacity is not 0), work must ask for room before it changes
 // anything. Used does not tell how much there is: holes in spans serve only their own size,
 // and a large allocation needs adjacent pages. What counts is the free pages, in runs that
 // are long enough for any span, and the longest of these runs.
 //
-// The part of the region beyond Limit is the spare. As the free pages fall below these
+// The part of the region beyond Capacity is the spare. As the free pages fall below these
 // fractions of it, ever more work is refused:
 //
 //	5/8   Crowded: the server evicts keys or refuses writes, as at maxmemory
@@ -48,9 +48,17 @@ type room struct {
 // nodeBin counts the large allocations of one bin that are not records.
 type nodeBin struct{ count, mostPages uint32 }
 
-// Limit returns how many bytes Used may reach before writes must be refused, or 0 if the
-// region is larger than any memory.
+// Limit returns how many bytes the operator or the system allows for data, or 0 if the region has its default size.
 func (h *Heap) Limit() int64 { return h.limit }
+
+// Capacity returns how many bytes Used may reach before writes must be refused. That is Limit, if there is one.
+// Few machines can fill the default region, so while its upper half is unused, Capacity is 0 and nothing is checked.
+func (h *Heap) Capacity() int64 {
+	if !h.bounded.Load() {
+		return 0
+	}
+	return int64(len(h.region)) - h.spare()
+}
 
 // Crowded reports whether the region has too little room for more data, although Used may be
 // below Limit.
@@ -58,7 +66,7 @@ func (h *Heap) Limit() int64 { return h.limit }
 // It asks for room to copy small nodes only. Evicting keys hardly ever frees a long run, so a
 // cache would be emptied for one large collection; writes to that one are refused instead.
 func (h *Heap) Crowded() bool {
-	return h.limit > 0 && !h.has(0, h.spare()*5/8, Growing, h.spare()/256)
+	return h.bounded.Load() && !h.has(0, h.spare()*5/8, Growing, h.spare()/256)
 }
 
 // RoomForHoles returns how many bytes of holes beyond Limit leave the region well short of Crowded.
@@ -67,11 +75,11 @@ func (h *Heap) RoomForHoles() int64 { return h.spare() / 4 }
 // Full reports whether so much of the spare is used that no more data may be loaded or
 // replicated.
 func (h *Heap) Full() bool {
-	return h.limit > 0 && (h.Used() > h.limit+h.spare()/2 || !h.has(0, h.spare()/4, Replaying, AnyNode))
+	return h.bounded.Load() && (h.Used() > int64(len(h.region))-h.spare()/2 || !h.has(0, h.spare()/4, Replaying, AnyNode))
 }
 
 // Exhausted reports whether allocations that are optional must be left out.
-func (h *Heap) Exhausted() bool { return h.limit > 0 && !h.has(0, h.spare()/8, Changing, AnyNode) }
+func (h *Heap) Exhausted() bool { return h.bounded.Load() && !h.has(0, h.spare()/8, Changing, AnyNode) }
 
 // Claim reports whether n bytes can be allocated, in one piece or in many. If so, the caller
 // calls Unclaim(n) when it has allocated them; until then other claims cannot count on them.
@@ -82,7 +90,7 @@ const AnyNode = math.MaxInt64
 
 // ClaimWithin is Claim for work that reallocates no node larger than maxNode bytes.
 func (h *Heap) ClaimWithin(n int64, p Priority, maxNode int64) bool {
-	return h.limit == 0 || h.claim(n, p, maxNode)
+	return (n <= smallClaim && !h.bounded.Load()) || h.claim(n, p, maxNode)
 }
 
 func (h *Heap) claim(n int64, p Priority, maxNode int64) bool {
@@ -106,15 +114,24 @@ func (h *Heap) claim(n int64, p Priority, maxNode int64) bool {
 
 // Unclaim ends a claim of n bytes.
 func (h *Heap) Unclaim(n int64) {
-	if h.limit > 0 && n > smallClaim {
+	if n > smallClaim {
 		h.room.claimed.Add(-n)
 	}
 }
 
-func (h *Heap) spare() int64 { return int64(len(h.region)) - h.limit }
+func (h *Heap) spare() int64 {
+	if h.limit == 0 {
+		return int64(len(h.region)) / 16
+	}
+	return int64(len(h.region)) - h.limit
+}
 
 // has reports whether n adjacent bytes are free, and floor bytes besides.
 func (h *Heap) has(n, floor int64, p Priority, maxNode int64) bool {
+	if !h.bounded.Load() {
+		return true
+	}
+
 	// A node grows by half at most. Growing leaves room to do that twice, so that data which
 	// clients could write can also be loaded again.
 	node := min(h.room.node.Load(), maxNode)
@@ -127,9 +144,16 @@ func (h *Heap) has(n, floor int64, p Priority, maxNode int64) bool {
 
 // publishRoom updates room after a change of the free runs. The caller holds mu.
 func (p *pageHeap) publishRoom() {
-	if p.h.limit == 0 {
-		return
+	bounded := p.h.limit > 0 || p.top > p.limit/2
+	if bounded {
+		p.publishRuns()
 	}
+	if bounded != p.h.bounded.Load() {
+		p.h.bounded.Store(bounded)
+	}
+}
+
+func (p *pageHeap) publishRuns() {
 	longest := p.limit - p.top
 	p.h.room.free.Store((int64(longest) + p.usable) << pageShift)
 	for w := len(p.some) - 1; w >= 0; w-- {
@@ -144,7 +168,7 @@ func (p *pageHeap) publishRoom() {
 
 // countNode records that a large allocation of n pages was made (delta 1) or freed (-1).
 func (p *pageHeap) countNode(n uint32, purpose Purpose, delta int) {
-	if p.h.limit == 0 || purpose == Records {
+	if purpose == Records {
 		return
 	}
 	p.mu.Lock()

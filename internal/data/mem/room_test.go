@@ -79,3 +79,33 @@ func TestClaimNeedsAdjacentPages(t *testing.T) {
 		t.Error("with 30 holes of 1 MB, a small claim must succeed and one of 4 MB must fail")
 	}
 }
+
+// The pages are never touched, so this takes address space but little memory.
+func TestAFullDefaultRegionRefuses(t *testing.T) {
+	h, err := New(Options{Shards: 1, SmallPages: true, Unwatched: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	if h.Limit() > 0 {
+		t.Skip("the address space is limited")
+	}
+
+	const size = defaultReserve / 512
+	var refs []Ref
+	for h.Claim(size, Growing) {
+		refs = append(refs, h.Alloc(0, size, Records))
+		h.Unclaim(size)
+	}
+	if !h.Crowded() || h.Capacity() != defaultReserve/16*15 || h.Used() < h.Capacity() {
+		t.Errorf("refused at %d bytes, with a capacity of %d; crowded: %v", h.Used(), h.Capacity(), h.Crowded())
+	}
+
+	for _, r := range refs {
+		h.Free(0, r, Records)
+	}
+	h.Trim()
+	if h.Crowded() || h.Capacity() != 0 {
+		t.Errorf("the empty region has a capacity of %d; crowded: %v", h.Capacity(), h.Crowded())
+	}
+}

@@ -48,11 +48,13 @@ const maxEmptySpans = 16
 // shard holds the spans of one shard. Its lock covers room and the spans in it. used is
 // also written under the lock, but atomically, since Used reads it without.
 type shard struct {
-	mu     sync.Mutex
-	used   [NumPurposes]atomic.Int64
-	credit int64              // see booking
-	room   [numClasses]uint32 // spans with a free object; the first serves the next call
-	_      [64]byte
+	mu        sync.Mutex
+	used      [NumPurposes]atomic.Int64
+	credit    int64              // see booking
+	index     uint32             // in Heap.shards
+	unsettled bool               // its bit in booking.unsettled
+	room      [numClasses]uint32 // spans with a free object; the first serves the next call
+	_         [64]byte
 }
 
 func (h *Heap) allocSmall(hint, n int, p Purpose) Ref {
@@ -92,6 +94,7 @@ func (h *Heap) allocSmall(hint, n int, p Purpose) Ref {
 	}
 	s.used[p].Add(int64(size))
 	if s.credit -= int64(size); s.credit < 0 {
+		h.unsettle(s)
 		h.setCredit(s, h.booked.chunk.Load())
 	}
 	if h.poison {
@@ -126,6 +129,7 @@ func (h *Heap) freeSmall(t uint32, r Ref, p Purpose) {
 	*h.linkAt(r) = sp.free
 	sp.free = uint16(i + 1)
 	s.used[p].Add(-int64(size))
+	h.unsettle(s)
 	s.credit += int64(size)
 	if chunk := h.booked.chunk.Load(); s.credit > 2*chunk {
 		h.setCredit(s, chunk)

@@ -3,10 +3,10 @@ package rdb
 import (
 	"cmp"
 	"errors"
-	"runtime"
 	"sync"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -95,7 +95,7 @@ type pipeline struct {
 // newPipeline starts the workers and makes s feed them. close stops them.
 func newPipeline(s *source, st *store.Store, o *LoadOptions) *pipeline {
 	p := &pipeline{st: st, o: o, src: s, work: make(chan *block, 1), room: make(chan struct{}, 1)}
-	n := min(runtime.GOMAXPROCS(0), maxWorkers)
+	n := min(procs.Count(), maxWorkers)
 	p.free = make(chan *block, n+2)
 	for range n {
 		w := &worker{p: p}

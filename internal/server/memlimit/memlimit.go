@@ -2,7 +2,7 @@
 // limit of its control group, and a limited address space. It decides what counts as used and when
 // the engine evicts, and it returns unused memory to the system.
 //
-// Read memlimit.go, container.go, cgroup.go, holes.go, headroom.go, snapshot.go, replicas.go, addressspace.go, goheap.go.
+// Read memlimit.go, container.go, cgroup.go, holes.go, headroom.go, snapshot.go, replicas.go, addressspace.go, goheap.go, processors.go.
 package memlimit
 
 import (
@@ -39,6 +39,7 @@ type Limiter struct {
 
 	limits       atomic.Pointer[memoryLimits]
 	applying     sync.Mutex   // held by ApplyMaxMemory
+	capacity     atomic.Int64 // of the heap, at the last ApplyMaxMemory
 	sampled      atomic.Int64 // see SetSampled
 	forReplicas  atomic.Int64 // see SetReplicaBuffers
 	container    container
@@ -76,6 +77,9 @@ func (l *Limiter) Refresh() {
 
 // Tick does the periodic work. The cron calls it ten times a second.
 func (l *Limiter) Tick() {
+	if l.heap.Capacity() != l.capacity.Load() {
+		l.ApplyMaxMemory()
+	}
 	l.LimitClients()
 	l.LimitOutput()
 	l.holes.tick()
@@ -199,8 +203,10 @@ func (l *Limiter) ApplyMaxMemory() error {
 	l.applying.Lock()
 	defer l.applying.Unlock()
 	_, room := l.Cgroup()
-	on := l.cfg.MaxMemory.Get() > 0 || l.heap.Limit() > 0 || l.container.near.Load()
-	l.heap.SetSlack(slack(lowerLimit(lowerLimit(l.cfg.MaxMemory.Get(), l.heap.Limit()), room)))
+	capacity := l.heap.Capacity()
+	l.capacity.Store(capacity)
+	on := l.cfg.MaxMemory.Get() > 0 || capacity > 0 || l.container.near.Load()
+	l.heap.SetSlack(slack(lowerLimit(lowerLimit(l.cfg.MaxMemory.Get(), capacity), room)))
 	l.engine.Gates.Set(gate.CheckOOM, on)
 	if !on {
 		l.engine.Gates.Set(gate.OOM, false)

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/server/alarm"
 	"github.com/skeindb/skein/internal/server/uring"
@@ -215,9 +215,9 @@ func New(o Options) *Server {
 	s.chunks.init(&s.freed)
 	l := DefaultLimits()
 	s.limits.Store(&l)
-	s.traffic = make([]traffic, runtime.GOMAXPROCS(0))
+	s.traffic = make([]traffic, procs.Count())
 	s.born = time.Now()
-	for range cmp.Or(o.loops, runtime.GOMAXPROCS(0)) {
+	for range cmp.Or(o.loops, procs.Count()) {
 		if o.NoPoller {
 			break
 		}
@@ -243,9 +243,9 @@ func New(o Options) *Server {
 	return s
 }
 
-// OwnFiles returns how many file descriptors a server takes at most beside its listeners and
-// connections: each loop has a poller, one for its deputy, and a ring.
-func OwnFiles() int { return 3 * runtime.GOMAXPROCS(0) }
+// FilesPerProcessor is how many file descriptors a server takes at most for each processor, beside its
+// listeners and connections: each loop has a poller, one for its deputy, and a ring.
+const FilesPerProcessor = 3
 
 // clockMoved makes connections with a command that waits look at its deadline again.
 func (s *Server) clockMoved() {

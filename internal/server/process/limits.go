@@ -12,14 +12,18 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/server/netio"
 )
 
 // reservedFiles returns the file descriptors for everything but clients and other nodes: files,
 // listeners, what serves the clients, and a few connections that have yet to log in.
 func reservedFiles(limit int) int64 {
-	return int64(connlimit.ReserveFor(limit, 0).Total + netio.OwnFiles())
+	return int64(connlimit.ReserveFor(limit, 0).Total + netio.FilesPerProcessor*min(procs.Count(), ProcessorsFor(limit)))
 }
+
+// ProcessorsFor returns how many processors a limit on open files has room for. Their network loops get an eighth of it.
+func ProcessorsFor(fileLimit int) int { return max(fileLimit/8/netio.FilesPerProcessor, 2) }
 
 // FileLimit returns the present limit on open files.
 func FileLimit() int {
