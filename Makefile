@@ -43,7 +43,7 @@ build: ## compile the optimized bin/skein, with a link by the name skein-server
 # All tests and linters compile with the same settings, so each package is compiled once. The profile
 # of `make build` would make the compiler repeat all of them. To compile faster, there is no debug
 # information, and the largest libraries are not optimized.
-TEST_TARGETS := test cover mutants sim-smoke smoke libraries style lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all compile compile-rest
+TEST_TARGETS := test cover mutants sim-smoke smoke libraries style lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all arm64 compile compile-rest
 TEST_GOFLAGS := $(GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false \
 	$(foreach owner,redis valkey-io chromedp aws,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
 $(TEST_TARGETS): export GOFLAGS := $(TEST_GOFLAGS)
@@ -75,7 +75,7 @@ test-all: tools test test-rest ## all kinds of tests in their short form, and li
 test-rest: tools e2e libraries mixed-smoke guides fault-smoke apps-smoke clients page sim-smoke lint
 
 # Each step runs even if an earlier one has failed.
-NIGHTLY := lint-all cross-all unit smoke sim-smoke bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small fault-one-machine fault-one-replica fault-overload mutants handover aof-kill kernel package-test upstream
+NIGHTLY := lint-all cross-all arm64 unit smoke sim-smoke bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small fault-one-machine fault-one-replica fault-overload mutants handover aof-kill kernel package-test upstream
 
 .PHONY: nightly
 nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
@@ -188,6 +188,16 @@ cross:
 cross-all:
 	for target in linux/arm64 darwin/amd64 darwin/arm64; do for m in . test; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -C $$m ./... || exit 1; done; done
+
+ARM64_TEST = SKEIN_FULL= GOARCH=arm64 $(GO) test -vet=off -short -timeout 40m -exec 'qemu-aarch64 -cpu neoverse-n1'
+
+.PHONY: arm64
+arm64: test-bin ## under qemu-user: the dialogues, the vector code, and replication between amd64 and arm64
+	@command -v qemu-aarch64 >/dev/null || { echo "make arm64 needs qemu-aarch64, from the package qemu-user"; exit 2; }
+	GOARCH=arm64 $(COMPILE) build -o $(BIN)/arm64/skein ./cmd/skein
+	$(ARM64_TEST) ./internal/base/bitvec ./internal/base/libm ./internal/types/str/hll ./internal/types/hnsw
+	$(ARM64_TEST) -run '^TestDialogues$$' ./internal/types
+	SKEIN_ARM64=$(CURDIR)/$(BIN)/arm64/skein $(call PROCESS_TEST,test) ./arch
 
 # The gate's share of the race detector: the packages with the most locks, and servers under concurrent load.
 RACE_PACKAGES := ./internal/command/engine ./internal/durable/repl

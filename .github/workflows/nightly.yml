@@ -21,7 +21,7 @@ jobs:
           - fault-smoke fault handover aof-kill package-test
           - fault-small fault-one-machine mutants kernel
           - fault-one-replica fault-overload
-          - upstream
+          - upstream arm64
     container:
       image: golang:1.26-bookworm
       options: --init --privileged # tests create namespaces, control groups and small file systems
@@ -40,7 +40,7 @@ jobs:
       - name: Install the peers and the tests' programs
         run: |
           apt-get update -q
-          apt-get install -y -q debootstrap dpkg-dev e2fsprogs iproute2 procps tcl prometheus php-cli php-redis ruby-sidekiq \
+          apt-get install -y -q debootstrap dpkg-dev e2fsprogs iproute2 procps qemu-user tcl prometheus php-cli php-redis ruby-sidekiq \
             python3-celery python3-channels-redis python3-django-redis python3-limits python3-redis python3-rq
           scripts/peers.sh /opt/peers
       - run: make nightly NIGHTLY="$STEPS"
@@ -54,3 +54,20 @@ jobs:
           path: |
             internal/**/testdata/fuzz
             ~/.cache/skein-upstream/logs
+
+  hosts:
+    strategy:
+      fail-fast: false
+      matrix:
+        host: [ubuntu-24.04-arm, macos-latest]
+    runs-on: ${{ matrix.host }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+      - run: make test
