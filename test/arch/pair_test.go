@@ -46,6 +46,7 @@ func workloads() []workload {
 
 // Replicas run most commands again, so they must compute the same bits as their primary.
 func TestMixedPairsHaveTheSameData(t *testing.T) {
+	proc.QuietClients()
 	emulated := proc.Program{Name: "arm64", Args: []string{"-cpu", "neoverse-n1", arm64Binary(t), "server"}, Path: "qemu-aarch64", Skein: true, Procs: 2}
 	args := []string{"--memory-reserve", "256mb", "--repl-diskless-sync-delay", "0"} // the emulator keeps a record of each reserved page
 	native, other := proc.StartNode(t, proc.Skein(t), args...), proc.StartNode(t, emulated, args...)

@@ -51,11 +51,12 @@ func (s *Set) withSketch(blob []byte) []byte {
 func (s *Set) beyond(a, b hnsw.Vector, bound float32) bool {
 	const rounding = 1e-4 // of Distance, relative
 	p, q := module.As[sketch](a.Data), module.As[sketch](b.Data)
-	dot := float64(hnsw.DotInt8(a.Data[sketchHeaderBytes:s.sketchBytes], b.Data[sketchHeaderBytes:s.sketchBytes])) * float64(p.scale) * float64(q.scale)
+	steps := float64(hnsw.DotInt8(a.Data[sketchHeaderBytes:s.sketchBytes], b.Data[sketchHeaderBytes:s.sketchBytes]))
+	dot := float64(steps * float64(p.scale) * float64(q.scale))
 	if s.Metric == schema.IP {
 		lp, lq := math.Sqrt(p.squares), math.Sqrt(q.squares)
 		slack := float64((lp+float64(p.loss))*(lq+float64(q.loss))*(1+rounding)) - float64(lp*lq)
-		return 1-float64(dot)-slack-rounding > float64(bound)
+		return 1-dot-slack-rounding > float64(bound)
 	}
 	squared := float64(bound)
 	if s.Metric == schema.Cosine { // which is half the squared distance of unit vectors
