@@ -77,10 +77,7 @@ func (w workload) run(t *testing.T, primary, replica *proc.Node) {
 	for _, args := range append(expand(r, "FLUSHALL;"+w.setup, 1), expand(r, w.writes, rounds)...) {
 		do(primary, args)
 	}
-	proc.WaitForSync(t, primary, replica)
-	if a, b := primary.Digest(), replica.Digest(); a != b {
-		t.Errorf("the primary has the digest %s, and the replica %s", a, b)
-	}
+	proc.WaitForSync(t, primary, replica) // which compares the digests
 
 	for _, args := range expand(r, w.reads, rounds) {
 		if a, b := do(primary, args), do(replica, args); a != b {
