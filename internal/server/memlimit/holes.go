@@ -50,7 +50,8 @@ func (l *Limiter) footprint() int64 { return l.heap.Taken() + l.bufferMemory() }
 // bounds returns how much data and buffers may take apart from maxmemory, and the gap for holes above
 // that. Both are 0 if neither a container nor the address space sets a limit.
 func (l *Limiter) bounds() (room, gap int64) {
-	if room = l.heap.Capacity(); room > 0 {
+	room = l.heap.Capacity()
+	if room > 0 {
 		room, gap = room+l.bufferMemory(), l.heap.RoomForHoles()
 	}
 	if limit := l.container.limit.Load(); limit > 0 {
