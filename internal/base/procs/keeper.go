@@ -25,7 +25,8 @@ const (
 )
 
 // Keeper keeps a processor in use, by sleeping on it, while system calls come steadily and the process is otherwise
-// nearly idle. The calls themselves stay ordinary ones, so one that hangs holds nothing else up.
+// nearly idle. The calls themselves stay ordinary ones, but the slower monitor needs up to 20 ms to take the processor
+// from one that hangs. So a Keeper starts only if there is another processor to serve clients meanwhile.
 type Keeper struct {
 	calls     atomic.Int64
 	running   atomic.Bool
@@ -41,7 +42,7 @@ func (k *Keeper) Note() {
 
 	last := k.sampledAt
 	k.sampledAt = time.Now()
-	if k.sampledAt.Sub(last) < sampledCalls*longestGap && isOwned() {
+	if k.sampledAt.Sub(last) < sampledCalls*longestGap && isOwned() && Count() > 1 {
 		k.running.Store(true)
 		go k.run()
 	}

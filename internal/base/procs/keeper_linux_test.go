@@ -7,8 +7,8 @@ import (
 )
 
 func TestKeeperHasAProcessorOnlyWhileCallsCome(t *testing.T) {
-	t.Setenv("GOMAXPROCS", "1")
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	t.Setenv("GOMAXPROCS", "2")
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	var k Keeper
 	call := func() {
 		for range sampledCalls {
@@ -34,10 +34,24 @@ func TestKeeperHasAProcessorOnlyWhileCallsCome(t *testing.T) {
 
 	Own(true)
 	defer Own(false)
-	until("at a light load", 2, call)
-	if Count() != 1 {
-		t.Errorf("Count() = %d, want 1", Count())
+	until("at a light load", 3, call)
+	if Count() != 2 {
+		t.Errorf("Count() = %d, want 2", Count())
 	}
 	runtime.GC() // must get past the sleeper
-	until("when idle", 1, func() { time.Sleep(time.Millisecond) })
+	until("when idle", 2, func() { time.Sleep(time.Millisecond) })
+}
+
+func TestKeeperDoesNotStartWithOneProcessor(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	Own(true)
+	defer Own(false)
+
+	var k Keeper
+	for range 100 * sampledCalls {
+		k.Note()
+		if k.running.Load() {
+			t.Fatal("it runs, so a call that hangs would hold up all other goroutines")
+		}
+	}
 }
