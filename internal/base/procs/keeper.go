@@ -77,15 +77,28 @@ func (k *Keeper) run() {
 
 // keep sleeps on a processor until the load is no longer light.
 func (k *Keeper) keep() (found load) {
-	borrowed := Count() < plenty && Borrow()
-	if borrowed {
-		defer Return()
+	for range toBorrow(Count()) {
+		borrowed := Borrow()
+		if borrowed {
+			defer Return()
+		}
 	}
 
 	for found = light; found == light; {
 		found = k.measure(window, func(left time.Duration) { nap(min(left, napTime)) })
 	}
 	return found
+}
+
+// toBorrow returns how many more processors a process needs while a Keeper sleeps on one.
+func toBorrow(processors int) int {
+	switch {
+	case processors >= plenty:
+		return 0
+	case processors <= 2:
+		return 2 // a stalled disk holds two as well, for a write and an fsync
+	}
+	return 1
 }
 
 // measure returns the load over some time, which it spends in sleep.

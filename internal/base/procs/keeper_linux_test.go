@@ -34,7 +34,7 @@ func TestKeeperHasAProcessorOnlyWhileCallsCome(t *testing.T) {
 
 	Own(true)
 	defer Own(false)
-	until("at a light load", 3, call)
+	until("at a light load", 4, call)
 	if Count() != 2 {
 		t.Errorf("Count() = %d, want 2", Count())
 	}
