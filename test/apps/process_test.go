@@ -4,8 +4,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
+
+	"github.com/skeindb/skein/test/proc"
 )
 
 // A process runs until the test ends, unless it fails. Nothing restarts it.
@@ -25,8 +26,7 @@ func launch(t *testing.T, env []string, command ...string) *process {
 
 	p := &process{exec.Command(command[0], command[1:]...), make(chan struct{})}
 	p.Env, p.Stdout, p.Stderr = append(os.Environ(), env...), log, log
-	p.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // workers fork
-	if err := p.Start(); err != nil {
+	if err := proc.Start(p.Cmd); err != nil {
 		t.Fatal(err)
 	}
 	go func() {
@@ -55,7 +55,7 @@ func (p *process) running() bool {
 
 func (p *process) kill() {
 	if p.running() {
-		syscall.Kill(-p.Process.Pid, syscall.SIGKILL)
+		p.Process.Kill()
 		<-p.ended
 	}
 }
