@@ -32,7 +32,7 @@ func workloads() []workload {
 			"ZADD a %f %i; ZINCRBY b %f %i; ZUNIONSTORE u%i 2 a b WEIGHTS %f %f; ZINTERSTORE i%i 2 a b WEIGHTS %f %f", "ZINTER 2 a b WEIGHTS %f 0; GEOPOS a top"},
 		{"geo", "", "GEOADD g %f %f %i; GEOSEARCHSTORE d%i g FROMMEMBER %i BYRADIUS 9000 km STOREDIST; GEOSEARCHSTORE self%i g FROMMEMBER %i BYRADIUS 0 m; " +
 			"GEOSEARCHSTORE b%i g FROMLONLAT %f %f BYBOX 5000 4000 km STOREDIST", "GEOPOS g %i; GEODIST g 1 %i; GEOHASH g %i"},
-		{"JSON", "", "JSON.SET j%i $ [%p,%p]; JSON.NUMPOWBY j%i $[0] %f; JSON.NUMMULTBY j%i $[1] %f; JSON.NUMINCRBY j%i $[1] %f", "JSON.GET j%i"},
+		{"JSON", "", "JSON.SET j%i $ [%p,%p]; JSON.NUMPOWBY j%i $[0] %f; JSON.NUMMULTBY j%i $[1] %f; JSON.NUMINCRBY j%i $[1] %f; JSON.NUMPOWBY j%i $[1] 13", "JSON.GET j%i"},
 		{"filters", "CF.RESERVE c 64", "BF.RESERVE b%i %p 10; BF.MADD b%i %v; CF.ADD c %f", "BF.SCANDUMP b%i 0"},
 		{"sketches", "TOPK.RESERVE k 5 8 3 0.9", "CMS.INITBYPROB c%i %p %p; CMS.INCRBY c%i %f %i; TOPK.INCRBY k %f %i", "TOPK.LIST k WITHCOUNT"},
 		{"t-digest", "TDIGEST.CREATE d COMPRESSION 20", "TDIGEST.ADD d %v; TDIGEST.MERGE m%i 1 d; TDIGEST.QUANTILE d 0",

@@ -27,6 +27,15 @@ func Pow(x, y float64) float64 {
 	return p
 }
 
+// PowBySquaring is Pow, except that it computes a whole power by repeated squaring, as package math does.
+// That is less exact, but also the same on every processor.
+func PowBySquaring(x, y float64) float64 {
+	if y == math.Trunc(y) {
+		return math.Pow(x, y)
+	}
+	return Pow(x, y)
+}
+
 // wholePower is exact for a whole x if the result is below 2^53.
 func wholePower(x float64, n int) float64 {
 	p := 1.0

@@ -225,5 +225,5 @@ func calculateFloats(a float64, op byte, b float64) float64 {
 	case '%':
 		return math.Mod(a, b)
 	}
-	return libm.Pow(a, b)
+	return libm.PowBySquaring(a, b) // older append-only files and primaries rely on these digits
 }
