@@ -11,8 +11,9 @@ goroot=$($go env GOROOT)
 GOROOT=$goroot GOOS=$1 GOARCH=$2 CGO_ENABLED=0 "$program" save ./cmd/skein --ignore github.com/skeindb/skein \
 	--save_path "$work/found" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }
 
-# These two are no modules. Homebrew keeps Go's licence beside GOROOT.
-mkdir "$work/found/Go" "$work/found/uPlot"
+# These are not modules. Homebrew keeps Go's licence beside GOROOT.
+mkdir "$work/found/Go" "$work/found/uPlot" "$work/found/fdlibm"
+cp internal/base/libm/fdlibm-notice.txt "$work/found/fdlibm/NOTICE"
 cp "$goroot/LICENSE" "$work/found/Go" 2>/dev/null || cp "$goroot/../LICENSE" "$work/found/Go"
 cp internal/tools/dashboard/static/uplot-license.txt "$work/found/uPlot/LICENSE"
 

@@ -2,7 +2,8 @@
 //
 // Those of package math differ between processors, and are often wrong in the last digit, so that 8^(1/3) is less
 // than 2. These give the same bits everywhere. They work with about 68 bits, so they nearly always round correctly,
-// as the C library under Redis does. Log10 and the hyperbolic functions follow that library's less exact formulas.
+// as the C library under Redis does. Log10 and the hyperbolic functions follow that library's less exact formulas,
+// which come from fdlibm; see fdlibm-notice.txt.
 // Infinities, zeros and NaNs are treated as in package math.
 //
 // On some processors, Go fuses a product with a later sum unless the product is converted, as in float64(a*b).
