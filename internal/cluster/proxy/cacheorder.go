@@ -11,40 +11,100 @@ import (
 // A reply must not overtake the invalidations for earlier writes. On a shared link the owner sends those first,
 // so they have arrived when the reply has. A reply that comes another way needs catchUp.
 
+// cacheOrder places a client's invalidations among the replies to one pipeline, and looks at each only once.
+// It numbers the calls backwards, so that the last is 1, and 0 means none.
+type cacheOrder struct {
+	*caching
+	lastUse    map[string]int // the last call that names a key
+	lastScript int
+	after      [][][][]byte // for each call, the lists of keys that follow its reply
+}
+
 // releaseBefore puts the held invalidations before the next reply, except those that may be about the replies to
 // the given calls, which the client does not have yet.
-func (k *caching) releaseBefore(b engine.Batch, unanswered ...*call) {
-	k.followView()
-	k.pushMu.Lock()
-	defer k.pushMu.Unlock()
-	if len(k.held) == 0 {
+func (o *cacheOrder) releaseBefore(b engine.Batch, unanswered ...*call) {
+	o.followView()
+	o.pushMu.Lock()
+	defer o.pushMu.Unlock()
+	if o.after == nil {
+		if len(o.held) == 0 {
+			return
+		}
+		o.index(unanswered)
+	}
+
+	next := len(unanswered)
+	due := slices.Concat(o.after[next+1:]...)
+	o.after = o.after[:next+1]
+	if len(due) == 0 && len(o.held) == 0 {
 		return
 	}
 
-	named, scripts := map[string]bool{}, false
-	for _, one := range unanswered {
+	b.WithReplies(func() {
+		for _, keys := range due {
+			o.deliver(keys)
+		}
+		for _, keys := range o.held {
+			o.place(keys)
+		}
+		o.held = nil
+	})
+}
+
+// index notes which keys the calls use.
+func (o *cacheOrder) index(calls []*call) {
+	o.lastUse, o.after = map[string]int{}, make([][][][]byte, len(calls)+1)
+	for i, one := range calls {
+		number := len(calls) - i
 		for _, r := range append(slices.Clip(one.before), one.request) {
-			scripts = scripts || r.spec.Program != nil
-			r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) { named[string(r.argv[arg])] = true })
+			if r.spec.Program != nil {
+				o.lastScript = number
+			}
+			r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) { o.lastUse[string(r.argv[arg])] = number })
+		}
+	}
+}
+
+// place sends an invalidation now, later or both. One that is sent twice does no harm.
+func (o *cacheOrder) place(keys [][]byte) {
+	unanswered := func(number int) bool { return number > 0 && number < len(o.after) }
+	if len(keys) == 0 {
+		o.deliver(nil)
+		if len(o.lastUse) > 0 || o.lastScript > 0 {
+			o.after[1] = append(o.after[1], nil)
+		}
+		return
+	}
+
+	var now, again [][]byte
+	for i, key := range keys {
+		use := o.lastUse[string(key)]
+		if unanswered(use) {
+			o.after[use] = append(o.after[use], keys[i:i+1])
+		} else {
+			now = append(now, key)
+		}
+
+		if unanswered(o.lastScript) && (use == 0 || use > o.lastScript) { // a script may have read any key
+			again = append(again, key)
 		}
 	}
 
-	b.WithReplies(func() {
-		var kept [][][]byte
-		for _, keys := range k.held {
-			others := slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return named[string(key)] })
-			all := len(keys) == 0
-			if all || len(others) > 0 {
-				k.deliver(others)
-			}
+	if len(now) > 0 {
+		o.deliver(now)
+	}
+	if len(again) > 0 {
+		o.after[o.lastScript] = append(o.after[o.lastScript], again)
+	}
+}
 
-			// A script may have read any key. An invalidation that is sent twice does no harm.
-			if scripts || len(others) < len(keys) || (all && len(named) > 0) {
-				kept = append(kept, keys)
-			}
+// end gives back the invalidations that still wait.
+func (o *cacheOrder) end() {
+	for _, lists := range o.after {
+		for _, keys := range lists {
+			o.invalidate(keys)
 		}
-		k.held = kept
-	})
+	}
 }
 
 // followView lets the flush for a slot's new owner precede the next reply, instead of waiting for Proxy.supervise.
@@ -94,6 +154,9 @@ func (c *Client) invalidationsFirst(b engine.Batch, r request, queue []request) 
 	if k := c.caching; k != nil && !c.tx.open {
 		c.BeforeWait()
 		k.catchUp()
-		k.releaseBefore(b, &call{request: r, before: queue})
+
+		order := cacheOrder{caching: k}
+		order.releaseBefore(b, &call{request: r, before: queue})
+		order.end()
 	}
 }

@@ -63,6 +63,30 @@ func TestNoReplyOvertakesAnEarlierInvalidation(t *testing.T) {
 	}
 }
 
+func TestPipelineRepeatsAnInvalidationAtMostOnce(t *testing.T) {
+	t.Parallel()
+	const keys = 100
+	c := dial(t, skeintest.Cluster(t, 1, 0).Nodes()[0].ProxyAddr())
+	c.want("HELLO 3; CLIENT TRACKING ON BCAST", "...; OK")
+
+	for _, write := range []string{"INCR key:%d:", `EVAL "return redis.call('INCR', KEYS[1])" 1 key:%d:`} {
+		var pipeline []string
+		for i := range keys {
+			pipeline = append(pipeline, fmt.Sprintf(write, i))
+		}
+		c.send(strings.Join(pipeline, "; "))
+		heard := c.untilReplies(keys)
+		c.send("PING")
+		heard += c.untilReplies(1)
+
+		for i := range keys {
+			if n := strings.Count(heard, fmt.Sprintf("key:%d:", i)); n < 1 || n > 2 {
+				t.Fatalf("%s: key %d is invalidated %d times", write, i, n)
+			}
+		}
+	}
+}
+
 // untilReplies returns the next n replies, with the invalidations before them.
 func (c *conn) untilReplies(n int) (heard string) {
 	c.t.Helper()

@@ -25,6 +25,8 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 		return from
 	}
 	end := c.plan(b, from)
+	invalidations := cacheOrder{caching: c.caching}
+
 	i, calls := from, c.remote
 	for _, f := range c.forwarded {
 		if i < f.from {
@@ -34,12 +36,13 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 			b.Flush()
 		}
 		if b.Stopped() {
+			invalidations.end()
 			return i
 		}
 		if !calls[0].settled() {
 			c.BeforeWait()
 		}
-		c.finish(b, f, calls)
+		c.finish(b, f, calls, &invalidations)
 		for _, one := range calls[:f.calls] {
 			if clear(one.before); cap(one.reply)+cap(one.queued) > keepBuffer/len(c.remote) {
 				one.reply, one.queued = nil, nil
@@ -48,6 +51,8 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 		}
 		i, calls = f.to, calls[f.calls:]
 	}
+	invalidations.end()
+
 	if cap(c.remote) > maxCalls {
 		c.remote, c.forwarded = nil, nil
 	}
@@ -188,7 +193,7 @@ func is(b engine.Batch, i int, rule command.ProxyRule) bool {
 }
 
 // finish answers a forwarded command. calls begins with its own, and has all later ones.
-func (c *Client) finish(b engine.Batch, f forwarded, calls []*call) {
+func (c *Client) finish(b engine.Batch, f forwarded, calls []*call, invalidations *cacheOrder) {
 	waited := !calls[0].settled()
 	for n := range f.calls {
 		if c.settle(calls[n:]); calls[n].state != answered || calls[n].reply.failed() {
@@ -199,8 +204,8 @@ func (c *Client) finish(b engine.Batch, f forwarded, calls []*call) {
 		c.troubled = time.Time{} // the rest of the pipeline has its own proxy-timeout
 	}
 	c.conn.Resumed()
-	if c.caching != nil {
-		c.caching.releaseBefore(b, calls...)
+	if invalidations.caching != nil {
+		invalidations.releaseBefore(b, calls...)
 	}
 	switch one := calls[0]; {
 	case f.order != nil:
