@@ -15,6 +15,7 @@ type promise int
 
 const (
 	workersGoOn promise = iota // connections break, as when one Redis restarts, and the jobs on their way may be lost
+	queueKept                  // connections break, but no acknowledged write is lost
 	noJobLost                  // requests wait, perhaps beyond a library's default timeout
 	noError
 )

@@ -62,8 +62,8 @@ func TestOutages(t *testing.T) {
 			{"planned failover in a full sync", noJobLost, false, failoverInFullSync},
 		}, failures...)},
 		{"sentinel", sentinelMode, append([]event{ // the old primary closes its connections, as under Sentinel
-			{"planned failover", workersGoOn, true, plannedFailover},
-			{"planned failover in a full sync", workersGoOn, false, failoverInFullSync},
+			{"planned failover", queueKept, true, plannedFailover},
+			{"planned failover in a full sync", queueKept, false, failoverInFullSync},
 		}, failures...)},
 		{"three-shards", threeShards, []event{
 			{"move of the database", noError, true, moveDatabase},
@@ -121,7 +121,7 @@ func (f *fleet) journal() journal { return parseJournal(readFile(f.t, f.path)) }
 
 // liveThrough lets an event happen, and checks its promise.
 func (f *fleet) liveThrough(e event) {
-	if e.promise == workersGoOn {
+	if e.promise < noJobLost {
 		f.holdRQ()
 	}
 	began, first := time.Now(), len(f.journal())
@@ -130,7 +130,7 @@ func (f *fleet) liveThrough(e event) {
 	back := len(f.journal())
 
 	mustRun := first
-	if e.promise == workersGoOn {
+	if e.promise < noJobLost {
 		f.awaitBalancer()
 		os.Remove(f.path + ".hold")
 		for _, a := range applications {
@@ -147,6 +147,10 @@ func (f *fleet) liveThrough(e event) {
 	f.await(e.name, "accepted, but not run", func(j journal) any { return j.unfinished(accepted) })
 
 	during := all[first:]
+	if e.promise == queueKept {
+		f.checkArqQueue(e.name, during)
+	}
+
 	f.t.Logf("%s: %.0f s, %d jobs; not run: %v; errors: %v; timeouts: %v", e.name, time.Since(began).Seconds(), len(during.of("sent")),
 		journal(f.journal().unfinished(during)).byPart(), during.of("error").byPart(), during.of("timeout").byPart())
 	if twice := during.of("twice"); len(twice) > 0 {
@@ -156,6 +160,23 @@ func (f *fleet) liveThrough(e event) {
 		f.t.Errorf("%s: calls have failed: %.300v", e.name, errors[:min(len(errors), 10)])
 	} else if len(errors) > 0 {
 		f.t.Logf("the first error: %.200v", errors[0])
+	}
+}
+
+// checkArqQueue checks that each job that arq has accepted has run, or is still queued. One that a worker had claimed
+// when it exited stays there for five minutes.
+func (f *fleet) checkArqQueue(event string, during journal) {
+	db := f.primary().NewClient(1)
+	defer db.Close()
+	queued, err := db.ZRange(f.t.Context(), "arq:queue", 0, -1).Result()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+
+	for _, job := range f.journal().unfinished(during.ofPart("arq")) { // a job is done before it leaves the queue
+		if !slices.Contains(queued, job.detail) {
+			f.t.Errorf("%s: arq's job %s is lost", event, job.detail)
+		}
 	}
 }
 

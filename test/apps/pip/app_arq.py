@@ -29,7 +29,7 @@ async def main():
 
     # The second producer is often between WATCH and EXEC. No worker reads its queue.
     await asyncio.gather(
-        repeat_async("arq", "sent", send),
+        repeat_async("arq", "sent", lambda job: send(job, _job_id=str(job))),
         repeat_async("arq.busy", "done", lambda job: send(job, _queue_name="unread", _expires=1), pause=0.02),
     )
 
