@@ -32,7 +32,8 @@ type Provider struct {
 
 	current  atomic.Pointer[tlsConfigs] // nil until something uses TLS
 	certs    atomic.Pointer[certSummaries]
-	renewal  renewal
+	files    atomic.Value // the string of fileStates at the last Reload
+	looked   time.Time    // when Renew last compared the files
 	failures failureLog
 }
 
@@ -68,6 +69,8 @@ func (p *Provider) Reload() error {
 	if !p.enabled() {
 		return nil
 	}
+
+	p.files.Store(fileStates(p.cfg)) // first, so that Renew sees a change made while they are read
 	t, err := newTLS(p.cfg)
 	if err != nil {
 		p.log.Warn("Failed to configure TLS", "err", err)
@@ -83,21 +86,17 @@ func (p *Provider) Reload() error {
 // tls-auto-reload-interval has passed. The cron calls it each second.
 func (p *Provider) Renew(now time.Time) {
 	every := time.Duration(p.cfg.TLSAutoReloadInterval.Get()) * time.Second
-	if every == 0 || !p.enabled() || now.Sub(p.renewal.looked) < every {
+	if every == 0 || !p.enabled() || now.Sub(p.looked) < every {
 		return
 	}
-	p.renewal.looked = now
-	state := fileStates(p.cfg)
-	was := p.renewal.state
-	if p.renewal.state = state; was != "" && was != state && p.Reload() == nil {
+	p.looked = now
+	if p.files.Load() == fileStates(p.cfg) {
+		return
+	}
+
+	if err := p.Reload(); err == nil {
 		p.log.Info("TLS files have changed and were loaded")
 	}
-}
-
-// renewal is what the cron remembers about the TLS files.
-type renewal struct {
-	looked time.Time
-	state  string // "" until they were looked at
 }
 
 // fileStates returns a text that changes when one of the TLS files does.
