@@ -23,7 +23,7 @@ func TestWritesAreRefusedWhileTheDefaultRegionIsFull(t *testing.T) {
 	s.engine.Gates.Set(gate.Loading, false)
 	check := func(state string, want bool) {
 		s.memory.Tick()
-		s.memory.NewEvictor().Tick()
+		s.evict.Tick()
 		if checked, refused := s.engine.Gates.Closed(gate.CheckOOM), s.engine.Gates.Closed(gate.OOM); checked != want || refused != want {
 			t.Errorf("%s: writes are checked: %v, and refused: %v; want %v", state, checked, refused, want)
 		}

@@ -286,7 +286,13 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.migrator = bykey.New(moves)
 	s.defrag = defrag.New(s.engine, cfg)
 	s.defrag.Urgency = s.memory.Holes(s.defrag.Wake)
-	s.strings = recompress.New(s.engine, s.defrag.Urgency.Urgent)
+	s.strings = recompress.New(s.engine, func() bool {
+		holey := s.defrag.Urgency.Urgent()
+		if holey {
+			s.defrag.Wake() // during a load, there is no tick that would
+		}
+		return holey
+	})
 	s.memory.DropCursors = s.search.DropCursors
 	s.shutdown = shutdown.New(shutdown.Options{Config: cfg, Log: log, Engine: s.engine, Scripts: &s.functions, Saver: s.saver, AOF: s.aof,
 		Repl: s.repl, Durability: s.durability, Bus: s.bus, Context: s.ctx, Stop: s.stop,
@@ -302,7 +308,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	}
 	s.warnOfUnusedPassword()
 	s.acl.OnLimited(s.engine.SetLimited)
-	s.evict = s.memory.NewEvictor()
+	s.evict = s.memory.NewEvictor(func(short func() bool) { s.strings.Await(s.ctx, short) })
 	s.engine.Hooks = s.hooks()
 	s.followConfig()
 	s.startRole()
@@ -333,6 +339,16 @@ func (s *Server) table() *command.Table {
 	}
 	return rename(command.NewTable(core, clientcmd.Specs(), onData, s.clusterSpecs(), s.saver.Specs(), s.aof.Specs(), s.functions.Specs(),
 		s.repl.Specs(), s.migrator.Specs(), s.operatorSpecs()), s.Config.Renames)
+}
+
+// finishLoad runs when the files are read, and clients still get LOADING. Strings that have yet to be
+// compressed must not make the node evict keys or refuse the first writes.
+func (s *Server) finishLoad() {
+	s.strings.Await(s.ctx, func() bool {
+		limit := s.evict.Settings().Limit
+		return limit > 0 && s.evict.Used() > limit-limit/10
+	})
+	s.switchAOFLater()
 }
 
 // Run starts the node, calls ready when it accepts connections, and serves until ctx ends;
@@ -379,7 +395,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.Listening()
 	}
 	loaded, err := dataload.Load(dataload.Options{Config: s.Config, Log: s.Log, Engine: s.engine, Changes: s.changes, Saver: s.saver, AOF: s.aof,
-		Repl: s.repl, Aside: s.aside, Durability: s.durability, FromLog: fromLog, BeforeServing: s.switchAOFLater,
+		Repl: s.repl, Aside: s.aside, Durability: s.durability, FromLog: fromLog, BeforeServing: s.finishLoad,
 		BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
 	if err != nil && ctx.Err() != nil {
 		// The data on disk is complete, the data in memory is not, so nothing is saved.

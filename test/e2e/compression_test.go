@@ -232,6 +232,39 @@ func TestDictionariesTravelWithTheData(t *testing.T) {
 	fits(a, "CLUSTER MIGRATESLOTS")
 }
 
+// Goal: an append-only file that was never rewritten has no dictionaries, yet its data fits as soon as the node serves.
+func TestReplayedDataIsCompressedBeforeEviction(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), compressing("--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-percentage", "0",
+		"--maxmemory", "28mb", "--maxmemory-policy", "allkeys-lru")...)
+	n.Must("CONFIG", "SET", "maxmemory", 0) // until the restart
+	keys := writeShortRuns(t, n)
+
+	n.Stop()
+	startWithKeys(t, n, keys)
+}
+
+// startWithKeys starts a node with the data of writeShortRuns, and checks that it takes a write and has all keys.
+func startWithKeys(t *testing.T, n *proc.Node, keys int64) {
+	t.Helper()
+	n.Launch()
+	n.WaitReadyWithin(proc.ToolPatience)
+	n.Must("SET", "0:0", "x")
+	if left := n.Must("DBSIZE").(int64); left != keys {
+		t.Errorf("%d of %d keys are left", left, keys)
+	}
+}
+
+// writeShortRuns writes 80 MB of values, one kind after another. Each kind ends soon after it is learned, so
+// many values shrink only in the background.
+func writeShortRuns(t *testing.T, n *proc.Node) (keys int64) {
+	const kinds, each = 250, 40
+	for kind := range kinds {
+		(&workload.Values{Prefix: fmt.Sprint(kind, ":"), Kind: testvalues.Form(kind), Size: 8000}).Write(t, n.Client(), each)
+	}
+	return kinds * each
+}
+
 // Goal: the tools count strings with the size that they will have at the target.
 func TestToolsKnowAboutCompression(t *testing.T) {
 	t.Parallel()

@@ -29,7 +29,7 @@ func memoryGroup(t *testing.T, limit int64) (dir string) {
 			top = "/sys/fs/cgroup" + f[2]
 		}
 	}
-	dir = filepath.Join(top, fmt.Sprint("skein-test-", os.Getpid()))
+	dir = filepath.Join(top, fmt.Sprint("skein-test-", os.Getpid(), "-", filepath.Base(t.Name())))
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Skipf("needs a control group of its own: %v", err)
 	}
@@ -130,4 +130,19 @@ func TestContainerIsFull(t *testing.T) {
 		t.Errorf("only %d MB are left after evictions", used>>20)
 	}
 	alive("at last")
+}
+
+// Goal: the replay of an append-only file does not outrun the compression of its values, and so stays within the container.
+func TestContainerHoldsAReplayOfCompressedData(t *testing.T) {
+	proc.Long(t)
+	group := memoryGroup(t, 64<<20)
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), compressing("--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")...)
+	n.Must("CONFIG", "SET", "string-compression", "no") // until the restart
+	keys := writeShortRuns(t, n)
+	n.Stop()
+
+	n.Program = proc.Program{Name: "skein", Path: "/bin/sh", Skein: true,
+		Args: []string{"-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, group, proc.Binary(t), "server"}}
+	startWithKeys(t, n, keys)
 }

@@ -21,15 +21,17 @@ type Converter struct {
 	engine *engine.Engine
 	holey  func() bool
 	wake   chan struct{}
+	idle   chan bool // between walks, Run offers whether it has no more work
 
 	switchedOn atomic.Bool // since the last walk began
 	walking    atomic.Bool
+	restedAt   atomic.Pointer[time.Time] // since when the walk has not advanced; nil while it does
 }
 
 // New returns a Converter. Its owner calls Run once and Tick regularly. Converting leaves holes in the heap,
 // so it waits while holey reports that they endanger a memory limit.
 func New(e *engine.Engine, holey func() bool) *Converter {
-	return &Converter{engine: e, holey: holey, wake: make(chan struct{}, 1)}
+	return &Converter{engine: e, holey: holey, wake: make(chan struct{}, 1), idle: make(chan bool)}
 }
 
 // SetEnabled applies the setting. One goroutine at a time may call it.
@@ -57,12 +59,15 @@ func (v *Converter) Tick() {
 // Run converts until ctx ends.
 func (v *Converter) Run(ctx context.Context) {
 	const tidyEvery = 5 * time.Second // long enough for a new dictionary to get values
+	revisits := v.engine.Store.Strings.Revisits()
 	for tidied := time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-v.wake:
-		case <-v.engine.Store.Strings.Revisits():
+		case <-revisits:
+		case v.idle <- len(v.wake)+len(revisits) == 0:
+			continue
 		}
 
 		if time.Since(tidied) >= tidyEvery && !v.arriving() {
@@ -71,6 +76,29 @@ func (v *Converter) Run(ctx context.Context) {
 		}
 		v.convert(ctx)
 	}
+}
+
+// Await holds a load back while short reports a lack of memory, and converting may still free some. A file without
+// dictionaries can be read faster than its values are converted. The caller holds no locks.
+func (v *Converter) Await(ctx context.Context, short func() bool) {
+	for v.engine.Store.Strings.Enabled() && short() && !v.stalled() {
+		select {
+		case <-ctx.Done():
+			return
+		case done := <-v.idle:
+			if done {
+				return
+			}
+		case <-time.After(restTime):
+		}
+	}
+}
+
+// stalled reports whether the walk has long been waiting. Some holes go only by eviction, which begins after the load.
+func (v *Converter) stalled() bool {
+	const patience = 10 * time.Second
+	since := v.restedAt.Load()
+	return since != nil && time.Since(*since) > patience
 }
 
 // tidy retires the dictionaries that are not worth their memory, or their place.
@@ -122,15 +150,20 @@ const (
 func (v *Converter) walk(ctx context.Context, db *store.DB, which compress.Revisit) {
 	st, turns := v.engine.Store, yield.New()
 	defer turns.End()
+	defer v.restedAt.Store(nil)
 	work, began := 0, time.Now()
 	visit := func(o *store.Obj) { work += keyBytes + o.Recompress(which) }
 	pin, pos := db.Pin(), uint64(0)
 	for slot := db.NextOccupied(0); slot < store.Slots && ctx.Err() == nil && st.Strings.Enabled(); {
 		if time.Since(began) > workTime && !v.urgent() || v.holey() || !v.engine.LockOrSkip(uint16(slot)) {
+			now := time.Now()
+			v.restedAt.CompareAndSwap(nil, &now)
 			time.Sleep(restTime)
 			began = time.Now()
 			continue
 		}
+
+		v.restedAt.Store(nil)
 		for work = 0; work < stepBytes; {
 			pos = db.ScanSlot(uint16(slot), pos, 1, visit)
 			if pos == 0 {

@@ -110,8 +110,9 @@ func (l *Limiter) bufferMemory() int64 {
 	return l.engine.FixedMemory() + l.net.Input() + l.engine.HeldBySessions() + l.sampled.Load()
 }
 
-// NewEvictor returns the evictor that keeps memory under maxmemory.
-func (l *Limiter) NewEvictor() *evict.Evictor {
+// NewEvictor returns the evictor that keeps memory under maxmemory. A load cannot evict, so it calls
+// awaitShrinking, which may wait while short reports true.
+func (l *Limiter) NewEvictor(awaitShrinking func(short func() bool)) *evict.Evictor {
 	c := l.cfg
 	used := func() int64 {
 		if l.heap.Crowded() { // the last resort, when holes.go has failed: an allocation must never fail
@@ -119,7 +120,11 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 		}
 		return l.heap.Booked() - l.engine.Store.HeldBySnapshot() - l.engine.Env.Transient.Load() + l.bufferMemory() // evicting more would not free those bytes
 	}
+	short := l.nearlyExhausted
 	await := func(replaying bool) (room int64, ok bool) {
+		if l.engine.Gates.Closed(gate.Loading) {
+			awaitShrinking(short)
+		}
 		if !l.awaitSnapshot() {
 			return 0, false
 		}
@@ -154,6 +159,12 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 		}
 		return set
 	}}
+}
+
+// nearlyExhausted reports whether the data exceeds what even a full cache takes of the container or the region.
+func (l *Limiter) nearlyExhausted() bool {
+	room, gap := l.bounds()
+	return room > 0 && l.heap.Booked() > room+gap/8
 }
 
 // besideTransient returns what transient bytes leave of the room for data. They may exceed maxmemory, but not the memory
