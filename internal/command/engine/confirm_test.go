@@ -223,5 +223,6 @@ func TestHandOverWaitsForConfirmation(t *testing.T) {
 
 type silentImporter struct{}
 
+func (silentImporter) Rest()               {}
 func (silentImporter) ImportFailed(string) {}
 func (silentImporter) Closed()             {}

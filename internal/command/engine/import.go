@@ -19,6 +19,8 @@ type Importer interface {
 	// ImportFailed is told of the first error. It is called without locks, and the session
 	// closes.
 	ImportFailed(errText string)
+	// Rest is called before each batch, without locks, and may let other threads run.
+	Rest()
 	// Closed is called when the session has ended.
 	Closed()
 }

@@ -305,6 +305,9 @@ func (s *Session) feed(in []byte) (used int) {
 				s.e.enforceClientMemory(s)
 			}
 			s.input = int64(n)
+			if s.special&specialImport != 0 {
+				s.Link.Import.Rest()
+			}
 			if s.debugger != nil {
 				s.divert(cmds)
 			}

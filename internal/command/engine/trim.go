@@ -64,6 +64,7 @@ type trimmer struct {
 	ok     func(slot uint16) bool
 	before func(slot uint16) // may be nil
 
+	core        yield.Core
 	turns       *yield.Yielder // nil until the first rest
 	began       time.Time      // set with turns
 	rested      time.Time      // the end of the last rest
@@ -178,6 +179,7 @@ func (t *trimmer) rest() {
 	if t.turns == nil {
 		t.turns, t.began = yield.New(), time.Now()
 	}
+	t.core.Offer()
 	if t.turns.Pass(); t.unconfirmed >= trimWindow {
 		t.unconfirmed = 0
 		t.hurried = t.hurried || time.Since(t.began) > trimPacedTime || t.e.Node != nil && !t.e.Node.AwaitLogReaders(trimPatience)

@@ -667,6 +667,7 @@ func (x *exporter) snapshot() bool {
 	x.tail = tail
 	x.shared.Store(&tail)
 	x.step(Event{Kind: EvBegun})
+	var core yield.Core
 	t := yield.New()
 	defer t.End()
 	delay, delayed := rdb.Delay{PerKey: x.m.o.KeyDelay}, int64(0)
@@ -695,6 +696,7 @@ func (x *exporter) snapshot() bool {
 	}
 	err = snap.Walk(func() error {
 		t.Pass()
+		core.Offer()
 		keys := x.recs.count()
 		if err := delay.Keys(int(keys-delayed), alive); err != nil {
 			return err

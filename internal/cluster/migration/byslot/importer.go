@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -16,6 +17,8 @@ import (
 // importer drives an Import. The source's commands run in the session's goroutine; events
 // come from there and from other goroutines.
 type importer struct {
+	core yield.Core // for the session's goroutine
+
 	m       *Mover
 	s       *engine.Session
 	conn    engine.Conn // nil for a task
@@ -491,3 +494,6 @@ func (i *importer) receive(m *Msg) {
 		i.step(Event{Kind: EvMsg, Msg: m})
 	}
 }
+
+// Rest implements engine.Importer.
+func (i *importer) Rest() { i.core.Offer() }
