@@ -170,3 +170,14 @@ func TestCachesAreFlushedWhenASlotMoves(t *testing.T) {
 		}
 	}
 }
+
+func TestCachingInAWatchedTransaction(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 1, 1).Nodes()
+	c, writer := dial(t, nodes[1].ProxyAddr()), dial(t, nodes[0].ProxyAddr())
+	writer.want("MSET a 1 b 1", "OK")
+	c.want("HELLO 3; CLIENT TRACKING ON OPTIN; WATCH a", "...; OK; OK")
+	c.want("MULTI; CLIENT CACHING YES; GET a; EXEC; GET b", "OK; QUEUED; QUEUED; [OK 1]; 1")
+	writer.want("SET b 2; SET a 2", "OK; OK")
+	c.hears("[invalidate [a]]")
+}

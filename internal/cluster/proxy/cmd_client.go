@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clientinfo"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -116,7 +117,7 @@ func pauseClients(c *Client, r request) reply {
 // this node after the others, and their replies are put in their places.
 func execWithClientCommands(c *Client, exec request) reply {
 	queue := c.tx.queue
-	staysHere := func(r request) bool { return c.p.policies[r.spec.ID].afterExec }
+	staysHere := func(r request) bool { return c.p.policies[r.spec.ID].afterExec || r.spec.Proxy == command.MarksCaching }
 	denied := func(r request) bool { return !c.Permits(r.spec, r.argv) }
 	if !slices.ContainsFunc(queue, staysHere) {
 		return c.exec(exec)
@@ -126,6 +127,13 @@ func execWithClientCommands(c *Client, exec request) reply {
 	if !slices.ContainsFunc(queue, denied) { // otherwise exec refuses the whole
 		c.tx.queue = others
 	}
+
+	// CLIENT CACHING comes here only if the connection cannot be relayed. Tracking too many of the reads does no harm.
+	optsIn := func(r request) bool {
+		return r.spec.Proxy == command.MarksCaching && c.Cache().Marks(r.argv[2]) && c.Cache().Remembers(true)
+	}
+	c.marked = c.marked || slices.ContainsFunc(queue, optsIn)
+
 	got := c.exec(exec)
 	results := got.elems()
 	if got.failed() || got.null() || len(results) != len(others) {

@@ -80,7 +80,7 @@ func (c *Client) enqueue(r request) reply {
 	if p := &c.p.policies[r.spec.ID]; r.spec.Flags&command.NoMulti != 0 || (r.spec.Flags&command.NoMultiInValkey != 0 && c.p.o.Engine.Env.Valkey) {
 		c.tx.spoiled = true
 		return errorReply("ERR Command not allowed inside a transaction")
-	} else if p.local && !p.stateless && !p.afterExec {
+	} else if p.local && !p.stateless && !p.afterExec && r.spec.Proxy != command.MarksCaching {
 		c.tx.spoiled = true
 		return errorReply(errNotHere + r.spec.String() + " inside a transaction")
 	}

@@ -31,7 +31,7 @@ func TestQueriesWaitForAMissingShard(t *testing.T) {
 		other.Kill()
 		admin := dial(t, here.Addr())
 		admin.want("CONFIG SET proxy-timeout 20", "OK")
-		c.want(query, "CLUSTERDOWN ... a slot was not served within proxy-timeout: The command needs all shards...")
+		c.await(query, "CLUSTERDOWN ... a slot was not served within proxy-timeout: The command needs all shards...")
 		admin.want("CONFIG SET proxy-timeout 600000", "OK")
 		c = dial(t, here.ProxyAddr())
 		c.send(query + "; DEL b {b}s")
