@@ -15,7 +15,7 @@ concurrency:
 jobs:
   gate:
     runs-on: ubuntu-latest
-    timeout-minutes: 40
+    timeout-minutes: 60
     container:
       image: golang:1.26-bookworm # Debian 12 has the redis-server 7.0 that the tests compare with
       options: --init
