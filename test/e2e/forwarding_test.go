@@ -66,7 +66,7 @@ func TestForwardingAfterAShortStall(t *testing.T) {
 		n.Must("CONFIG", "SET", "cluster-node-timeout", 600000)
 	}
 	worker, relayed, stays, leaves := dialProxyPort(t, replica), dialProxyPort(t, replica), dialProxyPort(t, replica), dialProxyPort(t, replica)
-	relayed.do("CLIENT TRACKING ON")
+	relayed.do("SCRIPT DEBUG NO")
 	leaves.do("SET n 0")
 	worker.send("BRPOP q 0")
 	relayed.send("BRPOP q 0")
@@ -103,7 +103,7 @@ func TestForwardingAfterALongStall(t *testing.T) {
 	primary, replica := c.Nodes[0], c.Nodes[1]
 	plain, relayed := dialProxyPort(t, replica), dialProxyPort(t, replica)
 	plain.do("SET order new")
-	relayed.do("CLIENT TRACKING ON")
+	relayed.do("SCRIPT DEBUG NO")
 	replica.Freeze()
 	clients := []proxyClient{plain, relayed, dialProxyPort(t, replica)}
 	for _, client := range clients {

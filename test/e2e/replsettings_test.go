@@ -77,6 +77,7 @@ func TestReplicationInfoAsRedis(t *testing.T) {
 		t.Helper()
 		for _, section := range []string{"replication", "persistence"} {
 			got, want := fieldsOf(a, section), fieldsOf(b, section)
+			got = slices.DeleteFunc(got, func(f string) bool { return f == "connected_tools" }) // Redis counts tools as replicas
 			missing := slices.DeleteFunc(slices.Clone(want), func(f string) bool { return slices.Contains(got, f) })
 			extra := slices.DeleteFunc(slices.Clone(got), func(f string) bool { return slices.Contains(want, f) })
 			if len(missing) > 0 {
