@@ -18,7 +18,7 @@ func sourceFiles(t *testing.T) []string {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "node_modules", "skein-data", "testdata"}, d.Name()):
+		case d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "node_modules", ".venv", "target", "skein-data", "testdata"}, d.Name()):
 			return filepath.SkipDir
 		case d.Type().IsRegular():
 			files = append(files, path)
