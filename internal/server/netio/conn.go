@@ -67,6 +67,7 @@ type Conn struct {
 	feeding        atomic.Bool  // the Handler is running commands, or waiting within one
 	opened         atomic.Bool  // h is set; before that a kick would end the TLS handshake
 	closed         atomic.Bool
+	patience       patience
 
 	// For the sweep only.
 	sweepReads int64
@@ -265,6 +266,9 @@ func (c *Conn) step(h Handler, n int) bool {
 	}
 	c.endBig(n)
 	c.feeding.Store(c.w > c.r)
+	if c.w > c.r && !c.patience.listed.Load() {
+		c.s.recent.add(c)
+	}
 	c.r += h.Feed(c.in[c.r:c.w])
 	c.feeding.Store(false)
 	if parked := h.Parked(); parked || c.parked.Load() {

@@ -31,7 +31,11 @@ func (c *Conn) Hangup() <-chan struct{} {
 }
 
 // hangUp records that the poller has reported the end of the input. The caller holds loop.mu.
-func (k *socket) hangUp() {
+func (c *Conn) hangUp() {
+	k := c.sock
+	if !k.hungUp && c.patience.silence.Load() != nil {
+		c.s.wg.Go(func() { c.GaveUp() })
+	}
 	if !k.hungUp && k.hangup != nil {
 		close(k.hangup)
 	}
@@ -41,12 +45,39 @@ func (k *socket) hangUp() {
 // Gone reports whether the connection is closed, or the client has closed its side. Only the
 // Handler may call it, within Feed.
 func (c *Conn) Gone() bool {
-	gone := c.closed.Load() || c.clogged() && c.readToEnd()
-	if other, ok := c.raw.(interface{ PeerClosed() bool }); ok { // a connection that is no socket
-		return gone || other.PeerClosed()
+	return c.closed.Load() || (c.clogged() && c.readToEnd()) || c.peerClosed()
+}
+
+// inMemory is a connection that is no socket, and can tell what the kernel tells of one.
+type inMemory interface {
+	PeerClosed() bool
+	Unread() int
+}
+
+// peerClosed reports whether the end of the client's input has arrived.
+func (c *Conn) peerClosed() (closed bool) {
+	if other, ok := c.raw.(inMemory); ok {
+		return other.PeerClosed()
 	}
-	c.control(func(fd int) { gone = gone || peerClosed(fd) })
-	return gone
+	c.control(func(fd int) { closed = peerClosed(fd) })
+	return closed
+}
+
+// unread returns how many bytes have arrived, and have not been read.
+func (c *Conn) unread() (bytes int) {
+	if other, ok := c.raw.(inMemory); ok {
+		return other.Unread()
+	}
+	c.control(func(fd int) { bytes = unreadInSocket(fd) })
+	return bytes
+}
+
+func unreadInSocket(fd int) int {
+	bytes, err := unix.IoctlGetInt(fd, fionread)
+	if err != nil {
+		return 0
+	}
+	return bytes
 }
 
 // The end of a client's input cannot arrive while the socket's buffer is full. So Gone reads on, into
@@ -59,13 +90,7 @@ const (
 
 // clogged reports whether so much input is unread that the client may be unable to send.
 func (c *Conn) clogged() (full bool) {
-	c.control(func(fd int) {
-		var first [1]byte
-		if n, _, _ := unix.Recvfrom(fd, first[:], unix.MSG_PEEK|unix.MSG_DONTWAIT); n > 0 {
-			n, _, _ = unix.Recvfrom(fd, make([]byte, cloggedAt), unix.MSG_PEEK|unix.MSG_DONTWAIT)
-			full = n == cloggedAt
-		}
-	})
+	c.control(func(fd int) { full = unreadInSocket(fd) >= cloggedAt })
 	return full
 }
 
@@ -79,6 +104,7 @@ func (c *Conn) readToEnd() (ended bool) {
 		n, ended := c.readSoon(buf)
 		c.ahead = append(c.ahead, buf[:n]...)
 		c.s.input.Add(int64(n))
+		c.reads.Add(1)
 		if n == 0 || ended {
 			return ended
 		}

@@ -143,7 +143,7 @@ func (l *loop) poll() {
 				c.sock.wakeWriter()
 			}
 			if ev&ended != 0 {
-				c.sock.hangUp()
+				c.hangUp()
 			}
 			l.note(c, ev&^writable)
 		}

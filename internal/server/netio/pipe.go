@@ -165,6 +165,13 @@ func (p *pipeEnd) PeerClosed() bool {
 	return p.in.ended
 }
 
+// Unread returns how many bytes a Read would find.
+func (p *pipeEnd) Unread() int {
+	p.in.mu.Lock()
+	defer p.in.mu.Unlock()
+	return len(p.in.buf)
+}
+
 // CloseWrite lets the peer read to the end while it still writes.
 func (p *pipeEnd) CloseWrite() error {
 	p.out.mu.Lock()

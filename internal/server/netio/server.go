@@ -165,6 +165,7 @@ type Server struct {
 	alarm   *alarm.Alarm // may be nil
 	spread  spread
 	crowd   crowd
+	recent  recentConns
 
 	ctx  context.Context // ends with the server
 	stop context.CancelFunc
@@ -237,6 +238,7 @@ func New(o Options) *Server {
 		l.watcher.Go(func() { l.poller.watch(l.woken) })
 	}
 	context.AfterFunc(s.ctx, o.Clock.OnMove(s.clockMoved))
+	s.wg.Go(s.watchPatience)
 	if !o.manualSweep {
 		s.wg.Go(s.sweepLoop)
 	}

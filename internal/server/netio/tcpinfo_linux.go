@@ -14,3 +14,6 @@ func sinceLastSend(fd int) (time.Duration, bool) {
 	}
 	return time.Duration(info.Last_data_sent) * time.Millisecond, true
 }
+
+// fionread is the ioctl that returns the number of unread bytes.
+const fionread = unix.SIOCINQ
