@@ -114,13 +114,25 @@ func TestHiddenErrorsOfAReadOnlyShard(t *testing.T) {
 	primary.Must("CONFIG", "SET", "min-replicas-to-write", 3)
 
 	refused := []string{"SET a 2", "WATCH a", "BLPOP q 0", writingScript, "MULTI\r\nSET a 2\r\nEXEC", "MULTI\r\n" + writingScript + "\r\nEXEC"}
-	for _, dial := range []func() proxyClient{
+	for port, dial := range []func() proxyClient{
 		func() proxyClient { return dialOrdinaryPort(t, primary) },
 		func() proxyClient { return dialProxyPort(t, primary) },
 		func() proxyClient { return dialProxyPort(t, nodes[2]) },
 	} {
 		for _, command := range refused {
-			dial().wantClosed(t, command)
+			c := dial()
+			if port == 0 || strings.HasPrefix(command, "BLPOP") {
+				c.wantClosed(t, command)
+				continue
+			}
+			c.send(command)
+			for range strings.Count(command, "\n") {
+				c.next(proc.Patience)
+			}
+			if got := c.next(proc.Patience); !strings.HasPrefix(got, "LOADING Not enough good replicas") {
+				t.Errorf("%q: got %q, want LOADING", command, got)
+			}
+			c.wantReply(t, "GET a", "1")
 		}
 
 		c := dial()

@@ -765,7 +765,7 @@ func (c *Config) directives() []*Directive {
 			d("proxy-timeout", integer(&c.ProxyTimeout, 0, 0, 86400000), 0,
 				"How many milliseconds a command at the proxy port waits for its shard; 0 means two node timeouts and five seconds."),
 			d("hide-cluster-errors", boolean(&c.HideClusterErrors, false), Uniform,
-				"Whether clients without cluster support wait and are then disconnected, instead of getting errors that no standalone server sends."),
+				"Whether clients without cluster support wait and then get LOADING or are disconnected, instead of getting errors that no standalone server sends."),
 			d("cluster-reported-mode", choice(&c.ClusterReportedMode, ReportAuto, "auto", "cluster", "standalone"), 0,
 				"The mode in INFO and HELLO while one shard behaves like a standalone server; auto means standalone if cluster-sentinel-port is set."),
 			d("cluster-sentinel-name", text(&c.ClusterSentinelName, "mymaster"), 0,

@@ -200,6 +200,7 @@ func (a *applier) show(v *model.View) {
 		}
 		ev.Refusal = NotLeading(v)
 	}
+	ev.Answering = answeringInShard(v)
 	ev.Safe, ev.Starting = v.Safe.Holds(), v.Safe.Starting
 	// During a failover the slots may have two owners for a moment.
 	ev.OneShard = v.SoleOwner() != nil || (eng.View().OneShard && (v.Size == 1 || (v.Size > 1 && v.State != model.StateOK)))
@@ -281,4 +282,16 @@ func sameMove(a, b *model.View, slot int) bool {
 	same := func(n, o *model.NodeView) bool { return n == o || n != nil && o != nil && n.ID == o.ID }
 	return same(a.MigratingTo(slot), b.MigratingTo(slot)) && same(a.ImportingFrom(slot), b.ImportingFrom(slot)) &&
 		same(a.DividedWith(slot), b.DividedWith(slot)) && a.Draining(slot) == b.Draining(slot)
+}
+
+// answeringInShard returns route.View.Answering. A node that has just returned may still be marked as failed.
+func answeringInShard(v *model.View) (count int) {
+	me := v.Myself()
+	for _, n := range v.Nodes {
+		inShard := n != nil && n != me && !n.Witness && (n.ShardID == me.ShardID || n.Primary == me.ID)
+		if inShard && n.Answers && !n.Flags.Has(model.FlagPFail) {
+			count++
+		}
+	}
+	return count
 }

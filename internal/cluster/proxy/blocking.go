@@ -300,7 +300,12 @@ func (c *Client) putBack(r request, got reply) {
 	old := c.blocked.Swap(&blocked{ctx: c.p.ctx, cancel: func() {}}) // so that backOff does not ask for the client
 	defer c.blocked.Store(old)
 	c.troubled, c.gaveUp = time.Time{}, time.Time{}
-	c.execute(c.p.request(pop.undo(r.argv, got.elems())...))
+	undo := c.p.request(pop.undo(r.argv, got.elems())...)
+	for again := true; again; { // no reads wait behind it, so it waits for a replica as long as the pop would
+		one := newCall(undo, c.slotOf(undo))
+		c.do(one)
+		again = one.lackedReplica() && c.backOff()
+	}
 }
 
 // enter notes that the command is about to wait on a link. To end the wait, the owner is asked to unblock
@@ -348,21 +353,7 @@ type timeLimit struct {
 }
 
 func (p *Proxy) timeLimit(r request) (t timeLimit) {
-	switch at := r.spec.TimeoutArg; {
-	case at == command.AfterBlock:
-		t.optional = true
-		for i := 1; i+1 < len(r.argv) && !command.Word(r.argv[i], "streams"); i++ {
-			if command.Word(r.argv[i], "group") {
-				i += 2
-			} else if command.Word(r.argv[i], "block") {
-				t.arg = i + 1
-			}
-		}
-	case at < 0:
-		t.arg = len(r.argv) + at
-	default:
-		t.arg = at
-	}
+	t.arg, t.optional = r.spec.TimeoutAt(r.argv), r.spec.TimeoutArg == command.AfterBlock
 	n, ok := command.ParseFloat(r.argv[t.arg])
 	if !t.optional {
 		n *= 1000

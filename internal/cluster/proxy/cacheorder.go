@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
@@ -154,9 +155,89 @@ func (c *Client) invalidationsFirst(b engine.Batch, r request, queue []request) 
 	if k := c.caching; k != nil && !c.tx.open {
 		c.BeforeWait()
 		k.catchUp()
+		k.order.releaseBefore(b, &call{request: r, before: queue})
+	}
+	c.caching.endOrder()
+}
 
-		order := cacheOrder{caching: k}
-		order.releaseBefore(b, &call{request: r, before: queue})
-		order.end()
+// executeInOrder is execute, followed by invalidationsFirst.
+func (c *Client) executeInOrder(b engine.Batch, r request, queue []request) reply {
+	if c.caching == nil {
+		return c.execute(r)
+	}
+	c.caching.expect(b, []*call{{request: r, before: queue}})
+	got := c.execute(r)
+	c.caching.expect(b, nil)
+	c.invalidationsFirst(b, r, queue)
+	return got
+}
+
+// The next three methods accept a nil receiver.
+
+// endOrder follows the last reply of a pipeline.
+func (k *caching) endOrder() {
+	if k != nil {
+		k.order.end()
+		k.order = cacheOrder{caching: k}
+	}
+}
+
+// expect names the calls whose replies the client is about to wait for, or nil after that wait.
+func (k *caching) expect(b engine.Batch, unanswered []*call) {
+	if k != nil {
+		k.batch, k.expected = b, unanswered
+	}
+}
+
+// releaseMeanwhile sends the invalidations that need not follow those replies, so that a wait leaves the cache fresh.
+func (k *caching) releaseMeanwhile() {
+	if k != nil && k.expected != nil && !k.batch.Stopped() {
+		k.order.releaseBefore(k.batch, k.expected...)
+		k.batch.Flush()
+	}
+}
+
+// await waits for the replies of links. If they are late, another goroutine has the session, for releaseMeanwhile.
+func (c *Client) await(replies *sync.WaitGroup) {
+	k := c.caching
+	if k == nil || k.expected == nil {
+		replies.Wait()
+		return
+	}
+	k.lend(true)
+	replies.Wait()
+	k.lend(false)
+}
+
+// releaseEvery is how often that happens.
+const releaseEvery = 25 * time.Millisecond
+
+// loan is the state of caching.lend.
+type loan struct {
+	mu    sync.Mutex // held while the session is used; taken before all other locks
+	on    bool
+	timer *time.Timer
+}
+
+// lend lets a timer call releaseMeanwhile, or ends that.
+func (k *caching) lend(on bool) {
+	l := &k.loan
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.on = on
+	switch {
+	case !on:
+		l.timer.Stop()
+	case l.timer != nil:
+		l.timer.Reset(releaseEvery)
+	default:
+		l.timer = time.AfterFunc(releaseEvery, func() {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			if l.on {
+				k.releaseMeanwhile()
+				l.timer.Reset(releaseEvery)
+			}
+		})
 	}
 }

@@ -26,6 +26,12 @@ type caching struct {
 	pushMu  sync.Mutex // taken after mu
 	holding bool
 	held    [][][]byte // lists of keys
+
+	// These belong to the client's goroutine.
+	order    cacheOrder
+	batch    engine.Batch
+	expected []*call // see expect
+	loan     loan
 }
 
 // registration is a stand-in that has been asked for.
@@ -52,6 +58,7 @@ func (c *Client) track(b engine.Batch, i int) {
 	}
 	if c.caching == nil {
 		c.caching = &caching{c: c, identity: c.identity, at: map[model.NodeID]*registration{}, holding: true}
+		c.caching.order.caching = c.caching
 	}
 	c.caching.register(true)
 }

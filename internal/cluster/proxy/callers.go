@@ -32,6 +32,7 @@ const (
 	brief                              // it is declined after a time limit (fence.go); only 0.6.0 sends this without fullLimit
 	fullLimit                          // that limit is the one in CALLERS
 	withdrawable                       // it blocks to take something, and is declined if the lease lapses
+	droppable                          // a write is declined once its client has given up (giveup.go)
 
 	fenced = brief | fullLimit
 )
@@ -55,6 +56,9 @@ func (s signature) origin() (id int64, addr, name string) {
 func (c *Client) sign(one *call, marked bool) *call {
 	if one.from != nil {
 		return one
+	}
+	if !c.quiet && c.blocked.Load() == nil {
+		one.treatment |= droppable
 	}
 	if one.from = c.signed(); c.caching != nil {
 		if one.treatment |= tracked; c.Cache().Remembers(marked) {

@@ -62,6 +62,12 @@ func (r request) repeatable() bool {
 	return r.spec.Flags&(command.Write|command.MayReplicate|command.Admin) == 0 && r.spec.Group != command.Scripting && r.spec.Proxy != command.UsesCursor
 }
 
+func (r request) mayWrite() bool { return r.spec.Flags&(command.Write|command.MayReplicate) != 0 }
+
+func (c *call) mayWrite() bool {
+	return c.request.mayWrite() || slices.ContainsFunc(c.before, request.mayWrite)
+}
+
 // onlyOnKeys reports whether a call has no effects other than messages and writes to the owner's keys.
 func (c *call) onlyOnKeys() bool {
 	other := func(r request) bool { return r.spec.Flags&(command.Admin|command.OwnLocks|command.Freezes) != 0 }
@@ -161,6 +167,9 @@ func (c *Client) settle(calls []*call) {
 		v := c.p.o.View()
 		code, rest := head.refusal()
 		switch {
+		case c.givenUp(head):
+			c.drop(head)
+			return
 		case head.state == fresh || code == codeSkipped:
 		case c.lockedOut(head):
 			return
@@ -172,9 +181,12 @@ func (c *Client) settle(calls []*call) {
 			head.fail(errCrossSlot)
 			return
 		case code == engine.CodeHidden:
-			c.giveUp(head, rest)
+			c.settleHidden(head, rest)
 			return
-		case code == engine.CodePaused:
+		case code == engine.CodeSlow && c.blocked.Load() == nil && !c.outdated():
+			c.divert(v, calls[:min(len(calls), maxCalls)])
+			continue
+		case code == engine.CodePaused || code == engine.CodeSlow:
 			if !c.sitOutPause() {
 				c.giveUp(head, "CLUSTERDOWN The command was not run, because its shard is paused")
 				return
@@ -195,8 +207,8 @@ func (c *Client) settle(calls []*call) {
 			}
 			c.noteSilence(head)
 			hops = 0
-			if !c.backOff() {
-				c.giveUp(head, c.whyUnserved(head))
+			if !c.awaitSlot(head.slot) {
+				c.settleUnserved(head)
 				return
 			}
 			v = c.p.o.View()
@@ -248,6 +260,20 @@ func (c *Client) redirect(head *call, to model.NodeID, asking bool) {
 	c.sent(l, head)
 }
 
+// divert is sendAll with a private link for the group of the first call, whose wait then holds up no other client.
+func (c *Client) divert(v *model.View, calls []*call) {
+	head := calls[0]
+	head.private = true
+	c.sendAll(v, calls)
+	head.private = false
+	if head.state == answered {
+		c.p.release(head.link)
+	}
+	if c.caching != nil {
+		c.caching.catchUp()
+	}
+}
+
 // sendAll sends the calls that are not settled to the owners of their slots, and waits for the outcome.
 func (c *Client) sendAll(v *model.View, calls []*call) {
 	groups, held := c.groups[:0], 0
@@ -265,6 +291,9 @@ func (c *Client) sendAll(v *model.View, calls []*call) {
 		}
 		if one.settled() {
 			continue
+		}
+		if c.givenUp(one) {
+			break
 		}
 		n := v.Owner(one.slot)
 		if one != calls[0] && (len(groups) != 1 || n != v.Owner(calls[0].slot)) && one.mayPublish() {
@@ -294,7 +323,7 @@ func (c *Client) sendAll(v *model.View, calls []*call) {
 	for i := range groups {
 		groups[i].link.send(&groups[i])
 	}
-	c.replied.Wait()
+	c.await(&c.replied)
 	for i := range groups {
 		c.sent(groups[i].link, groups[i].calls[0])
 		clear(groups[i].calls)
@@ -364,6 +393,7 @@ func (c *Client) backOff() bool {
 		c.gaveUp = c.paused
 		return false
 	}
+	c.caching.releaseMeanwhile()
 	time.Sleep(min(time.Millisecond+waited/2, 25*time.Millisecond))
 	c.standing = acl.StandingOf(c.Session)
 	if b := c.blocked.Load(); b != nil {

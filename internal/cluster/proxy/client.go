@@ -50,6 +50,7 @@ type Client struct {
 	replied   sync.WaitGroup
 	troubled  time.Time // when it first had to wait for a shard
 	paused    time.Time // when it last did
+	quiet     bool      // CLIENT REPLY has turned the replies off
 	marked    bool      // CLIENT CACHING applies to the command that runs by itself
 
 	// Commands that arrive together wait for proxy-timeout only once.
@@ -60,6 +61,7 @@ type Client struct {
 	caching      *caching                // nil without CLIENT TRACKING
 	redirectNode atomic.Pointer[linkKey] // set if its REDIRECT names a client of another node
 	dismissed    atomic.Bool
+	withdrawal   withdrawal
 	heldBack     atomic.Bool // by CLIENT PAUSE
 	watchedKeys  atomic.Int32
 
@@ -103,6 +105,7 @@ func (c *Client) Close() {
 	c.stopCaching()
 	c.endTransaction()
 	c.closeFeeds()
+	c.endWithdrawal()
 	c.Session.Close()
 }
 
@@ -129,7 +132,7 @@ func (c *Client) Dispatch(b engine.Batch) (i int) {
 			break // the next batch may have the whole transaction
 		}
 		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch(), acl.StandingOf(c.Session)}, time.Time{}
-		c.pin = c.p.pinOf(c.db)
+		c.pin, c.quiet = c.p.pinOf(c.db), b.Quiet()
 		if c.caching != nil && c.caching.identity != c.identity {
 			c.caching.register(false)
 		}
@@ -260,8 +263,7 @@ func (c *Client) single(b engine.Batch, i int) {
 		} else {
 			c.BeforeWait()
 			queue := c.tx.queue
-			got := c.execute(r)
-			c.invalidationsFirst(b, r, queue)
+			got := c.executeInOrder(b, r, queue)
 			if c.outdated() {
 				got = noReply() // it may lack the nodes whose time ran out during this node's stall
 			}
@@ -312,6 +314,9 @@ func (c *Client) atHome(r request) reply { return c.do(newCall(r, c.home())) }
 // answer gives the client a reply. If that is missing, it closes the connection after the earlier ones.
 // So it does for an error after a stall of this node: the stall may be the cause, and another node may serve the client.
 func (c *Client) answer(spec *command.Spec, r reply) {
+	if c.withdrawal.begun.Load() {
+		c.NoteGaveUp()
+	}
 	if r.missing() || r.failed() && c.outdated() {
 		c.closeInstead(r)
 	} else {

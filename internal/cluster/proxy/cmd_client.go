@@ -61,7 +61,7 @@ func (c *Client) Describe(i *clientinfo.Info, atProxyPort bool) {
 // askAboutClients returns the replies of the nodes at which a command succeeds. If there are none, or the user
 // may not run it everywhere, failure is the client's reply.
 func askAboutClients(c *Client, r request) (replies []reply, failure reply) {
-	failure = c.unserved("CLUSTERDOWN No node has answered")
+	failure = c.undecided("CLUSTERDOWN No node has answered")
 	for _, one := range c.askSome(r, clientsPatience, func(*model.NodeView) bool { return true }) {
 		if !one.failed() {
 			replies = append(replies, one)

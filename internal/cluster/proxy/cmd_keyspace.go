@@ -87,7 +87,7 @@ func scanKeys(c *Client, r request) reply {
 			}
 			keys, cursor = cutScan(s.reply, slot, end)
 		}
-		if !ok && !c.backOff() {
+		if !ok && !c.awaitSlot(slot) {
 			return c.notServed(slot)
 		}
 		if ok && (len(keys) > 0 || cursor != uint64(end)) {

@@ -29,7 +29,7 @@ func onAnyNode(c *Client, r request) reply {
 	untilSlow := time.Duration(min(c.p.o.Config.BusyReplyThreshold.Get(), math.MaxInt32)) * time.Millisecond // SCRIPT KILL waits for that
 	replies := c.askSome(r, c.p.timeout()+max(untilSlow, time.Second), func(*model.NodeView) bool { return true })
 	slices.SortFunc(replies, func(a, b reply) int { return bytes.Compare(a, b) }) // UNKILLABLE tells more than NOTBUSY
-	return pick(replies, false, c.unserved("CLUSTERDOWN No node has answered"))
+	return pick(replies, false, c.undecided("CLUSTERDOWN No node has answered"))
 }
 
 // atHomeAlone is atHome on a link of its own, where it neither waits for a script nor holds up other clients.

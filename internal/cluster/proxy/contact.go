@@ -25,14 +25,16 @@ type contact struct {
 	logins  chan struct{} // see maxLogins
 	greeted atomic.Int64  // counts the logins that have succeeded
 
-	mu        sync.Mutex // before the lock of a lease.Clock
-	runID     string
-	clock     *lease.Clock // of that process
-	open      map[*peer]struct{}
-	givenUp   []*peer // closed here, but perhaps not there
-	renewing  bool
-	failing   time.Time // since when connections or renewals have failed; zero if the last one has worked
-	suspected time.Time // since when the bus has not reached it, or zero
+	mu         sync.Mutex // before the lock of a lease.Clock
+	runID      string
+	clock      *lease.Clock // of that process
+	open       map[*peer]struct{}
+	givenUp    []*peer  // closed here, but perhaps not there
+	news       []string // about clients, for the next renewal
+	renewing   bool
+	failing    time.Time // since when connections or renewals have failed; zero if the last one has worked
+	suspected  time.Time // since when the bus has not reached it, or zero
+	unanswered time.Time // likewise, but without the node timeout
 }
 
 func (p *Proxy) contact(node model.NodeID) *contact {
@@ -150,6 +152,11 @@ func (k *contact) renew(conn net.Conn, in *resp.Reader, far *peer, last lease.Re
 			args = append(args, old.session)
 		}
 	}
+	k.mu.Lock()
+	args = append(args, k.news...)
+	told := len(k.news)
+	k.mu.Unlock()
+
 	asked := time.Now()
 	conn.SetDeadline(asked.Add(lease.Lapse))
 	answer, err := in.Do(conn, args...)
@@ -166,8 +173,23 @@ func (k *contact) renew(conn net.Conn, in *resp.Reader, far *peer, last lease.Re
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.news = slices.Delete(k.news, 0, told)
 	k.givenUp = slices.Delete(k.givenUp, 0, len(givenUp))
 	return nil
+}
+
+// tell adds news about a client to the next renewal.
+func (k *contact) tell(mark string, client int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.news = append(k.news, mark+strconv.FormatInt(client, 10))
+}
+
+func (k *contact) renewNow() {
+	select {
+	case k.wake <- struct{}{}:
+	default:
+	}
 }
 
 func (p *Proxy) leaseTerm() time.Duration { return lease.Term(p.o.Config.NodeTimeout()) }
@@ -197,10 +219,7 @@ func (k *contact) outlast(far *peer, expired func() bool) {
 		if n := k.p.o.View().Node(k.node); n == nil || !hasSlots(n) {
 			return
 		}
-		select {
-		case k.wake <- struct{}{}:
-		default:
-		}
+		k.renewNow()
 		time.Sleep(10 * time.Millisecond)
 	}
 }

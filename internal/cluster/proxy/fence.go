@@ -44,6 +44,7 @@ type fence struct {
 	*engine.Session
 	p         *Proxy
 	lease     *lease.Link // nil if the link comes from this node
+	gaveUp    *lease.Clients
 	callers   *callers    // nil for a relay, whose commands have no time limits
 	renewable bool        // see flagRenewable
 	takes     atomic.Bool // the present call has the treatment withdrawable
@@ -62,6 +63,24 @@ func (f *fence) Late() bool {
 		return f.lease.Silence(f.p.now()) > c.limit
 	}
 	return f.p.now()-c.sent > c.limit
+}
+
+func (f *fence) GivenUp() bool {
+	c := f.callers
+	return c != nil && c.treatment&droppable != 0 && f.gaveUp.Has(c.from.id())
+}
+
+// noteClient takes an argument of a renewal, if that is about a client.
+func (f *fence) noteClient(arg []byte) {
+	if len(arg) == 0 {
+		return
+	}
+	switch id, _ := command.ParseInt(arg[1:]); string(arg[:1]) {
+	case markGaveUp:
+		f.gaveUp.Add(id)
+	case markForget:
+		f.gaveUp.Remove(id)
+	}
 }
 
 // ReportProgress pushes a receipt that covers nothing. A relay would pass that on to its client, and needs none.
@@ -89,6 +108,7 @@ func (o *owner) renew(spec *command.Spec, argv [][]byte) bool {
 	numbers := make([]int64, len(argv)-3)
 	for i := range numbers {
 		numbers[i], _ = command.ParseInt(argv[3+i])
+		o.fence.noteClient(argv[3+i])
 	}
 	lapsed := o.p.grants.Renew(o.fence.lease, o.p.now(), lease.Reading(numbers[0]), time.Duration(numbers[1]), numbers[2:])
 	if lapsed {

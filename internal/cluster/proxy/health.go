@@ -113,12 +113,22 @@ func (k *contact) unreached() (longest time.Duration) {
 	return longest
 }
 
+func (k *contact) unansweredFor() time.Duration {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.unanswered.IsZero() {
+		return 0
+	}
+	return time.Since(k.unanswered)
+}
+
 // checkContacts brings the contacts up to date with the view.
 func (p *Proxy) checkContacts(v *model.View) {
 	for _, n := range v.Nodes {
 		k := p.contact(n.ID)
 		k.mu.Lock()
 		keepStart(&k.suspected, hasSlots(n) && !peers.Reachable(n))
+		keepStart(&k.unanswered, hasSlots(n) && n != v.Myself() && !(n.Answers && peers.Reachable(n)))
 		if !hasSlots(n) {
 			k.failing = time.Time{}
 		}

@@ -58,6 +58,7 @@ type link struct {
 	phase   phase
 	out     requests // those of unsent
 	callers []byte   // and their clients
+	recode  bool     // both must be made again, because a group has left unsent
 	unsent  []*group // the writer has not taken them yet
 	sent    []*group // the reader has not taken them yet
 

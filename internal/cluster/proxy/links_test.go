@@ -77,11 +77,11 @@ func TestOwnRequestsMayFail(t *testing.T) {
 	}
 }
 
-func TestProxyPortNamesNoClusterNodes(t *testing.T) {
+func TestProxyPortCountsClusterNodesWithoutTheirPorts(t *testing.T) {
 	t.Parallel()
 	for _, n := range skeintest.Cluster(t, 1, 1).Nodes() {
 		for _, commands := range []string{"INFO replication; ROLE", "MULTI; INFO replication; ROLE; EXEC"} {
-			if got := dial(t, n.ProxyAddr()).do(commands); !matches(got, "...connected_slaves:0...connected_cluster_replicas:1...[master ... []]...") || strings.Contains(got, "127.0.0.1") {
+			if got := dial(t, n.ProxyAddr()).do(commands); !matches(got, "...connected_slaves:1...slave0:ip=127.0.0.1,port=0,...connected_cluster_replicas:0...[master ... []]...") {
 				t.Errorf("%s: got %q", commands, got)
 			}
 		}
@@ -97,7 +97,7 @@ func TestProxyPortNamesStandaloneReplicas(t *testing.T) {
 	for _, n := range nodes {
 		c := dial(t, n.ProxyAddr())
 		c.await("ROLE", "[master ... [[127.0.0.1 7 0]]]")
-		if got := c.do("INFO replication"); !matches(got, "...connected_slaves:1...slave0:ip=127.0.0.1,port=7,...") || strings.Contains(got, "slave1") {
+		if got := c.do("INFO replication"); !matches(got, "...connected_slaves:2...:ip=127.0.0.1,port=7,...") || !strings.Contains(got, "port=0,") {
 			t.Errorf("got %q", got)
 		}
 	}

@@ -34,6 +34,13 @@ func (l *link) write() {
 // flush writes the unsent groups. The caller holds flushing and mu, and flush releases both.
 func (l *link) flush(to io.Writer) {
 	defer l.flushing.Unlock()
+	if l.recode {
+		l.out, l.callers, l.recode = requests{}, l.callers[:0], false
+		for _, g := range l.unsent {
+			l.p.addGroup(&l.out, g)
+			l.callers = appendCallers(l.callers, g)
+		}
+	}
 	l.taken, l.out = l.out, l.taken
 	l.head = l.appendHead(l.head[:0])
 	l.callers = l.callers[:0]
@@ -57,7 +64,7 @@ func (l *link) flush(to io.Writer) {
 // the writer. If so, it takes flushing. The caller holds mu.
 func (l *link) mayWriteAtOnce() bool {
 	const head = 128 // without the callers
-	if l.out.long != nil || !l.open() || !l.flushing.TryLock() {
+	if l.out.long != nil || l.recode || !l.open() || !l.flushing.TryLock() {
 		return false
 	}
 	ready := l.socket.Ready(head + len(l.callers) + len(l.out.buf))

@@ -127,11 +127,11 @@ func (c *Client) watch(r request) reply {
 func (c *Client) onWatcher(one *call) (sent bool) {
 	l := c.tx.watcher
 	owner := c.p.o.View().Owner(one.slot)
-	if c.tx.changed || owner == nil || l.key != (linkKey{owner.ID, c.identity, privateLane}) || c.outdated() {
+	if c.tx.changed || owner == nil || l.key != (linkKey{owner.ID, c.identity, privateLane}) || c.outdated() || c.givenUp(one) {
 		return false
 	}
 	one.treatment |= fenced
-	l.do("", c.sign(one, c.marked))
+	c.await(l.start("", c.sign(one, c.marked)).done)
 	return true
 }
 
@@ -178,6 +178,9 @@ func (c *Client) exec(request) reply {
 	case split == config.SplitNever:
 		return errorReply(errSplitMulti)
 	}
+	if failure := c.probeDoubtful(t.queue); failure != nil {
+		return failure
+	}
 	return c.execSplit(t.queue)
 }
 
@@ -207,6 +210,9 @@ func (c *Client) execWatchedFirst() reply {
 		default:
 			rest = append(rest, r)
 		}
+	}
+	if failure := c.probeDoubtful(rest); failure != nil {
+		return failure
 	}
 	t.queue = first
 	guarded := c.execWhole(t.watched, false)
@@ -279,11 +285,13 @@ func (c *Client) execWhole(slot int, selects bool) *call {
 	whole := c.newTransaction(slot, t.queue...)
 	whole.private = selects || t.watcher != nil
 	if t.watcher != nil && (!c.onWatcher(whole) || !whole.settled()) {
-		switch code, rest := whole.refusal(); code {
-		case "CROSSSLOT":
+		switch code, rest := whole.refusal(); {
+		case c.givenUp(whole):
+			c.drop(whole)
+		case code == "CROSSSLOT":
 			whole.fail(errCrossSlot)
-		case engine.CodeHidden:
-			c.giveUp(whole, rest)
+		case code == engine.CodeHidden:
+			c.settleHidden(whole, rest)
 		default:
 			whole.state, whole.reply = failed, c.nullArray()
 		}

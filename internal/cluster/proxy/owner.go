@@ -232,12 +232,14 @@ func (p *Proxy) accept(c *command.Ctx) {
 		s.Subscriber().SetRole(pubsub.Feed)
 	}
 	o := &owner{p: p, s: s, user: s.User(), standing: standing, forward: c.Spec, self: self, current: has(flagCurrent)}
-	options := engine.DispatchOptions{Forwarded: true, Link: has(flagCurrent), NoBlock: has(flagShared), NoTouch: has(flagNoTouch), RESP3: has(flagRESP3)}
+	options := engine.DispatchOptions{Forwarded: true, Link: has(flagCurrent), NoBlock: has(flagShared), Diverts: has(flagDiverts),
+		NoTouch: has(flagNoTouch), RESP3: has(flagRESP3)}
 	if len(c.Argv) > 8 && !has(flagFeed) {
-		o.fence = &fence{Session: s, p: p}
+		o.fence = &fence{Session: s, p: p, gaveUp: &p.gaveUp}
 		options.Fence = o.fence
 		if !self {
 			o.fence.lease = p.grants.Add(string(c.Arg(8)), s.ID, o.fence, p.now(), p.leaseTerm())
+			o.fence.gaveUp = o.fence.lease.GaveUp()
 			o.fence.renewable = has(flagRenewable)
 		}
 		if !has(flagRelay) {

@@ -8,12 +8,9 @@ import (
 )
 
 // An error says that nothing was written. So if only a part was, the proxy port closes the connection.
+// A client that sends the command again then gets an error.
 func TestWriteThatRanInPartGetsNoReply(t *testing.T) {
 	t.Parallel()
-	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"proxy-split-multi": "watched"})
-	home := cluster.Owner("b")
-	direct, refusing := dial(t, home.Addr()), dial(t, cluster.Owner("a").Addr())
-	refusing.want("CONFIG SET min-replicas-to-write 1", "OK")
 	for _, tt := range []struct{ queued, last, reply, b string }{
 		{"PING", "MSET b new a new", "closed", "new"},
 		{"PING", "MSET a new b new", "closed", "new"},
@@ -27,12 +24,28 @@ func TestWriteThatRanInPartGetsNoReply(t *testing.T) {
 		{"WATCH a; MULTI; SET b new; SET a new", "EXEC", "EXECABORT...", "old"},
 		{"PING", "FLUSHALL", "NOREPLICAS...", "nil"},
 	} {
-		direct.want("SET b old", "OK")
-		c := dial(t, home.ProxyAddr())
-		c.do(tt.queued)
-		if reply, b := c.do(tt.last), direct.do("GET b"); !matches(reply, tt.reply) || b != tt.b {
-			t.Errorf("%+v: the reply is %q, and b is %s", tt, reply, b)
-		}
+		t.Run(tt.queued+"; "+tt.last, func(t *testing.T) {
+			cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"proxy-split-multi": "watched"})
+			home := cluster.Owner("b")
+			direct, refusing := dial(t, home.Addr()), dial(t, cluster.Owner("a").Addr())
+			refusing.want("CONFIG SET min-replicas-to-write 1", "OK")
+			direct.want("SET b old", "OK")
+			c := dial(t, home.ProxyAddr())
+			c.do(tt.queued)
+			if reply, b := c.do(tt.last), direct.do("GET b"); !matches(reply, tt.reply) || b != tt.b {
+				t.Errorf("%+v: the reply is %q, and b is %s", tt, reply, b)
+			}
+			if tt.reply != "closed" {
+				return
+			}
+
+			direct.want("SET b old", "OK")
+			c = dial(t, home.ProxyAddr())
+			c.want(tt.queued+"; "+tt.last+"; GET b", "...NOREPLICAS...; old")
+
+			refusing.want("CONFIG SET min-replicas-to-write 0; SET a 1; SET {a}ttl 1 EX 9000", "OK; OK; OK")
+			c.want("MULTI; INCR a; DEL b; EXEC; MULTI; INCR {a}ttl; DEL b; EXEC; TTL a", "...[2 1]; ...[2 0]; -1")
+		})
 	}
 }
 

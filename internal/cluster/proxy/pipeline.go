@@ -25,7 +25,6 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 		return from
 	}
 	end := c.plan(b, from)
-	invalidations := cacheOrder{caching: c.caching}
 
 	i, calls := from, c.remote
 	for _, f := range c.forwarded {
@@ -36,13 +35,13 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 			b.Flush()
 		}
 		if b.Stopped() {
-			invalidations.end()
+			c.caching.endOrder()
 			return i
 		}
 		if !calls[0].settled() {
 			c.BeforeWait()
 		}
-		c.finish(b, f, calls, &invalidations)
+		c.finish(b, f, calls)
 		for _, one := range calls[:f.calls] {
 			if clear(one.before); cap(one.reply)+cap(one.queued) > keepBuffer/len(c.remote) {
 				one.reply, one.queued = nil, nil
@@ -51,7 +50,7 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 		}
 		i, calls = f.to, calls[f.calls:]
 	}
-	invalidations.end()
+	c.caching.endOrder()
 
 	if cap(c.remote) > maxCalls {
 		c.remote, c.forwarded = nil, nil
@@ -90,7 +89,7 @@ func (c *Client) plan(b engine.Batch, i int) (end int) {
 			return i
 		case split:
 			parts, order := splitBySlot(request{spec, argv})
-			if parts == nil {
+			if parts == nil || slices.ContainsFunc(parts, c.p.doubtful) {
 				return i
 			}
 			for _, one := range parts {
@@ -193,8 +192,9 @@ func is(b engine.Batch, i int, rule command.ProxyRule) bool {
 }
 
 // finish answers a forwarded command. calls begins with its own, and has all later ones.
-func (c *Client) finish(b engine.Batch, f forwarded, calls []*call, invalidations *cacheOrder) {
+func (c *Client) finish(b engine.Batch, f forwarded, calls []*call) {
 	waited := !calls[0].settled()
+	c.caching.expect(b, calls)
 	for n := range f.calls {
 		if c.settle(calls[n:]); calls[n].state != answered || calls[n].reply.failed() {
 			break
@@ -204,8 +204,9 @@ func (c *Client) finish(b engine.Batch, f forwarded, calls []*call, invalidation
 		c.troubled = time.Time{} // the rest of the pipeline has its own proxy-timeout
 	}
 	c.conn.Resumed()
-	if invalidations.caching != nil {
-		invalidations.releaseBefore(b, calls...)
+	if k := c.caching; k != nil {
+		k.expect(b, nil)
+		k.order.releaseBefore(b, calls...)
 	}
 	switch one := calls[0]; {
 	case f.order != nil:

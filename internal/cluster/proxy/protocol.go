@@ -21,7 +21,8 @@ import (
 //	FIND id               the node's ID if it has that client of the proxy port, otherwise null
 //	TELL id [key...]      likewise, and gives the client a redirected invalidation
 //	RENEW reading term [id...]
-//	                      closes the holder's links with these IDs, renews its lease, and replies with a new reading
+//	                      closes the holder's links with these IDs, renews its lease, and replies with a new reading.
+//	                      An ID after a letter is that of a client (giveup.go).
 //	GROUP n flags         the next n commands are a group. No reply. Any other command is a group by itself.
 //	DENIED                on a relay: stands for a command that the user may not run at the other end
 //	SLOTS [command...]    the slots that the node serves, and those that move key by key, as bitmaps.
@@ -43,6 +44,7 @@ const (
 	flagNoTouch   = "t" // HELLO
 	flagCurrent   = "c" // HELLO: the node knows codeEnded and the codes of engine/forwarded.go
 	flagRenewable = "l" // HELLO: renewals of the lease extend the time limits of writes
+	flagDiverts   = "d" // HELLO: see engine.CodeSlow
 	flagAsking    = "a" // GROUP: as after ASKING
 	flagWait      = "w" // GROUP: WAIT covers all writes of the node so far
 
@@ -59,7 +61,7 @@ func hello(key linkKey) []string {
 	flags := string(key.standing)
 	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch, key.lane >= privateLane} {
 		if set {
-			flags += []string{flagShared + flagRenewable, flagFeed, flagRelay, flagRESP3, flagNoTouch, flagCurrent}[i]
+			flags += []string{flagShared + flagRenewable + flagDiverts, flagFeed, flagRelay, flagRESP3, flagNoTouch, flagCurrent}[i]
 		}
 	}
 	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags}

@@ -16,7 +16,8 @@
 //   - A client has at most one group of calls under way to a node. Once the owner declines a call, it
 //     declines the rest of the group, so no later command overtakes the one that is sent again.
 //   - A write that was given up does not run later. The owner enforces time limits and a lease (fence.go,
-//     contact.go), and a node that wakes from a stall drops what has waited in its sockets (stall.go).
+//     contact.go), and hears of clients that have timed out (giveup.go). A node that wakes from a stall drops
+//     what has waited in its sockets (stall.go).
 //
 // Read client.go, pipeline.go, calls.go (sending and resending), link.go, protocol.go, owner.go (the other end of
 // a link), callers.go (whose command it is), policy.go (how each command is treated), drain.go.
@@ -87,6 +88,8 @@ type Proxy struct {
 	born     time.Time
 	stalls   lease.Stalls
 	grants   lease.Grants
+	gaveUp   lease.Clients // of this node, for the links to itself
+	refusers refusers
 	contacts sync.Map  // model.NodeID → *contact
 	readers  sync.Pool // of *bufio.Reader
 

@@ -11,14 +11,14 @@ import (
 	"github.com/skeindb/skein/internal/cluster/peers"
 )
 
-// INFO and ROLE name only the replicas that a client without cluster support can use: standalone servers that follow
-// the only shard. connected_slaves counts the same, and connected_cluster_replicas the others. A line without an
-// address is no way out: it crashes Nchan.
+// A client without cluster support can use only the standalone servers that follow the only shard, so ROLE names just
+// those. INFO counts all replicas, because programs pass that number to WAIT. It gives the others port 0: Nchan
+// crashes on a line without an address, and on one with a node's ordinary port or proxy port.
 
 // listedReplica is a replica's entry in INFO or ROLE.
 type listedReplica struct {
 	host, port string
-	entry      []byte
+	entry      []byte // in INFO, what follows the port
 }
 
 func (r listedReplica) is(n *model.NodeView) bool {
@@ -44,16 +44,16 @@ func usableReplicas(v *model.View, listed []listedReplica) []listedReplica {
 	return listed
 }
 
-var replicaLine = regexp.MustCompile(`^slave\d+:(ip=([^,]*),port=(\d+).*\n)`)
+var replicaLine = regexp.MustCompile(`^slave\d+:ip=([^,]*),port=(\d+)(.*\n)`)
 
-// withUsableReplicas rewrites the text of INFO. The replicas that remain are numbered from 0.
+// withUsableReplicas rewrites the text of INFO.
 func withUsableReplicas(v *model.View, info []byte) []byte {
 	var text, lines []byte
 	var listed []listedReplica
 	at := -1
 	for line := range bytes.Lines(info) {
 		if m := replicaLine.FindSubmatch(line); m != nil {
-			listed = append(listed, listedReplica{host: string(m[2]), port: string(m[3]), entry: m[1]})
+			listed = append(listed, listedReplica{host: string(m[1]), port: string(m[2]), entry: m[3]})
 		} else if bytes.HasPrefix(line, []byte("connected_slaves:")) {
 			at = len(text)
 		} else {
@@ -64,12 +64,15 @@ func withUsableReplicas(v *model.View, info []byte) []byte {
 		return info
 	}
 
-	usable := usableReplicas(v, listed)
-	lines = fmt.Appendf(lines, "connected_slaves:%d\r\n", len(usable))
-	for i, r := range usable {
-		lines = fmt.Appendf(lines, "slave%d:%s", i, r.entry)
+	usable := usableReplicas(v, slices.Clone(listed))
+	lines = fmt.Appendf(lines, "connected_slaves:%d\r\n", len(listed))
+	for i, r := range listed {
+		if !slices.ContainsFunc(usable, func(u listedReplica) bool { return u.host == r.host && u.port == r.port }) {
+			r.port = "0"
+		}
+		lines = fmt.Appendf(lines, "slave%d:ip=%s,port=%s%s", i, r.host, r.port, r.entry)
 	}
-	lines = fmt.Appendf(lines, "connected_cluster_replicas:%d\r\n", len(listed)-len(usable))
+	lines = append(lines, "connected_cluster_replicas:0\r\n"...) // programs for 0.7.0 add this to connected_slaves
 	return slices.Insert(text, at, lines...)
 }
 

@@ -103,8 +103,9 @@ func (c *Client) readAll(r request) (shares []*share, moving bool, failure reply
 		if steady && left.Empty() && covered == model.SlotCount {
 			return shares, moving, nil
 		}
-		if !c.backOff() {
-			return nil, false, c.notServed(max(left.Next(0), 0) % model.SlotCount)
+		missing := max(left.Next(0), 0) % model.SlotCount
+		if !c.awaitSlot(missing) {
+			return nil, false, c.notServed(missing)
 		}
 	}
 }
@@ -126,7 +127,7 @@ func (c *Client) writeAll(r request) (replies []reply, failure reply) {
 			return replies, nil
 		}
 		if !c.backOff() {
-			return nil, c.unserved(fmt.Sprintf("CLUSTERDOWN The command may have run on some shards only, because slot %d was not served %s", left.Next(0), c.inTime()))
+			return nil, c.undecided(fmt.Sprintf("CLUSTERDOWN The command may have run on some shards only, because slot %d was not served %s", left.Next(0), c.inTime()))
 		}
 	}
 }

@@ -52,10 +52,12 @@ func (c *Client) merge(parts []*call, order []place) reply {
 // settleAll settles the parts of a command, and reports whether all have succeeded. If not, it returns the
 // command's reply. An error would tell the client that nothing was written, so there is none if something was.
 func (c *Client) settleAll(parts []*call) (failure reply, ok bool) {
+	parts = c.doubtfulFirst(parts)
 	for i, part := range parts {
 		if c.settle(parts[i:]); part.state == answered && !part.reply.failed() {
 			continue
 		}
+		c.p.noteRefusal(part)
 		for _, other := range parts {
 			if other.state == unknown || other.state == answered && !other.repeatable && !other.reply.failed() {
 				return noReply(), false

@@ -125,8 +125,7 @@ func (s *Session) follow(v verdict, spec *command.Spec, a *admission) (again boo
 		return true
 	case paused:
 		a.evicted = false
-		declined := s.declinePaused(a.wait.Link)
-		return !declined && s.sitOutPause(a.wait)
+		return s.followPause(a.wait)
 	}
 	return false
 }
@@ -267,6 +266,10 @@ func (s *Session) ignoresBusy(spec *command.Spec) bool {
 func (s *Session) judge(spec *command.Spec, a *admission) verdict {
 	if s.kill.Load() && !s.replaysLog() { // commands that the primary sent count as done
 		return dropped
+	}
+	if (a.waited || s.gaveUp) && s.givenUp(spec) {
+		s.e.Stats.GivenUp.Add(1)
+		return a.refuse(ErrGivenUp)
 	}
 	if s.fence() != nil && !a.queue && s.isLate(spec) {
 		s.declineWith(errLate)

@@ -45,10 +45,11 @@ type dispatch struct {
 	trying    bool // see Batch.Try
 	declined  int  // the length of the Declined reply that ends the buffer, or 0
 	suspended bool
-	replyDue  bool  // see RunQueued
-	marked    bool  // the batch has used Receipts.Mark
-	retried   bool  // see Batch.ActFor
-	worked    int64 // nanoseconds of commands whose replies a link has not sent yet
+	replyDue  bool            // see RunQueued
+	marked    bool            // the batch has used Receipts.Mark
+	retried   bool            // see Batch.ActFor
+	lasting   <-chan struct{} // ends the last pause that has outlasted briefWait
+	worked    int64           // nanoseconds of commands whose replies a link has not sent yet
 }
 
 // DispatchOptions describe a session that has a Dispatcher.
@@ -56,6 +57,7 @@ type DispatchOptions struct {
 	Forwarded bool // the commands are those of another connection
 	Link      bool // see forwarded.go
 	NoBlock   bool // blocking commands return at once
+	Diverts   bool // the link is shared, and the other node knows CodeSlow
 	NoTouch   bool // as CLIENT NO-TOUCH
 	RESP3     bool
 	Caching   tracking.Remote

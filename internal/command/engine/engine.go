@@ -38,6 +38,7 @@ import (
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/hotkeys"
 	"github.com/skeindb/skein/internal/command/monitor"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/command/pubsub"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/command/tracking"
@@ -134,7 +135,7 @@ type Engine struct {
 	_        cacheLine
 	Watches  watch.Table
 
-	readOnlySince   atomic.Int64 // nanos at which gate.MinReplicas last closed
+	replicaLoss     outage.ReplicaLoss
 	watchHolds      atomic.Int64 // calls of HoldWatches
 	flushes         atomic.Int64 // calls of FlushLocked
 	flushAlls       atomic.Int64 // calls of FLUSHALL

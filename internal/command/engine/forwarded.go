@@ -14,6 +14,7 @@ import (
 // them may close the link or make it wait, so such a command is Declined with one of these codes.
 const (
 	CodePaused  = "PAUSED"  // by CLIENT PAUSE
+	CodeSlow    = "SLOW"    // its slot stays paused for a move; it should wait on a link of its own
 	CodeHidden  = "HIDDEN"  // precedes an error that hide-cluster-errors covers; the command must not be sent again
 	CodeTooLong = "TOOLONG" // the command has run, but its reply is over the output limit
 )
@@ -73,7 +74,7 @@ func (s *Session) declinePaused(action gate.LinkAction) bool {
 	case d == nil || !d.retried || !d.NoBlock && !s.ctx.Spec.FansOut() || !d.trying:
 		return false
 	case action == gate.LinkDeclinesDown:
-		s.declineWith("CLUSTERDOWN its node is shutting down")
+		s.declineWith(errShuttingDown)
 	case action == gate.LinkDeclinesPaused:
 		s.declineWith(CodePaused)
 	default:
@@ -81,6 +82,28 @@ func (s *Session) declinePaused(action gate.LinkAction) bool {
 	}
 	s.tally.notRun = true
 	return true
+}
+
+// briefWait is how long one pause of some slots may hold up a shared link.
+const briefWait = 100 * time.Millisecond
+
+// waitBriefly is followPause for gate.LinkWaitsBriefly.
+func (s *Session) waitBriefly(d *dispatch, w gate.Wait) (again bool) {
+	if w.Changed == d.lasting {
+		s.declineWith(CodeSlow)
+		s.tally.notRun = true
+		return false
+	}
+	return s.pauseBatch(func() {
+		s.BeforeWait()
+		timer := s.e.Nodes.NewTimer(briefWait)
+		defer timer.Stop()
+		select {
+		case <-w.Changed:
+		case <-timer.C:
+			d.lasting = w.Changed
+		}
+	})
 }
 
 // declineTooLong replaces what a link has replied since mark, and reports whether it could.
@@ -210,6 +233,8 @@ func (s *Session) TakeReply() []byte {
 type Fence interface {
 	// Late reports whether that node may have given up the command that is about to run.
 	Late() bool
+	// GivenUp reports whether that node has said that the command's client has given up.
+	GivenUp() bool
 	// Absent reports whether that node is silent, so that its blocked command must take nothing. Any goroutine may call it.
 	Absent() bool
 	// ReportProgress keeps that node from giving up the running command. Any goroutine may call it.
@@ -228,9 +253,10 @@ const CodeLate = "LATE"
 
 const errLate = CodeLate + " its node could not begin it in time"
 
-// isLate reports whether a command that may write has missed its time limit. Ask after the command's last wait.
+// isLate reports whether a command that may write has missed its time limit, or was given up. Ask after the command's last wait.
 func (s *Session) isLate(spec *command.Spec) bool {
-	return spec.Flags&command.ReadOnly == 0 && s.dispatch.Load().trying && s.fence().Late()
+	d := s.dispatch.Load()
+	return spec.Flags&command.ReadOnly == 0 && d.trying && (d.Fence.Late() || (d.Fence.GivenUp() && s.mayWrite(spec)))
 }
 
 // ServeReturned has the blocked commands served that were passed over while their Fence was Absent. It may wait for locks.

@@ -45,7 +45,7 @@ func (e *Engine) CloseOverdueClients() {
 			patience = RejoinTime // the reads of others may share the connection
 		}
 
-		lacksReplica := readOnly && e.since(max(since, e.readOnlySince.Load())) > patience
+		lacksReplica := readOnly && e.since(max(since, int64(e.replicaLoss.Began()))) > patience
 		lacksMajority := cutOff && standalone && e.since(since) > proxyTimeout(limits)
 		if lacksReplica || lacksMajority {
 			s.sever()

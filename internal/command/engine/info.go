@@ -78,6 +78,7 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Gauge("tracking_total_items", stats.Int(items), "Pairs of a client and a key that it caches.")
 	s.Gauge("tracking_total_prefixes", stats.Int(prefixes), "Prefixes that clients cache.")
 	s.Counter("unexpected_error_replies", stats.Int(st.Unexpected.Load()), "Errors of commands from a primary or a file.")
+	s.Counter("given_up_writes", stats.Int(st.GivenUp.Load()), "Writes that were not run, because their client had waited and then closed its connection.")
 	if e.View().Cluster {
 		st.hidden.Collect(s, e.since(0))
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -84,7 +85,10 @@ type memConn struct {
 	closed bool
 	class  engine.Class
 	addr   string
+	gaveUp atomic.Bool
 }
+
+func (c *memConn) GaveUp() bool { return c.gaveUp.Load() }
 
 func (c *memConn) Write(b []byte) error {
 	c.mu.Lock()

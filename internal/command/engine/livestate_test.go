@@ -17,7 +17,7 @@ var liveRead = regexp.MustCompile(`\.(view\.Load|Gates\.(Load|Closed|Paused|Misc
 // liveReaders are the functions of a session or a command that may make such a call, by the reason.
 var liveReaders = map[string]string{
 	"before admission, or between commands": `lockAndReadTerms runBatch runSpecial staysInSlot getsBusyError requestTooBig evict endBatch pauseBatch
-		slept Replay recheck endsWithRole`,
+		followPause slept Replay recheck endsWithRole`,
 	"outside a transaction or script only":   `View LeaseOver relock`,
 	"to learn whether the node was replaced": `waiterTerms replaced servesAgain abandoned`,
 	"to see the command's own changes":       `runAdmin`,

@@ -54,6 +54,7 @@ func (s *Session) decide(spec *command.Spec, kind outage.Kind, repeatable bool) 
 	if d := s.dispatch.Load(); d != nil && d.trying {
 		r.Proxied = true
 		r.Resent = s.watcher.Len() == 0 && (!d.Forwarded || d.NoBlock || d.retried)
+		r.OthersRun = kind.LacksReplica() && !s.blocks(spec)
 	}
 	return outage.Decide(kind, r)
 }
@@ -78,8 +79,12 @@ func (s *Session) withhold(spec *command.Spec, action outage.Action, text string
 		s.declineWith(text)
 	case s.isLink():
 		s.declineWith(CodeHidden + " " + text)
+	case action == outage.ReplyLoading:
+		s.replyLoading(spec, text)
 	default:
-		s.e.NoteHidden(text)
+		if s.hidesErrors(spec) {
+			s.e.NoteHidden(text)
+		}
 		if s.Parked() {
 			s.blocked.thenClose = true
 		} else {
@@ -92,7 +97,22 @@ func (s *Session) withhold(spec *command.Spec, action outage.Action, text string
 	return false
 }
 
-// NoteHidden records that a client is disconnected in place of an error. Any goroutine may call it.
+// replyLoading carries out outage.ReplyLoading in the client's own session.
+func (s *Session) replyLoading(spec *command.Spec, text string) {
+	if s.InMulti() && !s.forwarded() {
+		s.declineWith(text) // the proxy port sends the transaction again over a link, so that EXEC gets the error
+		return
+	}
+	s.e.NoteHidden(text)
+	s.out.Error(outage.Loading(text))
+	if spec == s.e.exec {
+		s.discardMulti()
+	} else if s.InMulti() {
+		s.multi.dirty = true
+	}
+}
+
+// NoteHidden records that a client is not shown an error. Any goroutine may call it.
 func (e *Engine) NoteHidden(errText string) { e.Stats.hidden.Add(e.Log, e.since(0), errText) }
 
 // noteFailure remembers whether the handler that has just failed has done so because of the cluster.
@@ -114,7 +134,7 @@ func (s *Session) takeBackReply(spec *command.Spec, mark int64) (again bool) {
 	}
 
 	switch {
-	case kind == outage.NoReplica || kind == outage.ReadOnlyShard:
+	case kind.LacksReplica():
 		text = errNoReplicas
 	case spec.Program == nil && spec != s.e.exec:
 		text = s.ctx.ErrorText
@@ -132,10 +152,14 @@ func (s *Session) takeBackReply(spec *command.Spec, mark int64) (again bool) {
 	return s.withhold(spec, action, text)
 }
 
-// SetReplicaGates closes or opens gate.MinReplicas and gate.ReplicasDue. Only one goroutine may call it at a time.
-func (e *Engine) SetReplicaGates(few, due bool) {
+// SetReplicaGates closes or opens gate.MinReplicas and gate.ReplicasDue. needed is the number of replicas that
+// writes need. Only one goroutine may call it at a time.
+func (e *Engine) SetReplicaGates(few, due bool, needed int) {
 	if few && !e.Gates.Closed(gate.MinReplicas) {
-		e.readOnlySince.Store(e.nanos())
+		e.replicaLoss.Begin(e.since(0))
+	}
+	if few {
+		e.replicaLoss.Observe(e.since(0), e.View().Answering >= needed)
 	}
 	if due { // first, so that no write slips between the two gates
 		e.Gates.Set(gate.ReplicasDue, true)
@@ -151,10 +175,23 @@ func (s *Session) replicaOutage() outage.Kind {
 		return outage.None // a standalone server obeys min-replicas-to-write too
 	case t.gates&gate.ReplicasDue != 0:
 		return outage.Starting
-	case s.e.since(s.e.readOnlySince.Load()) < proxyTimeout(t.limits):
-		return outage.NoReplica
 	}
-	return outage.ReadOnlyShard
+	return s.e.replicaLoss.Kind(s.e.since(0), proxyTimeout(s.terms.limits), s.patient())
+}
+
+// patient reports whether the planned command gains nothing from an early refusal. Libraries give a blocking command
+// or a watch its own connection, so no reads wait behind it. At the ordinary port, the refusal would be a close.
+func (s *Session) patient() bool {
+	spec := s.ctx.Spec
+	return s.dispatch.Load() == nil || s.blocks(spec) || s.watcher.Len() > 0 || s.beginsWatch(spec)
+}
+
+// blocks reports whether the client expects the planned command to wait.
+func (s *Session) blocks(spec *command.Spec) bool {
+	if spec.Flags&command.Blocking == 0 || s.InMulti() || s.multi.inAtomicUnit {
+		return false
+	}
+	return spec.TimeoutAt(s.ctx.Argv) != 0
 }
 
 // needsReplicas reports whether those gates stop the planned command. f holds the flags of this call.

@@ -63,6 +63,18 @@ type hangupConn interface {
 	Gone() bool
 }
 
+// followPause makes the planned command wait, or declines it. It reports whether the command is to be checked again.
+func (s *Session) followPause(w gate.Wait) (again bool) {
+	if s.terms.view.Replica != s.e.View().Replica {
+		return true // w has missed the wake-up for that
+	}
+	if d := s.dispatch.Load(); d != nil && d.Diverts && d.retried && d.trying && w.Link == gate.LinkWaitsBriefly {
+		return s.waitBriefly(d, w)
+	}
+	declined := s.declinePaused(w.Link)
+	return !declined && s.sitOutPause(w)
+}
+
 // sitOutPause sends the replies so far, and makes the planned command wait. It returns false if the
 // session is to end. A client that has left has given up its command, and may well send it again.
 func (s *Session) sitOutPause(w gate.Wait) bool {

@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/outage"
 )
 
 // This file chooses the reply to a command that a gate refuses. Commands, imports and scripts check the
@@ -10,17 +11,18 @@ import (
 
 // Error replies, without the leading dash (documented texts).
 const (
-	errNoAuth      = "NOAUTH Authentication required."
-	errBusy        = command.ErrBusy
-	ErrLoading     = "LOADING Redis is loading the dataset in memory"
-	errRecovery    = "LOADING This primary is checking whether a replica has newer data. See cluster_state_reason in its CLUSTER INFO"
-	errReadOnly    = "READONLY You can't write against a read only replica."
-	errMasterDown  = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
-	errOOM         = "OOM command not allowed when used memory > 'maxmemory'."
-	errNoReplicas  = "NOREPLICAS Not enough good replicas to write."
-	errNoMultiCmd  = "ERR Command not allowed inside a transaction"
-	errSubContext1 = "ERR Can't execute '"
-	errSubContext2 = "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+	errNoAuth       = "NOAUTH Authentication required."
+	errBusy         = command.ErrBusy
+	ErrLoading      = "LOADING Redis is loading the dataset in memory"
+	errRecovery     = "LOADING This primary is checking whether a replica has newer data. See cluster_state_reason in its CLUSTER INFO"
+	errReadOnly     = "READONLY You can't write against a read only replica."
+	errMasterDown   = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+	errOOM          = "OOM command not allowed when used memory > 'maxmemory'."
+	errNoReplicas   = "NOREPLICAS Not enough good replicas to write."
+	errShuttingDown = "CLUSTERDOWN its node is shutting down"
+	errNoMultiCmd   = "ERR Command not allowed inside a transaction"
+	errSubContext1  = "ERR Can't execute '"
+	errSubContext2  = "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 	// ErrMisconfBGSave is the text after a failed background save.
 	ErrMisconfBGSave = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. " +
 		"Commands that may modify the data set are disabled, because this instance is configured to report errors during " +
@@ -60,6 +62,9 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 		return s.gateImport(spec, a)
 	case s.special&specialPrimary != 0:
 		return admitted
+	case replica && g&gate.Leaving != 0 && !s.Parked() && s.needsPrimary(spec, f):
+		a.outage = outage.Left
+		return a.refuse(errShuttingDown)
 	}
 
 	if replica && s.flags&FlagRedirect != 0 {
@@ -102,6 +107,14 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.waitIf(s.checkPauses(spec, f))
 	}
 	return admitted
+}
+
+// needsPrimary reports whether a node that has left its role would give the planned command old data, or pause it for good.
+func (s *Session) needsPrimary(spec *command.Spec, f command.Flags) bool {
+	if spec == s.e.exec {
+		f |= s.multi.flags
+	}
+	return f&(command.ReadOnly|command.Write|command.MayReplicate) != 0 || s.beginsWatch(spec)
 }
 
 // gateImport does the work of checkGates for an import session.

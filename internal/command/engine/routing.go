@@ -41,6 +41,9 @@ func (e *Engine) SetView(v *route.View) {
 		e.Gates.Set(gate.Replica, false)
 	}
 	e.lost.Note(old, v, e.nanos())
+	if v.Replica != old.Replica {
+		e.Gates.WakeAll()
+	}
 }
 
 // nestedWrites records where the commands within a batch's transactions and scripts have written.
@@ -137,7 +140,7 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, w
 		Slot: slot, Write: flags&command.Write != 0 || spec == s.e.exec && s.multi.flags&command.Write != 0,
 		MayWrite: flags&(command.MayReplicate|command.ReadOnly) == command.MayReplicate,
 		Shard:    spec.Flags&command.PubSubFlag != 0 || spec == s.e.exec && s.multi.onlyChannels(), Migrate: spec.Flags&command.Freezes != 0,
-		ReadOnly: s.flags&FlagReadOnly != 0, Asking: s.flags&flagAsking != 0 || spec.Flags&command.Asking != 0,
+		ReadOnly: s.flags&FlagReadOnly != 0 && t.gates&gate.Leaving == 0, Asking: s.flags&flagAsking != 0 || spec.Flags&command.Asking != 0,
 		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(), Hidden: s.e.Store.SlotArriving(slot), LeaseOver: leaseOver,
 	}
 	first := s.ctx.Argv[keys[0].Arg]

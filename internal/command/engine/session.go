@@ -94,6 +94,7 @@ type Session struct {
 	era        uint32        // with safe writes, the engine's era when those commands ran; else 0 (confirm.go)
 	published  pubsub.Reach  // of the messages that the batch has sent over the bus
 	closing    bool          // close the connection after sending the replies
+	gaveUp     bool          // see giveup.go
 	discarded  bool          // the writes of the running command will be dropped (lostwrites.go)
 	dirtied    bool          // the batch has changed data, whether or not the change log is on
 	wrote      bool          // the batch has appended to the change log

@@ -27,6 +27,7 @@ type Stats struct {
 
 	Expired                                 atomic.Int64
 	hidden                                  outage.Record
+	GivenUp                                 atomic.Int64 // see ErrGivenUp
 	Unexpected                              atomic.Int64 // errors of commands from a primary or a log
 	Connections, Rejected                   atomic.Int64
 	ExpiredFields, ExpireCapped             atomic.Int64 // fields of hashes; cycles that ran out of time
@@ -93,7 +94,7 @@ func (e *Engine) ResetStats() {
 // Reset zeroes the counters of the server.
 func (st *Stats) Reset() {
 	st.hidden.Reset()
-	for _, c := range []*atomic.Int64{&st.Expired, &st.Unexpected,
+	for _, c := range []*atomic.Int64{&st.Expired, &st.GivenUp, &st.Unexpected,
 		&st.Connections, &st.Rejected, &st.PubSubMessages, &st.ExpiredFields, &st.ExpireCapped, &st.ExpireNanos, &st.EvictedClients,
 		&st.ActiveExpired, &st.ActiveExpiredFields, &st.overNanos, &st.Snapshots, &st.CronNanos, &st.LongestBatch, &st.LargestBatch} {
 		c.Store(0)

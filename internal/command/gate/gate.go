@@ -46,6 +46,9 @@ const (
 	Stuck
 	// ReplicasDue: with safe writes, too few replicas are connected, but they are expected. Writes wait.
 	ReplicasDue
+	// Leaving: this node is shutting down, and hands its slots over. As a replica it will get no more writes, so it
+	// then only redirects.
+	Leaving
 
 	// The remaining gates follow from the pauses in force (reason.go). Other packages ask the questions below.
 

@@ -104,3 +104,16 @@ func TestMigrationsDoNotStarveAScript(t *testing.T) {
 		table.ResumeSlots(KeyMigration, &Slots{1})
 	}
 }
+
+func TestResumeOneLeavesTheOtherPausesOfItsReason(t *testing.T) {
+	table, _ := newTable()
+	for id := range int64(2) {
+		table.Pause(Pause{Reason: OpenWatches, ID: id, UntilNanos: Forever}, 0)
+	}
+	for id, want := range []bool{true, false} {
+		table.ResumeOne(OpenWatches, int64(id))
+		if got := table.Paused(OpenWatches); got != want {
+			t.Errorf("after the end of pause %d, Paused is %v", id, got)
+		}
+	}
+}

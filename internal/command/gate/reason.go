@@ -22,6 +22,7 @@ type LinkAction uint8
 
 const (
 	LinkWaits          LinkAction = iota + 1 // only for pauses that end by themselves within moments
+	LinkWaitsBriefly                         // if the pause lasts, the first node sends the command again on a link of its own
 	LinkDeclinesPaused                       // the first node sends it again, without a time limit
 	LinkDeclinesDown                         // the first node looks for a new owner, until proxy-timeout
 )
@@ -45,8 +46,8 @@ var rules = [endOfReasons]rule{
 	Failover:           {writesPaused | watchesPaused | offsetFixed | roleUndecided, LinkWaits, true, true, "failover_in_progress"},
 	Shutdown:           {writesPaused | watchesPaused | offsetFixed, LinkDeclinesDown, true, true, "shutdown_in_progress"},
 	DatabasePause:      {databasePaused, LinkDeclinesPaused, true, true, "database_pause"},
-	KeyMigration:       {slotsPaused, LinkWaits, false, false, none},
-	SlotMigration:      {slotsPaused, LinkWaits, false, false, none}, // INFO asks package byslot about a handover
+	KeyMigration:       {slotsPaused, LinkWaitsBriefly, false, false, none},
+	SlotMigration:      {slotsPaused, LinkWaitsBriefly, false, false, none}, // INFO asks package byslot about a handover
 	OpenWatches:        {watchesPaused, LinkWaits, true, false, none},
 	Definitions:        {dataPaused, LinkWaits, false, true, none},
 }

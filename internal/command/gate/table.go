@@ -138,7 +138,7 @@ func (t *Table) Paused(r Reason) bool {
 	return slices.ContainsFunc(t.pauses, func(p Pause) bool { return p.Reason == r })
 }
 
-// WakeAll makes all waiting commands ask again, so that those of killed clients end.
+// WakeAll makes all waiting commands ask again, after a change of role or to end those of killed clients.
 func (t *Table) WakeAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -4,7 +4,11 @@
 // The engine (engine/outage.go) and the proxy port act on the decision. Nothing here waits.
 package outage
 
-import "github.com/skeindb/skein/internal/base/resp"
+import (
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
 
 // Kind says why a command cannot run.
 type Kind uint8
@@ -15,10 +19,14 @@ const (
 	Down                       // it cannot serve now
 	KeysMoving                 // some of the keys may be on another node
 	NotPrimary                 // another node is the primary, or may be
+	Left                       // this node has handed over, and is about to stop
 	WriteAtReplica             // this node is a replica, and the command writes
-	NoReplica                  // safe writes have lacked a replica for less than proxy-timeout
-	ReadOnlyShard              // they have lacked one for longer
+	NoReplica                  // safe writes lack a replica, which may soon be back (ReplicaLoss)
+	ReadOnlyShard              // that wait is over
 )
+
+// LacksReplica reports whether only writes are refused, for lack of a replica.
+func (k Kind) LacksReplica() bool { return k == NoReplica || k == ReadOnlyShard }
 
 // KindOf returns the kind of an error with which the handler of a command has replied. Do not use it for a
 // script, which can return any error.
@@ -37,6 +45,7 @@ type Request struct {
 	Resent     bool // the proxy port can send the command again without losing state, such as a WATCH
 	Repeatable bool // the command has had no effect
 	MayWait    bool // it can wait on this node, and has time left
+	OthersRun  bool // it is at a proxy port, does not block, and other commands of its connection can run
 }
 
 // Action is what happens to a refused command.
@@ -45,6 +54,7 @@ type Action uint8
 const (
 	Reply         Action = iota // with the error
 	ReplyReadOnly               // as a standalone replica does
+	ReplyLoading                // with the reason; libraries take that for a passing failure
 	Wait                        // and try again on this node
 	Decline                     // leave it to the proxy port
 	Close                       // the connection, without a reply
@@ -62,10 +72,20 @@ func Decide(k Kind, r Request) Action {
 		return Decline
 	case r.Repeatable && r.MayWait && waits:
 		return Wait
+	case k == Left: // as if it had stopped
+		return Close
 	case !r.Hides:
 		return Reply
 	case k == WriteAtReplica:
 		return ReplyReadOnly
+	case r.OthersRun: // after a close, some clients would send those again and again
+		return ReplyLoading
 	}
 	return Close
+}
+
+// Loading returns the error for ReplyLoading, which has the reason of the hidden one.
+func Loading(errText string) string {
+	_, reason, _ := strings.Cut(errText, " ")
+	return "LOADING " + reason
 }

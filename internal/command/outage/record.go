@@ -21,7 +21,7 @@ type Record struct {
 	nextLog time.Duration
 }
 
-// Add notes that a connection was closed in place of an error.
+// Add notes that a client has not been shown an error.
 func (r *Record) Add(log *slog.Logger, now time.Duration, errText string) {
 	r.mu.Lock()
 	r.count++
@@ -33,7 +33,7 @@ func (r *Record) Add(log *slog.Logger, now time.Duration, errText string) {
 	r.mu.Unlock()
 
 	if due {
-		log.Warn("A client was disconnected in place of an error (hide-cluster-errors)", "error", errText, "total", count)
+		log.Warn("A client got LOADING or was disconnected in place of an error (hide-cluster-errors)", "error", errText, "total", count)
 	}
 }
 
@@ -49,7 +49,7 @@ func (r *Record) Collect(s *stats.Set, now time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	s.Counter("hidden_cluster_errors", stats.Int(r.count), "Connections that hide-cluster-errors has closed in place of an error.")
+	s.Counter("hidden_cluster_errors", stats.Int(r.count), "Errors that hide-cluster-errors has replaced with LOADING or a closed connection.")
 	if r.count > 0 {
 		s.Text("hidden_cluster_error_last", r.last)
 		s.Gauge("hidden_cluster_error_seconds_ago", stats.Int(int64((now-r.lastAt)/time.Second)), "Age of the last hidden error.")

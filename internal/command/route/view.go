@@ -44,6 +44,8 @@ type View struct {
 	Starting bool
 	// OneShard says that one shard has all slots.
 	OneShard bool
+	// Answering is the number of other data nodes of this shard that answer on the bus.
+	Answering int
 }
 
 // Owns reports whether this node serves slot unconditionally.

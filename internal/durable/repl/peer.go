@@ -436,5 +436,5 @@ func (r *Repl) countGood(s *Settings, now time.Time) {
 		few = safe.Leads && !r.safeEnough(r.goodReplica)
 		due = safe.Leads && r.replicasDue(few)
 	}
-	r.e.SetReplicaGates(few, due)
+	r.e.SetReplicaGates(few, due, max(1, s.MinReplicas))
 }

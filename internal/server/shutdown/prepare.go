@@ -63,11 +63,13 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 		c.o.Log.Info(fmt.Sprintf("%d of %d replicas are in sync when shutting down.", in, of))
 	}
 	led := c.o.Bus != nil && c.o.Bus.Leads()
+	c.o.Engine.Gates.Set(gate.Leaving, led)
 	if err := c.leaveCluster(ctx, how, deadline); err != nil {
 		return err
 	}
 	var redirectUntil time.Time
 	if led && !c.o.Bus.Leads() && !how.Now {
+		c.o.Engine.Tracking.Flush(nil) // no invalidation will arrive here any more
 		redirectUntil = time.Now().Add(min(redirectTime, time.Until(deadline)))
 	}
 

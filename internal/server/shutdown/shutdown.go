@@ -117,6 +117,7 @@ func (c *Coordinator) Begin(how admin.Shutdown, failed func()) (again bool) {
 			}
 			resume()
 			c.o.Repl.CancelStop()
+			c.o.Engine.Gates.Set(gate.Leaving, false)
 			c.o.Engine.Gates.Resume(gate.Shutdown)
 			c.mu.Lock()
 			tell := c.failed

@@ -85,8 +85,8 @@ type hiddenErrors struct {
 func (p *Picture) hiddenErrors() (notices []string) {
 	for _, n := range p.Nodes {
 		if age := time.Duration(n.hidden.secondsAgo) * time.Second; n.hidden.count > 0 && age < 24*time.Hour {
-			notices = append(notices, fmt.Sprintf("%s has closed %s in place of an error (hide-cluster-errors), the last %s ago: %s",
-				n.title(), Plural(int(n.hidden.count), "connection"), age, n.hidden.last))
+			notices = append(notices, fmt.Sprintf("%s has hidden %s from clients (hide-cluster-errors), the last %s ago: %s",
+				n.title(), Plural(int(n.hidden.count), "error"), age, n.hidden.last))
 		}
 	}
 	return notices

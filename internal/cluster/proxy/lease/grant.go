@@ -24,6 +24,7 @@ type Grants struct {
 type grant struct {
 	renewed, term atomic.Int64 // a Reading and a duration
 	links         map[int64]*Link
+	gaveUp        Clients
 }
 
 // Link is a connection under a lease.
@@ -112,6 +113,9 @@ func (t *Grants) all() (links []*Link) {
 	}
 	return links
 }
+
+// GaveUp returns the holder's clients that have given up their writes. The set ends with the holder's last link.
+func (l *Link) GaveUp() *Clients { return &l.grant.gaveUp }
 
 // Heard notes when the link's present request was sent. That stands in for a renewal, on this link only.
 func (l *Link) Heard(sent Reading) { l.heard.Store(int64(sent)) }

@@ -1,0 +1,90 @@
+package engine_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientcmd"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/route"
+	"github.com/skeindb/skein/internal/types"
+)
+
+// The command fails once because of the cluster, and is run again. An invalidation was put in front of its first reply.
+func TestRepeatedCommandKeepsItsInvalidations(t *testing.T) {
+	l, tries := newLab(t), 0
+	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), []*command.Spec{{
+		Name: "search", Arity: 1, Flags: command.ReadOnly | command.Global, Run: func(c *command.Ctx) {
+			tries++
+			if tries == 1 {
+				c.Error(route.ErrClusterDown)
+			} else {
+				c.OK()
+			}
+		}}}))
+	limits := *l.Env.Limits()
+	limits.HideClusterErrors, limits.ProxyTimeoutMs = true, patience.Milliseconds()
+	l.Env.SetLimits(&limits)
+	l.SetView(&route.View{OneShard: true})
+	c := l.dial()
+	c.do("HELLO 3")
+	c.is("CLIENT TRACKING on", "+OK")
+
+	l.Store.Lock(0)
+	c.send("SEARCH")
+	l.awaitCall("(*Session).lockFor(")
+	c.s.Cache().Invalidate([]byte("k"))
+	l.Store.Unlock(0)
+	c.send("PING", "PING", "PING", "PING", "PING") // so that a missing message shows at once
+	c.want(">2 $10 invalidate *1 $1 k +OK")
+}
+
+func TestGivenUpWritesAreDroppedOnceACommandHasWaited(t *testing.T) {
+	l := newLab(t)
+	c, quiet := l.dial(), l.dial()
+	c.conn.gaveUp.Store(true)
+	quiet.conn.gaveUp.Store(true)
+	c.is("INCR n", ":1")
+
+	l.Pause(gate.ClientPause, l.Now()+600_000, false)
+	c.send("INCR n", "MULTI", "INCR n", "EXEC", "EXISTS n")
+	quiet.send("CLIENT REPLY OFF", "INCR n", "CLIENT REPLY ON")
+	l.blocked(2)
+	l.UnpauseClients()
+	quiet.want("+OK")
+	for _, want := range []string{"-" + engine.ErrGivenUp, "+OK", "-" + engine.ErrGivenUp, "-EXECABORT", ":1"} {
+		if got := c.reply(); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	c.is("GET n", "$1 2")
+	if got := l.Stats.GivenUp.Load(); got != 2 {
+		t.Errorf("%d writes are counted, want 2", got)
+	}
+}
+
+func TestLastingPauseOfASlotLeavesTheSharedLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		c, link, slots := l.dial(), &sharedLink{}, onlySlot(slotOf("a"))
+		synctest.Wait()
+		c.s.SetDispatcher(link, engine.DispatchOptions{Link: true, NoBlock: true, Diverts: true})
+		for _, tt := range []struct {
+			pause    time.Duration
+			declined string
+		}{{25 * time.Millisecond, ""}, {time.Second, engine.CodeSlow}} {
+			l.PauseSlotWrites(slots)
+			c.send("SET a v")
+			time.Sleep(tt.pause)
+			l.ResumeSlots(slots)
+			synctest.Wait()
+			if link.declined != tt.declined {
+				t.Errorf("in a pause of %v, the write is declined with %q, want %q", tt.pause, link.declined, tt.declined)
+			}
+		}
+	})
+}
