@@ -16,7 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/tools/archive"
 )
 
-// archiveFaults are the kinds of the step archive-fault. docs/dev/testing.md describes them.
+// archiveFaults are the kinds of the step archive-fault. docs/dev/fault-test.md describes them.
 var archiveFaults = []string{"errors", "delays", "pause", "full", "lose", "damage", "lose-manifests", "rival", "pause-and-rival", "clock-ahead", "clock-back"}
 
 // clockJump is much longer than a run, so a time shows whether the clock had jumped.

@@ -1,7 +1,7 @@
 // Package fault tests whole Skein clusters under faults. Complete nodes run in one process, on
 // a virtual clock, an in-memory network and disks that lose unsynced data. A Schedule says what
 // happens to them and when; clients read and write all the while, and checks compare what they
-// see with what the documentation promises. docs/dev/testing.md is the user's guide.
+// see with what the documentation promises. docs/dev/fault-test.md is the user's guide.
 //
 // Reading order:
 //
@@ -21,6 +21,7 @@
 //	linear.go    linearizability          backup.go    backups and restores
 //	hold.go      phases that take time    crossing.go  each event in each phase
 //	proxy.go     clients of the proxy port
+//	models.go    six kinds of them        modelchecks.go what each may see
 //	slow.go      scripts that take time
 //
 // A run's goroutines share its state without locks: package simgo builds the binary so that

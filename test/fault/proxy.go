@@ -27,6 +27,7 @@ func (r *run) startProxyClients() {
 	if i < 0 {
 		return
 	}
+	r.startModels(r.Config[i].Value)
 	if slices.Contains(r.Clients, "queue") {
 		r.startWorkers(r.Config[i].Value)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // In a run without excuses, each proxy port also has clients that give up on it and go on elsewhere. What they have
-// left behind must have no effect once the windows of docs/reference/proxy.md are over.
+// left behind must have no effect once the windows of docs/reference/outages.md are over.
 const (
 	writeWindow = 5*time.Second + 100*time.Millisecond // the node timeout
 	busyWindow  = 15 * time.Second                     // proxy-timeout, which is added if the owner was busy

@@ -9,7 +9,7 @@ import (
 
 // With the clients "queue" and safe writes, each proxy port has workers that wait as long as it takes. Each has a queue of
 // its own, so a missing job is that worker's. Every acknowledged job is delivered or remains, except that a pop without a
-// reply may lose one if it has met a failure (docs/reference/proxy.md). Planned changes and the return of nodes excuse nothing.
+// reply may lose one if it has met a failure (docs/reference/outages.md). Planned changes and the return of nodes excuse nothing.
 
 // queues is the state of those workers.
 type queues struct {

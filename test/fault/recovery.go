@@ -22,6 +22,9 @@ func (r *run) recover() {
 	r.note("", "> the faults end")
 	r.sample()
 	r.stepAt = r.now()
+	if r.models.state != onlyBusy {
+		r.models.state = anything
+	}
 	r.repair()
 	for _, n := range r.selected("all") {
 		n.drift, n.disk.delay = 0, 0
@@ -47,6 +50,7 @@ func (r *run) recover() {
 	r.note("", "the cluster has converged: %s", r.describe())
 	r.auditSafe()
 	r.auditQueues()
+	r.auditModels()
 	for _, g := range r.groups {
 		readAt := r.now()
 		data, register := r.readGroup(g)

@@ -112,6 +112,7 @@ type run struct {
 	safety
 	triggers
 	queues  queues
+	models  models
 	wake    wake
 	watches []*replicaWatch
 

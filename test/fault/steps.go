@@ -21,7 +21,7 @@ func (v verb) required() int {
 	return len(strings.Fields(required))
 }
 
-// verbs are the steps of a schedule. docs/dev/testing.md describes each.
+// verbs are the steps of a schedule. docs/dev/fault-test.md describes each.
 var verbs map[string]verb
 
 // A move takes the steps that wait for it, so the table refers to itself.
@@ -97,6 +97,7 @@ func (r *run) carryOut(step Step) {
 	r.note("", "> %s", step)
 	r.noteStep(step)
 	r.queues.note(step, r.now())
+	r.noteForModels(step)
 	verbs[step.Verb].do(r, step.Args)
 	r.noteFaults()
 	if step.beginsFault() {

@@ -101,7 +101,8 @@ func (h *logHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
 func (h *logHandler) WithGroup(string) slog.Handler      { return h }
 
 func (h *logHandler) Handle(_ context.Context, record slog.Record) error {
-	if !h.p.sleepInScript(record) && h.n.process == h.p {
+	fromScript := h.p.sleepInScript(record) || (h.n.process == h.p && h.r.noteRun(record))
+	if !fromScript && h.n.process == h.p {
 		h.r.record(event{node: h.n.name, log: &logLine{h.p, record.Clone()}})
 		h.r.noteSuspicion(h.n, record)
 		h.r.noteHandOver(h.n, record)

@@ -14,7 +14,7 @@ import (
 // The step "on" waits until a move reaches a point instead. The points are recognized by what the
 // nodes send, just before it leaves, so the server needs no hooks for them.
 
-// The points of a move, in order. docs/dev/testing.md says what each means for each kind.
+// The points of a move, in order. docs/dev/fault-test.md says what each means for each kind.
 const (
 	pointOpened   = "opened"
 	pointCopying  = "copying"
