@@ -88,15 +88,16 @@ type Features uint16
 
 // The features.
 const (
-	FeatureVoters   Features = 1 << iota // knows voter lists
-	FeatureWitness                       // holds no data (Settings.Witness)
-	FeatureWatch                         // answers probes and alerts (membership/watch.go)
-	FeatureAbstains                      // does not vote in the set whose version it sends
-	FeatureCompact                       // reads the compact header and short gossip (membership/digest.go)
-	FeatureLogin                         // has the login between nodes, and needs no internal secret (membership/secret.go)
-	FeatureSwapDB                        // applies SWAPDB from its primary
-	FeatureCatalog                       // has the catalog of definitions, and all else that came with release 0.5.0
-	FeatureParts                         // reads a published message in parts (wire/parts.go)
+	FeatureVoters      Features = 1 << iota // knows voter lists
+	FeatureWitness                          // holds no data (Settings.Witness)
+	FeatureWatch                            // answers probes and alerts (membership/watch.go)
+	FeatureAbstains                         // does not vote in the set whose version it sends
+	FeatureCompact                          // reads the compact header and short gossip (membership/digest.go)
+	FeatureLogin                            // has the login between nodes, and needs no internal secret (membership/secret.go)
+	FeatureSwapDB                           // applies SWAPDB from its primary
+	FeatureCatalog                          // has the catalog of definitions, and all else that came with release 0.5.0
+	FeatureParts                            // reads a published message in parts (wire/parts.go)
+	FeatureWideCursors                      // reads scan cursors of 53 bits
 )
 
 // Secret is an internal secret. The zero value is none.

@@ -32,28 +32,25 @@ const (
 	cloggedBuckets = 512
 )
 
-// A seed is 23 bits. Its low tagBits are the tag that cursors carry, which is never 0.
-// Adding seedStep, which is odd, gives the tag of a table's next seed.
+// A seed is 23 bits, and is also the tag that cursors carry.
 const (
 	seedShift = 41
-	tagBits   = 6
-	tagMask   = 1<<tagBits - 1
-	seedStep  = 0x2b5a5d
+	tagBits   = 23
 )
 
 // tagOf returns the tag in a table's word.
-func tagOf(t uint64) uint64 { return t >> seedShift & tagMask }
+func tagOf(t uint64) uint64 { return t >> seedShift }
 
 // firstSeed returns a random seed, in its place in the word, for a table that was empty.
 func firstSeed() uint64 { return nextSeed(rand.Uint64()) }
 
-// nextSeed returns a seed to follow that of t. The bits above the tag are random. With equal steps, an entry's
+// nextSeed returns a seed that differs from that of t by a random odd number. With equal steps, an entry's
 // places under two seeds would determine the third, and what a deleting scan has left would pile up there.
 func nextSeed(t uint64) uint64 {
-	t += rand.Uint64() << (seedShift + tagBits)
 	for {
-		if t += seedStep << seedShift; tagOf(t) != 0 {
-			return t &^ (refSpan - 1)
+		next := t&^(refSpan-1) + (rand.Uint64()|1)<<seedShift
+		if shortensWell(tagOf(next)) {
+			return next
 		}
 	}
 }

@@ -7,21 +7,26 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
-// CursorEnd is higher than any cursor that Scan returns.
-const CursorEnd = 1 << (hashBits + tagBits)
-
 // Scan calls fn for the entries of one home bucket from cursor on, and returns the cursor
-// to continue from. 0 starts a scan, and is returned at its end. A cursor is
-//
-//	| tag of the table's seed, 6 bits | the least place24 not yet seen |
+// to continue from. 0 starts a scan, and is returned at its end.
 //
 // An entry that is there from the first call to the last is visited, however often the
 // table is resized between calls. It is visited twice only if the caller goes back, or if
 // the table got another seed meanwhile: then the scan finishes the old order first, if
-// the move to the new one is still going on, and starts again in the new order. (A tag is
-// reused after 63 seeds.) Entries of equal place24 come in one call. fn must not change
+// the move to the new one is still going on, and starts again in the new order. So does a scan with
+// a cursor of another table. Entries of equal place24 come in one call. fn must not change
 // the Dict.
 func (d *Dict) Scan(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool)) (next uint64) {
+	return d.scan(h, cursor, 1<<hashBits, fn)
+}
+
+// ScanToRound is Scan, but goes no further than the next cursor whose low RoundBits are 0.
+func (d *Dict) ScanToRound(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool)) (next uint64) {
+	return d.scan(h, cursor, 1<<RoundBits, fn)
+}
+
+// scan goes no further than the next place that is a multiple of round, a power of two.
+func (d *Dict) scan(h *mem.Heap, cursor, round uint64, fn func(ref mem.Ref, flag bool)) (next uint64) {
 	if d.n == 0 || cursor >= CursorEnd {
 		return 0
 	}
@@ -40,12 +45,12 @@ func (d *Dict) Scan(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool))
 		old = tableOf(h, m.old, m.n)
 	}
 	// The old order comes first, unless the scan has finished it.
-	reseeded := old.n > 0 && old.mul != t.mul && cursor>>hashBits != tag
+	reseeded := old.n > 0 && old.mul != t.mul && !hasTag(cursor, tag)
 	if reseeded {
 		t, tag = old, tagOf(m.old)
 	}
 	place := uint64(0)
-	if cursor>>hashBits == tag {
+	if hasTag(cursor, tag) {
 		place = cursor & (1<<hashBits - 1)
 	}
 	switch {
@@ -58,7 +63,7 @@ func (d *Dict) Scan(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool))
 		end = firstPlace(m.boundary, m.n) // after it, entries are in the old table
 	}
 	home := homeOf(place<<hashShift, t.n)
-	next = min(end, firstPlace(t.pastEmpty(home), t.n))
+	next = min(end, (place|(round-1))+1, firstPlace(t.pastEmpty(home), t.n))
 	i := home
 	for range t.n {
 		b := t.bucket(i)

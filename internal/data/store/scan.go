@@ -9,14 +9,14 @@ import (
 
 type memRef = mem.Ref
 
-// A scan cursor is | cursor of the slot's index, 31 bits | slot, 14 bits |. Zero starts
+// A scan cursor is | cursor of the slot's index, 47 bits | slot, 14 bits |. Zero starts
 // and ends a scan. A key that exists throughout a scan is visited at least once
 // (ds.Dict.Scan).
 const slotBits = 14
 
-// afterGather marks the cursors that ScanLocking has returned since the keys were gathered in one slot.
+// AfterGather marks the cursors that ScanLocking has returned since the keys were gathered in one slot.
 // A scan with an older cursor starts over, because keys may have moved behind it.
-const afterGather = ds.CursorEnd << slotBits
+const AfterGather = ds.CursorEnd << slotBits
 
 // CursorOf returns the cursor of a position in a slot; SplitCursor is its inverse.
 func CursorOf(slot uint16, pos uint64) uint64 { return pos<<slotBits | uint64(slot) }
@@ -45,9 +45,9 @@ func (db *DB) ScanUnless(cursor uint64, count int, global bool, giveUp func() bo
 // ScanLocking is Scan for a caller that takes the slot locks in its own way. It returns false if
 // lock does.
 func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool, unlock func(slot uint16), visit func(o *Obj)) (next uint64, ok bool) {
-	marked := cursor&afterGather != 0 && db.Pin() != NoPin
+	marked := cursor&AfterGather != 0 && db.Pin() != NoPin
 	if marked {
-		cursor &^= afterGather
+		cursor &^= AfterGather
 	}
 	slot := int(cursor & (Slots - 1))
 	pos := cursor >> slotBits
@@ -75,6 +75,9 @@ func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool,
 			return 0, false
 		}
 		pos = db.scanStep(uint16(slot), pos, sc, visit)
+		if sc.n >= count {
+			pos = db.roundOff(uint16(slot), pos, sc, visit)
+		}
 		unlock(uint16(slot))
 		if pos == 0 {
 			slot++
@@ -84,7 +87,7 @@ func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool,
 		return 0, true
 	}
 	if pin != NoPin && db.gathered.Load() {
-		return CursorOf(uint16(slot), pos) | afterGather, true
+		return CursorOf(uint16(slot), pos) | AfterGather, true
 	}
 	// Never return 0 for a scan that is not over: position 0 of slot 0 can only be the
 	// start.
@@ -94,13 +97,30 @@ func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool,
 // ScanSlot visits at least count keys of one slot, or all that are left, from pos on. It
 // returns the next pos, 0 at the end. The caller holds the slot's lock.
 func (db *DB) ScanSlot(slot uint16, pos uint64, count int, visit func(o *Obj)) uint64 {
-	for sc := new(scanner); sc.n < count; {
+	sc := new(scanner)
+	for sc.n < count {
 		if pos = db.scanStep(slot, pos, sc, visit); pos == 0 {
 			return 0
 		}
 	}
+	return db.roundOff(slot, pos, sc, visit)
+}
+
+// roundOff goes on to a position whose low ds.RoundBits are 0, so that the cursor of a client can leave them out.
+func (db *DB) roundOff(slot uint16, pos uint64, sc *scanner, visit func(o *Obj)) uint64 {
+	for pos&(1<<ds.RoundBits-1) != 0 {
+		refs := sc.refs[:0]
+		pos = db.slot(slot).dict.ScanToRound(db.st.Heap, pos, func(ref mem.Ref, _ bool) { refs = append(refs, ref) })
+		for _, ref := range refs {
+			db.openRef(slot, ref, &sc.o)
+			visit(&sc.o)
+		}
+	}
 	return pos
 }
+
+// Gathered reports whether the cursors of the database have AfterGather.
+func (db *DB) Gathered() bool { return db.Pin() != NoPin && db.gathered.Load() }
 
 // scanner is what the steps of a scan share, so that they allocate nothing.
 type scanner struct {

@@ -13,7 +13,8 @@ import (
 
 // Scan is a call of HSCAN, SSCAN or ZSCAN.
 type Scan struct {
-	cursor   uint64
+	env      *command.Env
+	cursor   Cursor
 	count    int
 	pattern  []byte // nil: any element
 	NoValues bool   // without values or scores
@@ -23,7 +24,8 @@ type Scan struct {
 // and reads the options. It returns false if that ends the command (an error, or no such
 // key); then it has replied.
 func ParseScan(c *command.Ctx, t store.TypeID, o *store.Obj) (s Scan, ok bool) {
-	if s.cursor, ok = ParseCursor(c.Argv[2]); !ok {
+	number, ok := ParseCursor(c.Argv[2])
+	if !ok {
 		c.Error("ERR invalid cursor")
 		return s, false
 	}
@@ -60,7 +62,10 @@ func ParseScan(c *command.Ctx, t store.TypeID, o *store.Obj) (s Scan, ok bool) {
 			a.Syntax()
 		}
 	}
-	s.count = int(count)
+	s.env, s.cursor, s.count = c.Env, DecodeCursor(c.Env, number), int(count)
+	if s.cursor.Restarts == MostRestarts {
+		a.Fail(ErrNoProgress)
+	}
 	return s, a.Done()
 }
 
@@ -74,20 +79,19 @@ func (s *Scan) Matches(text []byte) bool {
 // returns the next cursor. Walk limits the number of steps, because a dictionary may be
 // sparse.
 func (s *Scan) Walk(step func(cursor uint64) uint64, seen *int) uint64 {
-	cursor := s.cursor
-	if cursor >= ds.CursorEnd {
+	if s.cursor.At >= ds.CursorEnd {
 		return 0
 	}
-	steps := int64(math.MaxInt64)
-	if int64(s.count) < steps/10 {
-		steps = int64(s.count) * 10
-	}
-	for ; steps > 0; steps-- {
-		if cursor = step(cursor); cursor == 0 || *seen >= s.count {
-			break
+	return s.cursor.Advance(s.count, func(at uint64, count int) uint64 {
+		before := *seen
+		for range min(count, math.MaxInt/10) * 10 {
+			at = step(at)
+			if at == 0 || *seen-before >= count {
+				break
+			}
 		}
-	}
-	return cursor
+		return at
+	}).Encode(s.env)
 }
 
 // ParseCursor reads a cursor as strtoul does: an unsigned number, which may

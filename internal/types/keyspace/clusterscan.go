@@ -18,7 +18,7 @@ import (
 
 // scanLayout names the order in which ds.Dict.Scan visits keys. Each Valkey node draws its
 // own.
-const scanLayout = "Skein1"
+const scanLayout = "Skein2"
 
 const (
 	errScanCursor = "ERR Invalid cursor"
@@ -60,11 +60,15 @@ func clusterScan(c *command.Ctx) {
 		}
 		return
 	}
-	pos, ok := scanPosition(c.Argv[1])
+	number, ok := scanPosition(c.Argv[1])
+	pos := collection.DecodeCursor(c.Env, number)
 	slot := int(c.Keys[0].Slot)
 	switch {
 	case !ok:
 		c.Error(errScanCursor)
+		return
+	case pos.Restarts == collection.MostRestarts:
+		c.Error(collection.ErrNoProgress)
 		return
 	case only != hashslot.AnySlot && slot != only:
 		c.Error(errScanSlot)
@@ -82,21 +86,22 @@ func clusterScan(c *command.Ctx) {
 	st, first, next := c.DB.Store(), slot, "0"
 	for next == "0" {
 		if !st.SlotHidden(uint16(slot)) {
-			pos = c.DB.ScanSlot(uint16(slot), pos, left, func(o *store.Obj) {
+			visit := func(o *store.Obj) {
 				left--
 				if f.names(o) && (visible(c, o) || slot == first && living(c, o, false)) && f.types(o) {
 					c.Bulk(o.Key())
 					n++
 				}
-			})
+			}
+			pos = pos.Advance(left, func(at uint64, count int) uint64 { return c.DB.ScanSlot(uint16(slot), at, count, visit) })
 		} else {
-			pos = 0
+			pos = collection.Cursor{}
 		}
 		if slot != first {
 			c.Unlock()
 		}
-		if pos != 0 {
-			next = scanLayout + "-{" + hashslot.Tag(uint16(slot)) + "}-" + strconv.FormatUint(pos, 10)
+		if pos.At != 0 {
+			next = scanLayout + "-{" + hashslot.Tag(uint16(slot)) + "}-" + strconv.FormatUint(pos.Encode(c.Env), 10)
 			break
 		}
 		if only != hashslot.AnySlot || f.slot != hashslot.AnySlot {

@@ -187,7 +187,7 @@ func scanOptions(c *command.Ctx, only *int) (f filter, count int64, ok bool) {
 }
 
 func scan(c *command.Ctx) {
-	cursor, ok := collection.ParseCursor(c.Argv[1])
+	number, ok := collection.ParseCursor(c.Argv[1])
 	if !ok {
 		c.Error("ERR invalid cursor")
 		return
@@ -199,9 +199,15 @@ func scan(c *command.Ctx) {
 	if c.DB.Pin() != store.NoPin {
 		f.slot = hashslot.AnySlot // Scan knows the slot, and handles a cursor from before the database was unsharded
 	}
+	cursor := decodeScanCursor(c, number)
+	if cursor.Restarts == mostRestarts {
+		c.Error(collection.ErrNoProgress)
+		return
+	}
+
 	start := c.Defer()
 	n := 0
-	next, ok := f.walk(c, cursor, int(count), func(o *store.Obj) {
+	visit := func(o *store.Obj) {
 		if c.Env.Valkey && !f.types(o) {
 			return // it stays even if it has expired
 		}
@@ -209,13 +215,17 @@ func scan(c *command.Ctx) {
 			c.Bulk(o.Key())
 			n++
 		}
+	}
+	cursor = cursor.advance(int(count), func(at uint64, count int) (next uint64) {
+		next, ok = f.walk(c, at, count, visit)
+		return next
 	})
 	if !ok {
 		replyBusy(c, start)
 		return
 	}
 	c.EndArray(start, n)
-	collection.EndCursor(c, start, next)
+	collection.EndCursor(c, start, cursor.encode(c.Env))
 }
 
 func lowerString(b []byte) string {

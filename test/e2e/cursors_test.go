@@ -1,0 +1,76 @@
+package e2e
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+// scanAcross runs a scan whose calls go to the nodes that pick returns. It returns how often each element came.
+func scanAcross(t *testing.T, scan []any, count int, pick func(call int) *proc.Node) (seen map[any]int, err error) {
+	t.Helper()
+	seen = map[any]int{}
+	for call, cursor := 0, uint64(0); call == 0 || cursor != 0; call++ {
+		reply, err := pick(call).Do(append(slices.Clip(scan), cursor, "COUNT", count)...)
+		if err != nil {
+			return nil, err
+		}
+		cursor, err = strconv.ParseUint(reply.([]any)[0].(string), 10, 53)
+		if err != nil || call > 10_000 {
+			t.Fatalf("%v: call %d: %v", scan, call, err)
+		}
+		for _, element := range reply.([]any)[1].([]any) {
+			seen[element]++
+		}
+	}
+	return seen, nil
+}
+
+const fillForScans = `for i = 1, ARGV[1] do redis.call('SET', '{a}' .. i, 1) redis.call('SADD', '{a}1set', 'e' .. i) end return redis.call('DEL', '{a}1')`
+
+func TestScansThatChangeNodes(t *testing.T) {
+	t.Parallel()
+	nodes := []*proc.Node{soleOwner(t), soleOwner(t)}
+	for _, size := range []int{600, 60_000} {
+		for _, n := range nodes {
+			n.Must("FLUSHALL")
+			n.Must("EVAL", fillForScans, 1, "a", size)
+		}
+		for _, scan := range [][]any{{"SCAN"}, {"SSCAN", "{a}1set"}} {
+			seen, err := scanAcross(t, scan, 100, func(int) *proc.Node { return nodes[0] })
+			if len(seen) != size || slices.Max(slices.Collect(maps.Values(seen))) > 1 {
+				t.Errorf("%v on one node returns %d of %d, or repeats some: %v", scan, len(seen), size, err)
+			}
+			seen, err = scanAcross(t, scan, 100, func(call int) *proc.Node { return nodes[min(call, 12)%2] })
+			if len(seen) != size {
+				t.Errorf("%v through 12 changes returns %d of %d: %v", scan, len(seen), size, err)
+			}
+			seen, err = scanAcross(t, scan, 10, func(call int) *proc.Node { return nodes[call%2] })
+			if (size == 600 && len(seen) != size) || (size > 600 && !strings.Contains(fmt.Sprint(err), "cannot advance")) {
+				t.Errorf("%v on two nodes in turn returns %d of %d: %v", scan, len(seen), size, err)
+			}
+		}
+	}
+}
+
+func TestCursorsStayNarrowBesideAnOlderNode(t *testing.T) {
+	proc.Long(t)
+	t.Parallel()
+	c := proc.FormShardsOf(t, []proc.Shard{{Primary: proc.Skein(t), Replicas: []proc.Program{proc.Released(t, "ddf067cd")}}})
+	primary := c.Nodes[0]
+	primary.Must("EVAL", fillForScans, 1, "a", 600)
+	for bits, scan := range map[int][]any{45: {"SCAN"}, 30: {"SSCAN", "{a}1set"}} {
+		first, _ := primary.Do(append(scan, 0)...)
+		if _, err := strconv.ParseUint(first.([]any)[0].(string), 10, bits); err != nil {
+			t.Errorf("the older node would end %v: %v", scan, err)
+		}
+		if seen, err := scanAcross(t, scan, 10, func(int) *proc.Node { return primary }); len(seen) != 600 {
+			t.Errorf("%v returns %d of 600: %v", scan, len(seen), err)
+		}
+	}
+}
