@@ -376,6 +376,8 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.changes.BeginRecovery()
 		s.startCatalog()
 	}
+	endShortStart := s.beginShortStart(ctx)
+	defer endShortStart()
 	fromLog := s.Config.AppendOnly.Get()
 	if err := s.listeners.Open(); err != nil {
 		var op *net.OpError
@@ -448,6 +450,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.wg.Go(func() { s.memory.ReleaseGarbage(ctx) })
 	}
 	served = true
+	endShortStart()
 	ready()
 	s.freeBuffers()
 	<-ctx.Done()

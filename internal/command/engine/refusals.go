@@ -99,6 +99,8 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.refuse(errSubContext1 + spec.Full + errSubContext2)
 	case g&gate.Stale != 0 && f&command.Stale == 0:
 		return a.refuse(errMasterDown)
+	case g.PostponesLoading() && g&(gate.Loading|gate.Recovery) != 0 && f&command.Loading == 0:
+		return a.waitFor(s.e.Gates.WaitForStart())
 	case g&(gate.Loading|gate.OtherData) != 0 && f&command.Loading == 0, g&gate.AsyncLoading != 0 && f&command.NoAsyncLoading != 0:
 		return a.refuse(ErrLoading)
 	case g&gate.Recovery != 0 && f&command.Loading == 0 && spec.Flags&command.AllowRecovery == 0:

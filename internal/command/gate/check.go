@@ -111,6 +111,13 @@ func (t *Table) WaitForRole() Wait {
 	return t.withServerRules(t.waitForPauses(func(p Pause) bool { return p.gates().RoleUndecided() }))
 }
 
+// WaitForStart returns the wait of a command for which Set.PostponesLoading is true.
+func (t *Table) WaitForStart() Wait {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.waitForPauses(func(p Pause) bool { return p.gates().PostponesLoading() })
+}
+
 // waitForPauses returns the wait for the pauses that match. The caller holds mu.
 func (t *Table) waitForPauses(matches func(Pause) bool) (w Wait) {
 	for _, p := range t.pauses {

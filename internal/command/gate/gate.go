@@ -62,6 +62,7 @@ const (
 	forwardingPaused
 	offsetFixed
 	roleUndecided
+	loadingPostponed
 
 	pauseGates = ^(writesPaused - 1)
 	logPaused  = writesPaused | allPaused
@@ -104,6 +105,9 @@ func (g Set) RoleUndecided() bool { return g&roleUndecided != 0 }
 // PostponesReadOnly reports whether a replica lets writes wait instead of refusing them. The target
 // of a FAILOVER may still refuse, which makes this node the primary again.
 func (g Set) PostponesReadOnly() bool { return g.RoleUndecided() && g&writesPaused != 0 }
+
+// PostponesLoading reports whether commands wait instead of getting LOADING.
+func (g Set) PostponesLoading() bool { return g&loadingPostponed != 0 }
 
 // With returns the reading as it would have been during a pause.
 func (g Set) With(p Pause) Set { return g | p.gates() }

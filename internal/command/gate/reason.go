@@ -13,6 +13,7 @@ const (
 	SlotMigration                        // some slots are moving as a whole
 	Definitions                          // a restarted node is fetching the definitions that it has missed
 	OpenWatches                          // a planned hand-over or move lets watched transactions finish; one for each caller
+	ShortStart                           // the node has opened its ports, and will probably serve within moments
 	endOfReasons
 )
 
@@ -50,4 +51,5 @@ var rules = [endOfReasons]rule{
 	SlotMigration:      {slotsPaused, LinkWaitsBriefly, false, false, none}, // INFO asks package byslot about a handover
 	OpenWatches:        {watchesPaused, LinkWaits, true, false, none},
 	Definitions:        {dataPaused, LinkWaits, false, true, none},
+	ShortStart:         {loadingPostponed, LinkWaits, false, false, none},
 }
