@@ -16,6 +16,8 @@ type Program struct {
 	// Set and Clear turn the flags of the command into those of the call: a script may declare that
 	// it writes, or that it does not.
 	Set, Clear Flags
+	// Text is that of a script, and never changes. It is nil for a function.
+	Text []byte
 	// Code is for the handler.
 	Code any
 }

@@ -49,6 +49,7 @@ const (
 	ClearsAllNodes // likewise, so a transaction on one of several shards cannot have it
 	OnAnyNode      // succeeds if it does on some node
 	FindsScripts
+	AtAnyPrimary  // that of the node's shard, unless it is down
 	BesideScripts // must not wait behind a script, nor hold up other clients
 	WaitsForNodes // likewise, but it changes something, so it is not sent twice
 	ChangesFunctions

@@ -58,6 +58,7 @@ func (s *Server) open(nc *netio.Conn) netio.Handler {
 	switch {
 	case nc.Inside():
 		session.LogIn(insider{})
+		session.SetTool()
 		return session
 	case nc.TLS():
 		s.logInByCertificate(session, nc.TLSState())

@@ -67,6 +67,7 @@ type Cluster struct {
 	// Only Shown uses these.
 	oneShard bool // one node owned all slots when the cluster was last settled
 	served   bool // the state has been ok since this node was last cut off
+	replica  bool // in the last view
 	hadSlots bool // in any view so far
 }
 

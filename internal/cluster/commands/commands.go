@@ -27,6 +27,7 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 				}
 				engine.SessionOf(c).SetClusterAware()
 				if flags&command.Admin != 0 {
+					engine.SessionOf(c).SetTool()
 					cl.bus.HoldFor(engine.SessionOf(c))
 				}
 				run(cl, c)

@@ -8,12 +8,16 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/insync"
 )
 
 // infoCommand runs CLUSTER INFO.
-func infoCommand(cl *Cluster, c *command.Ctx) { c.Verbatim("txt", cl.InfoText()) }
+func infoCommand(cl *Cluster, c *command.Ctx) {
+	engine.SessionOf(c).SetTool()
+	c.Verbatim("txt", cl.InfoText())
+}
 
 // InfoText returns what CLUSTER INFO prints.
 func (cl *Cluster) InfoText() string { return stats.Lines(cl, stats.ClusterInfo) }

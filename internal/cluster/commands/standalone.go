@@ -3,9 +3,12 @@ package commands
 import (
 	"cmp"
 	"strconv"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command/pubsub"
 )
 
 // A cluster of one shard with CLUSTER VOTERS AUTO can stand in for a standalone server with Sentinels.
@@ -40,13 +43,22 @@ func (cl *Cluster) ClientAddr(n *model.NodeView, localIP string, tls bool) (host
 // SwitchChannel is where Sentinels announce a new primary.
 const SwitchChannel = "+switch-master"
 
+// isSentinelEvent reports whether a subscription is for Sentinel's events, whose names all begin with a sign.
+func isSentinelEvent(kind pubsub.Kind, name string) bool {
+	if kind == pubsub.Pattern && glob.Match([]byte(name), []byte(SwitchChannel), false) {
+		return true
+	}
+	return kind != pubsub.Shard && (strings.HasPrefix(name, "+") || strings.HasPrefix(name, "-"))
+}
+
 // SentinelsUseTLS reports whether the Sentinel port uses TLS.
 func (cl *Cluster) SentinelsUseTLS() bool {
 	return cl.opt.Config.Port.Get() == 0 || cl.opt.Config.TLSReplication.Get()
 }
 
 // Shown implements bus.Clients. Sentinel clients look for the primary only when they connect. So the
-// primary of the only shard closes their connections when it is demoted or cut off.
+// primary of the only shard closes their connections when it is demoted or cut off. So does a promoted replica, as under
+// Sentinel, because some clients ask for its role only once a minute.
 func (cl *Cluster) Shown(v *model.View, demoted bool) {
 	if cl.opt.Shown != nil {
 		cl.opt.Shown(v)
@@ -57,6 +69,12 @@ func (cl *Cluster) Shown(v *model.View, demoted bool) {
 		cl.demoted.Store((demoted && cl.hadSlots) || cl.demoted.Load())
 		cl.opt.Engine.KillPlainClients(SwitchChannel)
 	}
+	replica := v.Myself().Flags.Has(model.FlagReplica)
+	promoted := cl.replica && !replica && !v.Mine.Empty()
+	if promoted && cl.oneShard && cl.opt.Config.ClusterSentinelPort.Get() != 0 {
+		cl.opt.Engine.KillApplications(isSentinelEvent)
+	}
+	cl.replica = replica
 	cl.hadSlots = cl.hadSlots || !v.Mine.Empty()
 	cl.oneShard = cl.opt.Engine.View().OneShard
 }
@@ -65,5 +83,22 @@ func (cl *Cluster) Shown(v *model.View, demoted bool) {
 func (r *router) ReportsStandalone() bool {
 	cfg := r.cl.opt.Config
 	mode := cfg.ClusterReportedMode.Get()
-	return r.Standalone() && (mode == config.ReportStandalone || mode == config.ReportAuto && cfg.ClusterSentinelPort.Get() != 0)
+	wanted := mode == config.ReportStandalone || (mode == config.ReportAuto && cfg.ClusterSentinelPort.Get() != 0)
+	return wanted && (r.Standalone() || (cfg.ClusterStandalone.Get() && r.undecided()))
+}
+
+// undecided reports whether the node has yet to join a single shard, or sees one in the middle of a failover.
+// A Sentinel client that hears "cluster" once stays in that mode.
+func (r *router) undecided() bool {
+	v := r.v
+	if v.Voters.Mode.Auto() && r.cl.opt.Engine.View().OneShard {
+		return true
+	}
+	owners := 0
+	for _, n := range v.Nodes {
+		if !n.Slots.Empty() {
+			owners++
+		}
+	}
+	return owners == 0 || (v.SoleOwner() != nil && v.ShardSlots().Empty())
 }

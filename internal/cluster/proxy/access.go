@@ -2,12 +2,14 @@ package proxy
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // A link has the rights of a user because the forwarding node vouches for its client. The owner still declines
@@ -58,19 +60,60 @@ func (o *owner) lacksRight(argv [][]byte) string {
 }
 
 // refusedListener returns the error reply if an owner would not let the client listen there, or nil.
-func (c *Client) refusedListener(r request) (failure reply) {
+func (c *Client) refusedListener(b engine.Batch, i int) (failure reply) {
+	spec, argv := b.Command(i)
+	r := request{spec, argv}
 	if r.spec.Proxy == command.Monitors {
 		_, _, failure = c.readAll(c.p.trial(r))
 	} else if r.spec.Flags&command.Subscribes != 0 && !r.spec.HasKeys() && namesEvents(r) {
 		failure = c.refusedElsewhere(r)
-	} else if r.spec.Channels == command.AllAreChannels {
-		r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) {
-			if failure == nil {
-				if got := c.do(newCall(c.p.trial(request{r.spec, [][]byte{r.argv[0], r.argv[arg]}}), int(hashslot.Slot(r.argv[arg])))); got.failed() {
-					failure = got
-				}
+	} else if r.spec.Channels == command.AllAreChannels && r.spec.HasKeys() {
+		failure = c.refusedChannels(b, i)
+	}
+	return failure
+}
+
+// refusedChannels is refusedListener for shard channels. One request to each owner also covers the following commands
+// of the same kind, unless it fails.
+func (c *Client) refusedChannels(b engine.Batch, i int) (failure reply) {
+	if i < c.channelsChecked {
+		return nil
+	}
+	spec, _ := b.Command(i)
+	end := i + 1
+	for ; end < b.Len(); end++ {
+		if next, _ := b.Command(end); next != spec || !b.Valid(end) {
+			break
+		}
+	}
+
+	failure = c.tryChannels(b, i, end)
+	if failure == nil {
+		c.channelsChecked = end
+	} else if end > i+1 {
+		failure = c.tryChannels(b, i, i+1)
+	}
+	return failure
+}
+
+// tryChannels asks the owners about the shard channels of some commands.
+func (c *Client) tryChannels(b engine.Batch, from, to int) (failure reply) {
+	v := c.p.o.View()
+	var trials []*call
+	for i := from; i < to; i++ {
+		spec, argv := b.Command(i)
+		spec.EachKey(argv, func(arg int, _ command.KeyFlags) {
+			slot := int(hashslot.Slot(argv[arg]))
+			n := slices.IndexFunc(trials, func(one *call) bool { return v.Owner(one.slot) == v.Owner(slot) })
+			if n < 0 {
+				n, trials = len(trials), append(trials, newCall(c.p.trial(request{spec, argv[:1]}), slot))
 			}
+			trials[n].argv = append(trials[n].argv, argv[arg])
 		})
 	}
+	if len(trials) > 0 {
+		c.BeforeWait()
+	}
+	failure, _ = c.settleAll(trials)
 	return failure
 }

@@ -333,6 +333,7 @@ func (c *Client) sendAll(v *model.View, calls []*call) {
 
 func (c *Client) prepare(one *call) {
 	c.sign(one, c.marked)
+	one.keepScripts()
 	one.state, one.sentAt = underWay, c.checked
 	one.treatment |= retried | fenced
 }
@@ -428,23 +429,6 @@ func (c *Client) noteSilence(one *call) {
 	if one.state == unsent && one.link != nil {
 		c.silent = one.link.key.node
 	}
-}
-
-// inlineScript turns EVALSHA into EVAL, if any node has the script. A client expects a script to be known
-// once it has run it, whichever shard that was on.
-func (c *Client) inlineScript(r *request) bool {
-	inline := c.p.policies[r.spec.ID].inline
-	if inline == "" {
-		return false
-	}
-	for _, found := range c.askNodes(c.p.request("script", "show", string(bytes.ToLower(r.argv[1])))) {
-		if !found.failed() {
-			eval := c.p.request(inline, string(found.text()))
-			*r = request{eval.spec, append(eval.argv, r.argv[2:]...)}
-			return true
-		}
-	}
-	return false
 }
 
 // request returns a command of the proxy's own.

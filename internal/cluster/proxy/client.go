@@ -53,6 +53,8 @@ type Client struct {
 	quiet     bool      // CLIENT REPLY has turned the replies off
 	marked    bool      // CLIENT CACHING applies to the command that runs by itself
 
+	channelsChecked int // the owners have allowed the shard channels of the batch up to here
+
 	// Commands that arrive together wait for proxy-timeout only once.
 	gaveUp time.Time    // when one of them did
 	silent model.NodeID // the last node that one could not be sent to
@@ -120,6 +122,7 @@ func (c *Client) OnDatabase(spec *command.Spec) bool { return c.p.policies[spec.
 
 // Dispatch implements engine.Dispatcher.
 func (c *Client) Dispatch(b engine.Batch) (i int) {
+	c.channelsChecked = 0
 	if c.caching != nil {
 		c.caching.hold(true)
 	}
@@ -210,7 +213,7 @@ func (c *Client) single(b engine.Batch, i int) {
 	c.marked = c.Cache().Marked()
 	c.signed() // now, because several goroutines may sign the calls
 	if p.local && !c.tx.open {
-		if failure := c.refusedListener(r); failure != nil {
+		if failure := c.refusedListener(b, i); failure != nil {
 			c.answer(spec, failure)
 			return
 		}

@@ -19,7 +19,7 @@ func serverInfo(c *Client, r request) reply {
 	case len(r.argv) == 2 && bytes.EqualFold(r.argv[1], []byte("proxy-health")):
 		return c.health()
 	}
-	return standaloneInfo(c, c.atHome(r))
+	return standaloneInfo(c, atAnyPrimary(c, r))
 }
 
 func standaloneInfo(c *Client, home reply) reply {
@@ -48,7 +48,7 @@ func standaloneInfo(c *Client, home reply) reply {
 	return c.textReply(withUsableReplicas(c.p.o.View(), text))
 }
 
-func serverRole(c *Client, r request) reply { return standaloneRole(c.p.o.View(), c.atHome(r)) }
+func serverRole(c *Client, r request) reply { return standaloneRole(c.p.o.View(), atAnyPrimary(c, r)) }
 
 // asStandalone treats INFO and ROLE within the reply to a transaction in the same way.
 func asStandalone(c *Client, queue []request, whole reply) reply {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -19,7 +20,9 @@ func onAllShards(c *Client, r request) reply {
 func onAllNodes(c *Client, r request) reply {
 	result := onAllShards(c, r)
 	if !result.failed() {
-		c.askSome(r, patience, func(n *model.NodeView) bool { return n.Flags.Has(model.FlagReplica) })
+		c.askSome(r, patience, func(n *model.NodeView) bool {
+			return n.Flags.Has(model.FlagReplica) || (n.Witness && r.spec.Group == command.Scripting)
+		})
 	}
 	return result
 }
@@ -30,6 +33,28 @@ func onAnyNode(c *Client, r request) reply {
 	replies := c.askSome(r, c.p.timeout()+max(untilSlow, time.Second), func(*model.NodeView) bool { return true })
 	slices.SortFunc(replies, func(a, b reply) int { return bytes.Compare(a, b) }) // UNKILLABLE tells more than NOTBUSY
 	return pick(replies, false, c.undecided("CLUSTERDOWN No node has answered"))
+}
+
+// atAnyPrimary is atHome for a read that libraries send when they connect, before they select a database. They may not
+// need this node's shard, so another primary answers while that one is down.
+func atAnyPrimary(c *Client, r request) reply {
+	v := c.p.o.View()
+	home := v.Owner(c.home())
+	if c.pin != noSlot || v.SoleOwner() != nil || home == v.Myself() {
+		return c.atHome(r)
+	}
+	for i, n := range append([]*model.NodeView{home}, v.Nodes...) {
+		if (i > 0 && n == home) || !peers.Reachable(n) || !n.Answers || !hasSlots(n) {
+			continue
+		}
+		if got := c.askNode(n.ID, r, patience); got != nil {
+			return got
+		}
+		if far := c.sharedLink(n.ID).peer.Load(); n == home && far != nil && far.silence() < patience {
+			break // it is only busy
+		}
+	}
+	return c.atHome(r)
 }
 
 // atHomeAlone is atHome on a link of its own, where it neither waits for a script nor holds up other clients.

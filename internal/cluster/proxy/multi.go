@@ -131,6 +131,7 @@ func (c *Client) onWatcher(one *call) (sent bool) {
 		return false
 	}
 	one.treatment |= fenced
+	one.keepScripts()
 	c.await(l.start("", c.sign(one, c.marked)).done)
 	return true
 }
@@ -242,36 +243,6 @@ func (c *Client) needs(pin int, r request) int {
 	return slot
 }
 
-// inlineScripts replaces the hashes of the scripts that their shard lacks. Within a transaction, the owner
-// cannot decline a single command. slot is that of the transaction.
-func (c *Client) inlineScripts(queue []request, slot int) {
-	if slot < 0 {
-		slot = c.home()
-	}
-	type script struct {
-		hash string
-		slot int
-	}
-	present := map[script]bool{}
-	for i, r := range queue {
-		if c.p.policies[r.spec.ID].inline == "" {
-			continue
-		}
-		s := script{string(r.argv[1]), c.slotOf(r)}
-		if s.slot < 0 {
-			s.slot = slot
-		}
-		if present[s] {
-			continue
-		}
-		present[s] = true
-		exists, err := c.ask(s.slot, c.p.request("script", "exists", s.hash))
-		if err == nil && len(exists.elems()) == 1 && exists.elems()[0].int() == 0 {
-			c.inlineScript(&queue[i])
-		}
-	}
-}
-
 func (c *Client) newTransaction(slot int, queue ...request) *call {
 	return &call{request: c.p.request("exec"), before: append([]request{c.p.request("multi")}, queue...), slot: slot}
 }
@@ -284,6 +255,9 @@ func (c *Client) execWhole(slot int, selects bool) *call {
 	}
 	whole := c.newTransaction(slot, t.queue...)
 	whole.private = selects || t.watcher != nil
+	if t.watcher == nil && slices.ContainsFunc(t.queue, request.byHash) {
+		whole.treatment = needsScripts // the owner may change while it waits
+	}
 	if t.watcher != nil && (!c.onWatcher(whole) || !whole.settled()) {
 		switch code, rest := whole.refusal(); {
 		case c.givenUp(whole):
@@ -296,7 +270,11 @@ func (c *Client) execWhole(slot int, selects bool) *call {
 			whole.state, whole.reply = failed, c.nullArray()
 		}
 	}
-	if c.do(whole); whole.state != answered || !whole.private {
+	c.do(whole)
+	if whole.state == answered {
+		c.repeatOnOtherNodes(whole)
+	}
+	if whole.state != answered || !whole.private {
 		return whole
 	}
 	if selects || whole.reply.failed() {
@@ -338,6 +316,9 @@ func (c *Client) execSplit(queue []request) reply {
 			}
 			order = append(order, place{n, len(parts[n].before) - 1})
 			parts[n].before = append(parts[n].before, r)
+			if r.byHash() {
+				parts[n].treatment = needsScripts
+			}
 		}
 		var piece reply
 		if len(parts) == 0 {

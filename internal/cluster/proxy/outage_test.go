@@ -24,10 +24,14 @@ const (
 
 func TestScriptThatHasPublishedIsNotRepeated(t *testing.T) {
 	primary, _, admin := safePair(t, "no")
+	subscriber := dial(t, primary.Addr())
+	subscriber.want("SUBSCRIBE news", "[subscribe news 1]")
 	admin.want("SET verb publish", "OK")
 	admin.want(needTwoReplicas, "OK")
 	dial(t, primary.ProxyAddr()).want(`EVAL "redis.call(redis.call('GET', KEYS[1]), 'news', 1) redis.call('DEL', KEYS[1])" 1 verb`, "...NOREPLICAS...")
-	admin.want("INFO commandstats", "...cmdstat_publish:calls=1,...")
+	admin.want("PUBLISH news end", "1")
+	subscriber.hears("[message news 1]")
+	subscriber.hears("[message news end]")
 }
 
 func TestWriteThatWaitsForAReplicaEndsWithItsClient(t *testing.T) {

@@ -81,6 +81,7 @@ func newPolicies(t *command.Table) []policy {
 		command.ClearsAllNodes:   {wide: true, anyNode: true, run: onAllNodes},
 		command.OnAnyNode:        {anyNode: true, run: onAnyNode},
 		command.FindsScripts:     {anyNode: true, run: scriptExists},
+		command.AtAnyPrimary:     {run: atAnyPrimary},
 		command.BesideScripts:    {run: atHomeAlone},
 		command.WaitsForNodes:    {run: atHomeAlone},
 		command.ChangesFunctions: {wide: true, run: changeFunctions},

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"strconv"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -16,6 +18,9 @@ func (a *admin) configGet(c *command.Ctx) {
 	engine.SessionOf(c).ReadUsers(func() { pairs = a.Config.Get(patterns...) })
 	c.Map(len(pairs))
 	for _, p := range pairs {
+		if p.Name == "databases" && a.Config.ClusterEnabled.Get() { // some clients trust this, and ignore the reply to SELECT
+			p.Value = strconv.Itoa(engine.SessionOf(c).UsableDBs())
+		}
 		c.BulkString(p.Name)
 		c.BulkString(p.Value)
 	}

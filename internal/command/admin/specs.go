@@ -15,7 +15,7 @@ func (a *admin) specs() []*command.Spec {
 		{Name: "config", Group: server, Since: "2.0.0", Arity: -2, Complexity: "Depends on the subcommand.", Flags: command.Session,
 			Summary: "Commands about the node's configuration.",
 			Subs: []*command.Spec{
-				{Name: "get", Group: server, Since: "2.0.0", Arity: -3, Complexity: "O(N), N being the number of directives.",
+				{Name: "get", Group: server, Since: "2.0.0", Arity: -3, Proxy: command.AtAnyPrimary, Complexity: "O(N), N being the number of directives.",
 					Summary: "Returns the values of directives.", Syntax: "parameter...", Flags: operator | command.AllowPaused, Run: a.configGet},
 				{Name: "set", Group: server, Since: "2.0.0", Arity: -4, Proxy: command.ChangesSettings, Complexity: "O(N), N being the number of directives given.",
 					Summary: "Sets directives at run time. If one value is refused, none is changed.", Syntax: "{data: parameter value}...",

@@ -60,11 +60,11 @@ func pingRun(c *command.Ctx) {
 	}
 }
 
-// usableDBs returns how many databases the client may name. A cluster node adds them on demand for its
+// UsableDBs returns how many databases the client may name. A cluster node adds them on demand for its
 // primary, which may have more, for the proxy port, and for all clients while it behaves like a standalone server.
-func (s *Session) usableDBs() int {
+func (s *Session) UsableDBs() int {
 	st := s.e.Store
-	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.Standalone() || s.Dispatcher() != nil) {
+	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.Standalone() || s.Dispatcher() != nil || s.View().ReportsStandalone()) {
 		return st.MaxDBs()
 	}
 	return st.DBs()
@@ -72,7 +72,7 @@ func (s *Session) usableDBs() int {
 
 // ReachDB implements command.Client.
 func (s *Session) ReachDB(n int64) {
-	if n > 0 && n < int64(s.usableDBs()) {
+	if n > 0 && n < int64(s.UsableDBs()) {
 		s.e.Store.Reach(int(n))
 	}
 }

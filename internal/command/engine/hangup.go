@@ -21,14 +21,27 @@ func (s *Session) SetClusterAware() { s.traits.Or(traitClusterAware) }
 // KillPlainClients closes the connections of the clients that take this node for a standalone server.
 // Subscribers of the channel spared stay connected, and so do the clients of the proxy port.
 func (e *Engine) KillPlainClients(spared string) {
+	e.killDirectClients(traitClusterAware, func(kind pubsub.Kind, name string) bool { return kind == pubsub.Channel && name == spared })
+}
+
+// SetTool notes that the client manages or monitors the cluster, or is another node.
+func (s *Session) SetTool() { s.traits.Or(traitTool) }
+
+// KillApplications closes the connections at the ordinary port, except those of nodes and tools, and those with a
+// subscription that is spared.
+func (e *Engine) KillApplications(spared func(kind pubsub.Kind, name string) bool) {
+	e.killDirectClients(traitTool|traitKeepsErrors, spared)
+}
+
+func (e *Engine) killDirectClients(sparedTraits uint32, spared func(pubsub.Kind, string) bool) {
 	listens := map[*Session]bool{}
 	e.PubSub.Each(func(c pubsub.Conn, kind pubsub.Kind, name string) {
-		if kind == pubsub.Channel && name == spared {
+		if spared(kind, name) {
 			listens[c.(subscriberConn).Session] = true
 		}
 	})
 	for _, s := range e.Clients() {
-		if !s.shownAs(specialPrimary|specialReplica|specialInternal) && !s.isExport() && !s.hasTrait(traitClusterAware) && !listens[s] && s.dispatch.Load() == nil {
+		if !s.shownAs(specialPrimary|specialReplica|specialInternal) && !s.isExport() && !s.hasTrait(sparedTraits) && !listens[s] && s.dispatch.Load() == nil {
 			s.sever()
 		}
 	}

@@ -38,6 +38,7 @@ func (s *Session) logInPeer(c *command.Ctx) {
 		s.e.Peers.LogInInternal(c, c.Arg(2))
 	}
 	s.login.peer = true
+	s.SetTool()
 }
 
 // logOutPeer tells Hooks.Peers that what it knows about the session's login is over.

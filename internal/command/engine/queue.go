@@ -51,7 +51,7 @@ func (s *Session) queueCommand(p *planned) {
 	s.borrowQueue()
 	m.enqueue(&q)
 	if spec.Flags&command.SelectsDB != 0 {
-		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.usableDBs()) {
+		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.UsableDBs()) {
 			m.db = int32(n)
 		}
 	}

@@ -172,7 +172,7 @@ func (s *Session) Call(spec *command.Spec, argv [][]byte) Call {
 	if s.special&specialMulti != 0 {
 		db = int(s.multi.db)
 	}
-	return Call{spec, argv, db, s.usableDBs()}
+	return Call{spec, argv, db, s.UsableDBs()}
 }
 
 // ReadsAll reports whether the client may read any key with the running command, as SORT

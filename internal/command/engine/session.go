@@ -66,6 +66,7 @@ const (
 	traitHeld                     // its replies have been waiting for confirmation since shown.active (heldreplies.go)
 	traitHeldBlocking             // ... and one of the commands is a blocking one, so its client expects to wait
 	traitUndoes                   // see NeedsOutcome
+	traitTool                     // see SetTool
 )
 
 func (s *Session) hasTrait(traits uint32) bool { return s.traits.Load()&traits != 0 }

@@ -87,6 +87,7 @@ func bodyText(body []byte) string { return unsafe.String(unsafe.SliceData(body),
 // compile makes a script ready to run. The code refers to body, which must not change.
 func (l *Libraries) compile(body []byte, name string) *code {
 	k := &code{name: name}
+	k.Text = body
 	defer k.describe()
 	src := bodyText(body)
 	if strings.HasPrefix(src, "#!") {
@@ -275,6 +276,14 @@ func (l *Libraries) findDigest(sha []byte) *code {
 	return l.setCode(s, k)
 }
 
+// use is code.program for a call. That keeps the script from being dropped, even if another node runs the call.
+func (l *Libraries) use(k *code) *command.Program {
+	if made := l.made.Load(); k != nil && k.called.Load() != made {
+		k.called.Store(made)
+	}
+	return k.program()
+}
+
 // evalSpecs returns EVAL and the related commands.
 func (l *Libraries) evalSpecs() []*command.Spec {
 	spec := func(name, since, what string, f command.Flags, keys command.KeyFlags, run func(*command.Ctx), find func(argv [][]byte) *command.Program) *command.Spec {
@@ -282,8 +291,8 @@ func (l *Libraries) evalSpecs() []*command.Spec {
 			Syntax: map[bool]string{true: "sha1", false: "script"}[strings.HasPrefix(name, "evalsha")] + " numkeys [key...] [arg...]",
 			Flags:  scriptFlags | f, Categories: []string{"scripting"}, Keys: scriptKeys(keys), Run: run, Program: find}
 	}
-	byText := func(argv [][]byte) *command.Program { return l.script(argv[1]).program() }
-	bySHA := func(argv [][]byte) *command.Program { return l.digest(argv[1]).program() }
+	byText := func(argv [][]byte) *command.Program { return l.use(l.script(argv[1])) }
+	bySHA := func(argv [][]byte) *command.Program { return l.use(l.digest(argv[1])) }
 	eval := func(c *command.Ctx) {
 		engine.SessionOf(c).MonitorScript(c)
 		k := c.Program.Code.(*code)
@@ -346,9 +355,6 @@ func (l *Libraries) eval(c *command.Ctx, k *code) {
 	if d := engine.SessionOf(c).Debugger(); d != nil {
 		d.(*debugger).start(c, k, n)
 		return
-	}
-	if made := l.made.Load(); k.called.Load() != made {
-		k.called.Store(made)
 	}
 	r := l.takeRunnerIn(forScripts, engine.SessionOf(c).Lane())
 	defer l.putRunner(r)

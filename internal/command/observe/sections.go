@@ -72,6 +72,9 @@ func (ob *Observer) server(s *stats.Set) {
 	s.Text("redis_build_id", ob.o.Commit)
 	s.Text("redis_mode", mode)
 	s.Text("server_mode", mode)
+	if ob.o.Config.ClusterEnabled.Get() {
+		s.Text("configured_databases", strconv.FormatInt(ob.o.Config.Databases.Get(), 10))
+	}
 	s.Text("os", process.os)
 	s.Text("arch_bits", strconv.Itoa(strconv.IntSize))
 	s.Text("monotonic_clock", "Go runtime")

@@ -57,9 +57,14 @@ func (v *View) Foreign(slot uint16) bool { return v.Router != nil && v.Router.Fo
 // Standalone reports whether this cluster node behaves like a standalone server.
 func (v *View) Standalone() bool { return v.Router != nil && v.Router.Standalone() }
 
+// ReportsStandalone reports whether the server calls itself standalone.
+func (v *View) ReportsStandalone() bool {
+	return !v.Cluster || (v.Router != nil && v.Router.ReportsStandalone())
+}
+
 // Mode returns the server's mode, for INFO and HELLO.
 func (v *View) Mode() string {
-	if !v.Cluster || v.Router != nil && v.Router.ReportsStandalone() {
+	if v.ReportsStandalone() {
 		return "standalone"
 	}
 	return "cluster"
@@ -103,7 +108,7 @@ type Router interface {
 	Foreign(slot uint16) bool
 	// Standalone reports whether one shard owns all slots and behaves like a standalone server.
 	Standalone() bool
-	// ReportsStandalone reports whether such a node also calls itself standalone.
+	// ReportsStandalone reports whether the node calls itself standalone.
 	ReportsStandalone() bool
 	// SpansSlots reports whether a command with keys in several slots may run. All slots then have
 	// the same route. CountSpan counts such a command.

@@ -65,6 +65,10 @@ func (t *tool) connect(addr string) (*client.Conn, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot log in to %s: %w", addr, err)
 	}
+	if err := c.KeepClusterErrors(replyTime); err != nil { // so that a promoted replica keeps the connection
+		c.Close()
+		return nil, fmt.Errorf("%s: INFO: %w", addr, err)
+	}
 	t.conns[addr] = c
 	return c, nil
 }

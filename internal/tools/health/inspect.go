@@ -246,6 +246,9 @@ func (w *Watcher) Differences(ctx context.Context) []Difference {
 			if slices.Contains(own, name) || strings.HasPrefix(name, "cluster-announce") || strings.HasPrefix(name, "replica-announce") || strings.HasPrefix(name, "slave-announce") {
 				continue
 			}
+			if name == "databases" { // CONFIG GET has the number that this port can select
+				value = cmp.Or(n.info["configured_databases"], value)
+			}
 			if value != "" && secret(directives, name) {
 				value = "(set)"
 			}

@@ -199,6 +199,10 @@ func (c *client) client(args []string) {
 		c.OK()
 	case sub == "setinfo" && len(args) == 3:
 		c.OK()
+	case sub == "tracking" && len(args) >= 2 && isSwitch(args[1]): // this port has no keys, so no invalidation is ever due
+		c.OK()
+	case (sub == "no-touch" || sub == "no-evict") && len(args) == 2 && isSwitch(args[1]): // nor does it evict clients
+		c.OK()
 	case sub == "getname" && len(args) == 1 && c.name == "":
 		c.Null()
 	case sub == "getname" && len(args) == 1:
@@ -208,6 +212,10 @@ func (c *client) client(args []string) {
 	default:
 		c.unknownSubcommand(args[0])
 	}
+}
+
+func isSwitch(word string) bool {
+	return strings.EqualFold(word, "on") || strings.EqualFold(word, "off")
 }
 
 func (c *client) unknownSubcommand(name string) {

@@ -51,6 +51,7 @@ type query struct {
 
 	localIP string // that the client has connected to
 	tls     bool
+	proxied bool                // the client uses the proxy port
 	onPort  bool                // the client uses the Sentinel port
 	admin   func(model.Command) // carries out a command, and replies
 }
@@ -99,7 +100,11 @@ func Spec(cl *commands.Cluster, cfg *config.Config) *command.Spec {
 				engine.SessionOf(c).SetClusterAware()
 				conn := engine.SessionOf(c).Conn()
 				q := newQuery(c, cl, cfg, conn.LocalIP(), conn.TLS())
-				q.admin = func(cmd model.Command) { cl.Admin(c, cmd) }
+				q.proxied = engine.SessionOf(c).Dispatcher() != nil
+				q.admin = func(cmd model.Command) {
+					engine.SessionOf(c).SetTool()
+					cl.Admin(c, cmd)
+				}
 				q.answer(sub, string(c.Arg(sub.arity()-1)))
 			}})
 	}
@@ -181,6 +186,10 @@ func (q query) status() string {
 }
 
 func (q query) masters() {
+	if q.proxied && q.primary == nil { // even an empty list makes some clients take this port for a Sentinel
+		q.Error("ERR This is the proxy port of a cluster without a single primary, so it does not answer as a Sentinel")
+		return
+	}
 	if q.primary == nil {
 		q.Array(0)
 		return
