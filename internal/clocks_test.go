@@ -31,6 +31,7 @@ const wallReadings = `
 	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.expired restorer.restore.countMissing
 	the date functions of FT.AGGREGATE: search.*.timeOf search.*.secondsOf
 	when files changed: tlsconf.fileStates aside.Keeper.stampOf
+	how far the clocks of nodes differ: health.readClock health.examination.clocks
 	which of two histories is later: changelog.generationTime
 	which of two nodes changed something later: definitions.Catalog.nowMs clusteradmin.setting.since
 `
@@ -52,6 +53,7 @@ const systemReadings = `
 	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas shutdown.Coordinator.awaitIndexes shutdown.Coordinator.prepare shutdown.Coordinator.keepRedirecting shutdown.Coordinator.leaveCluster bus.Bus.HandOver
 	the process's memory and log: observe.recent.get memlimit.Limiter.LimitOutput tlsconf.failureLog.add
 	how fast a bus link sends: bus.link.writeQueue bus.Bus.AwaitRoom bus.Bus.Flush bus.Bus.hasBacklog
+	how long the process has run, whatever its clock has said: definitions.New definitions.Catalog.startBy
 	DEBUG SLEEP: engine.Engine.debugSleep
 	a time that byslot gives: bus.Bus.TakeSlots
 `

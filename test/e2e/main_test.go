@@ -11,6 +11,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	serveIfAsked()
 	proc.QuietClients()
 	code := m.Run()
 	proc.RemoveBinary()

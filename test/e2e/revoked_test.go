@@ -13,7 +13,7 @@ import (
 
 // Goal: access that was revoked stays revoked. Method: an operator takes steps on real nodes, and writes down what each
 // step grants and revokes. After each, every password and right that was ever revoked is tried at every node.
-// The test knows nothing about how a node decides.
+// The test knows nothing about how a node decides. Every sequence ends with a lockout, and the way back in.
 func TestRevokedAccessStaysRevoked(t *testing.T) {
 	t.Parallel()
 	for name, story := range map[string]struct {
@@ -31,10 +31,13 @@ func TestRevokedAccessStaysRevoked(t *testing.T) {
 		"rights while down":           {inEnvironment, "down restrict environment"},
 		"password at ordinary ports":  {inConfig, "down password-by-call restrict up roll"},
 		"second rotation":             {inEnvironment, "password update guide"},
+		"unread edits":                {inACLFile, "unread unread-by-some down unread"},
+		"many deletions":              {inConfig, "create down delete deletions up"},
+		"wrong clock":                 {inConfig, "clock edit create clock disable create"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			newOperator(t, story.files).take(strings.Fields(story.steps)...)
+			newOperator(t, story.files).finish(strings.Fields(story.steps)...)
 		})
 	}
 }
@@ -44,7 +47,7 @@ func TestRotationOfTheGuideWithEveryKindOfFile(t *testing.T) {
 	for _, files := range fileKinds {
 		t.Run(string(files), func(t *testing.T) {
 			t.Parallel()
-			newOperator(t, files).take("create", "restrict", "down", "guide", "up", "roll", "update", "roll")
+			newOperator(t, files).finish("create", "restrict", "down", "guide", "up", "roll", "update", "roll")
 		})
 	}
 }
@@ -53,7 +56,7 @@ func TestRotationOfTheGuideWithEveryKindOfFile(t *testing.T) {
 func TestRevokedAccessAfterRandomSteps(t *testing.T) {
 	proc.Long(t)
 	t.Parallel()
-	steps := strings.Fields("guide chart password playbook update restrict create disable delete edit unlist save render roll roll down up new")
+	steps := strings.Fields("guide chart password playbook update restrict create disable delete edit unlist save render roll roll down up new unread unread-by-some deletions clock")
 	seeds, _ := strconv.Atoi(os.Getenv("SKEIN_SEEDS"))
 	for seed := range max(seeds, len(fileKinds)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -62,7 +65,7 @@ func TestRevokedAccessAfterRandomSteps(t *testing.T) {
 			for range 16 {
 				o.take(steps[rnd.IntN(len(steps))])
 			}
-			o.take("up", "roll")
+			o.finish("up", "roll")
 		})
 	}
 }
@@ -70,7 +73,7 @@ func TestRevokedAccessAfterRandomSteps(t *testing.T) {
 func TestRevokedAccessAcrossReleases(t *testing.T) {
 	proc.Long(t)
 	t.Parallel()
-	for _, commit := range []string{"7ae947f0", "0062d0cd"} { // 0.5.0 and 0.6.0
+	for _, commit := range []string{"7ae947f0", "0062d0cd", "ddf067cd"} { // 0.5.0 to 0.7.0
 		t.Run(commit, func(t *testing.T) {
 			older := proc.Released(t, commit)
 			for _, files := range fileKinds {
@@ -83,7 +86,7 @@ func TestRevokedAccessAcrossReleases(t *testing.T) {
 					o.take("playbook", "delete", "password")
 				}
 				o.program = present
-				o.take("roll", "roll")
+				o.finish("roll", "roll")
 			}
 		})
 	}
@@ -147,6 +150,24 @@ func (o *operator) step(name string) {
 		o.template.appPassword = o.fresh()
 		o.deploy()
 		o.noteApp(o.template.appPassword)
+	case "unread":
+		o.restrictAfterEdit()
+	case "unread-by-some":
+		o.restrictAfterEdit(o.nodes[1])
+	case "deletions": // more than a node remembers without a reason
+		for range 21 {
+			command, prefix := []string{"ACL DELUSER"}, o.fresh()
+			for i := range 500 {
+				command = append(command, fmt.Sprint(prefix, "-", i))
+			}
+			o.atProxy(strings.Join(command, " "))
+		}
+	case "clock": // it becomes wrong, or right again
+		o.wrongClock = !o.wrongClock
+		o.restart(o.nodes[1])
+	case "lockout":
+		o.lockOut()
+		o.getBackIn()
 	case "unlist":
 		if o.template.appPassword != "" {
 			o.template.appPassword = ""
@@ -181,6 +202,62 @@ func (o *operator) step(name string) {
 		o.replaceFirstNode()
 	default:
 		o.t.Fatalf("unknown step %q", name)
+	}
+}
+
+// restrictAfterEdit replaces the password of app in the files. When only some nodes have restarted, a command takes a right away.
+func (o *operator) restrictAfterEdit(restarted ...*proc.Node) {
+	if o.appPassword == "" {
+		o.createApp(o.fresh())
+	}
+	o.template.appPassword = o.fresh()
+	o.render(o.nodes...)
+	for _, n := range restarted {
+		o.restart(n)
+	}
+
+	o.atProxy("ACL SETUSER app -time")
+	if len(restarted) == 0 && o.works(o.nodes[1], access{user: "app", password: o.template.appPassword}) {
+		o.t.Fatalf("an edit takes effect before the restart, after %s", o.taken)
+	}
+	o.deploy()
+	o.noteApp(o.template.appPassword)
+	o.revoked[access{user: "app", command: "TIME"}] = true
+}
+
+// lockOut takes everything from the default user at once, and leaves no room for a client.
+func (o *operator) lockOut() {
+	sayAt(o.t, o.nodes[2].ProxyAddr(), "AUTH "+o.password, "OK", "MULTI", "OK", "CONFIG SET maxclients 1", "QUEUED",
+		"ACL SETUSER default off resetpass >forgotten -@all", "QUEUED", "EXEC", "[OK OK]")
+	o.revoked[access{user: "default", password: "forgotten"}] = true
+}
+
+// getBackIn follows "Undo a setting that locks you out" in docs/guides/recover.md.
+func (o *operator) getBackIn() {
+	o.password = o.fresh()
+	o.template.password, o.rescuer = o.password, "rescue-"+o.fresh()
+	o.render(o.nodes...)
+	for _, n := range o.nodes {
+		o.start(n)
+	}
+
+	for _, n := range o.nodes {
+		for _, name := range []string{"user default", "setting masterauth"} {
+			proc.Wait(o.t, proc.Patience, fmt.Sprintf("the reset of %s after %s", name, o.taken), func() string {
+				_, err := o.askAs(n.Addr(), o.rescuer, o.password, "CLUSTER DEFINITIONS RESET "+name)
+				if err != nil {
+					return err.Error()
+				}
+				return ""
+			})
+		}
+	}
+
+	o.revokeOtherPasswords("default", o.password)
+	for a := range o.revoked {
+		if a.user == "default" && a.command != "" {
+			o.revoked[a] = false
+		}
 	}
 }
 

@@ -42,6 +42,8 @@ type operator struct {
 	password, appPassword string          // the latest ones
 	revoked               map[access]bool // has all that was ever granted
 	saved                 bool            // so a template that lacks app may remove it
+	wrongClock            bool            // of the second node
+	rescuer               string          // a further user in the files
 	taken                 []string
 	counter, restrictions int
 }
@@ -70,6 +72,9 @@ func (o *operator) take(steps ...string) {
 		proc.Wait(o.t, proc.Patience, fmt.Sprintf("access (%s) after %s", o.files, o.taken), o.fault)
 	}
 }
+
+// finish takes the last steps of a sequence.
+func (o *operator) finish(steps ...string) { o.take(append(steps, "lockout")...) }
 
 func (o *operator) fault() string {
 	for _, n := range o.running() {
@@ -169,7 +174,7 @@ func (o *operator) ask(addr, command string) (string, error) {
 }
 
 func (o *operator) must(addr, command string) {
-	proc.Wait(o.t, proc.Patience, fmt.Sprintf("%s after %s", command, o.taken), func() string {
+	proc.Wait(o.t, proc.Patience, fmt.Sprintf("%.80s after %s", command, o.taken), func() string {
 		_, err := o.ask(addr, command)
 		if err != nil {
 			return err.Error()
@@ -190,6 +195,10 @@ func (o *operator) render(nodes ...*proc.Node) {
 	if o.template.appPassword != "" {
 		users = append(users, "user app on >"+o.template.appPassword+" ~* +@all")
 	}
+	if o.rescuer != "" {
+		main = append(main, "maxclients 10000")
+		users = append(users, "user "+o.rescuer+" on >"+password+" ~* &* +@all")
+	}
 
 	switch o.files {
 	case inConfig:
@@ -200,7 +209,7 @@ func (o *operator) render(nodes ...*proc.Node) {
 		main = append(main, "aclfile users")
 		users = append(users, "user default on >"+password+" ~* &* +@all")
 	case inEnvironment:
-		main = append([]string{"from-env requirepass PASSWORD", "from-env masterauth PASSWORD"}, users...)
+		main = slices.Concat([]string{"from-env requirepass PASSWORD", "from-env masterauth PASSWORD"}, main[2:], users)
 	}
 	for _, n := range nodes {
 		deployLines(o.t, n, "skein.conf", main...)
@@ -218,8 +227,12 @@ func (o *operator) deploy() {
 }
 
 func (o *operator) start(n *proc.Node) {
+	program := o.program
+	if o.wrongClock && n == o.nodes[1] {
+		program = programAhead(o.t)
+	}
 	n.Program.Path = proc.Tool(o.t, "env")
-	n.Program.Args = slices.Concat([]string{o.env[n], o.program.Path}, o.program.Args, []string{n.Path("skein.conf")})
+	n.Program.Args = slices.Concat([]string{o.env[n], program.Path}, program.Args, []string{n.Path("skein.conf")})
 	crashAndStart(o.t, n)
 }
 

@@ -67,7 +67,7 @@ func (c *Catalog) failure(at key, e Entry, last attempt, err error) attempt {
 		return attempt{entry: e, err: ErrLater}
 	}
 	if last.entry != e || last.err == nil || last.err == ErrLater {
-		c.o.Log.Warn("Cannot apply a definition of the cluster", "kind", at.kind, "name", at.name, "node", e.Node, "err", err)
+		c.o.Log.Warn("Cannot apply a definition of the cluster", "kind", at.kind, "name", at.name, "node", e.madeBy(), "err", err)
 	}
 	return attempt{entry: e, err: err, retry: last.retry.after(c.o.Clock.Now(), round)}
 }

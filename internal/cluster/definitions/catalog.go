@@ -6,9 +6,10 @@
 // client ports, because the bus may trust whoever connects. A node whose catalog is empty sends nothing.
 //
 // Read table.go, kind.go, catalog.go (the node's table, and the rule for joiners), change.go (changes made here),
-// configured.go (the rule for settings and users) with edit.go, split.go, written.go and history.go,
-// replicated.go (libraries), exchange.go, survey.go (what is in force),
-// spread.go (when nodes exchange), save.go and file.go, then commands.go and operator.go. Package kinds has the kinds,
+// configured.go (the rule for settings and users) with edit.go, split.go, passwords.go, useredits.go, written.go, history.go and clocks.go,
+// replicated.go (libraries), exchange.go with buckets.go, survey.go (what is in force),
+// spread.go and contacts.go (when nodes exchange), tombstones.go, save.go and file.go,
+// then commands.go and operator.go. Package kinds has the kinds,
 // and package legacy the exchanges and files of releases up to 0.4.0.
 //
 // Catalog.mu is held while definitions are applied, so it comes before all other locks, but never while waiting for a node.
@@ -20,6 +21,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -44,14 +46,18 @@ type Catalog struct {
 	entries store // without Data; changes under mu
 	wake    chan struct{}
 	damaged bool
+	started time.Time // only its monotonic reading is used
 
 	standing atomic.Uint32
 	wasAlone atomic.Bool
 	unsaved  atomic.Pointer[error] // of the last attempt to save; nil after a success
 	narrowed sync.Map              // has the keys of the choices that are narrowed
+	overrode sync.Map              // has the keys of the users for which a command has overridden an unread edit
 	recheck  atomic.Bool           // the next update looks at all Replicated and unfollowed entries
 	edits    edits
 	contacts contacts
+
+	atNextStart sync.Map // by key: the Value of a choice after its unread edit
 
 	mu       sync.Mutex
 	synced   bool  // cluster-acl-sync at the last update
@@ -63,6 +69,8 @@ type Catalog struct {
 	unapplied  map[key]attempt // choices that are not in force yet
 	unfollowed map[key]bool    // entries that wait for cluster-acl-sync
 	taken      Entries         // until Start: see takenKind
+	users      map[key]userLines
+	forgotten  map[*Kind]uint64 // up to this number, retired tombstones have been looked at
 
 	updates    uint64 // counts the occasions on which the files may have changed
 	readings   map[*Kind]reading
@@ -89,6 +97,10 @@ func New(o Options, inherited Table) *Catalog {
 	c := &Catalog{
 		o:          o,
 		kinds:      []*Kind{{Name: editedKind, Right: []string{"acl", "sync"}}},
+		entries:    store{retires: true},
+		started:    time.Now(),
+		users:      map[key]userLines{},
+		forgotten:  map[*Kind]uint64{},
 		wake:       make(chan struct{}, 1),
 		tried:      map[key]attempt{},
 		choices:    map[key]choice{},
@@ -99,6 +111,7 @@ func New(o Options, inherited Table) *Catalog {
 		unwritten:  Table{},
 	}
 	c.contacts.byNode = map[model.NodeID]*contact{}
+	c.contacts.startMs = map[model.NodeID]uint64{}
 	c.edits.byCommand = map[any][]key{}
 	c.load()
 	c.enter(inherited, nil)
@@ -204,7 +217,7 @@ func (c *Catalog) refresh() {
 			c.choices[at] = ch
 		}
 		c.unshared.drop()
-		c.edits.news.Store(nil)
+		c.contacts.loseTouch()
 		c.standing.Store(Joining)
 	case v.Mine.Len() > model.SlotCount/2:
 		c.standing.Store(Member)

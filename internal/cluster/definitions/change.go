@@ -17,21 +17,22 @@ const (
 
 // edits are the changes made here.
 type edits struct {
-	mu        sync.Mutex    // a leaf
-	pending   []edit        // not in the table yet
-	byCommand map[any][]key // what each running command at the proxy port has changed
+	mu         sync.Mutex    // a leaf
+	pending    []edit        // not in the table yet
+	byCommand  map[any][]key // what each running command at the proxy port has changed
+	tombstones Table         // from KeepTombstone, and not in the table yet
 
-	news      atomic.Pointer[Table] // the last ones that have entered the table
-	unflushed atomic.Uint64         // counts changes of Replicated kinds
+	unflushed atomic.Uint64 // counts changes of Replicated kinds
 	flushed   atomic.Uint64
 }
 
 type edit struct {
 	Entry
-	kind   *Kind
-	name   string
-	origin Origin
-	parts  parts
+	kind    *Kind
+	name    string
+	origin  Origin
+	parts   parts
+	mention mention
 }
 
 // adoptedCount is the count of an entry that a replica has made. Every real change has a higher one.
@@ -39,10 +40,14 @@ const adoptedCount = 1
 
 // Changed says that a definition has just been changed here, to the Text of e, or is Gone. The caller may hold any lock.
 func (c *Catalog) Changed(kind, name string, e Entry, origin Origin) {
+	c.changed(kind, name, e, origin, mention{})
+}
+
+func (c *Catalog) changed(kind, name string, e Entry, origin Origin, named mention) {
 	k := c.changedKind(kind)
 	e.Count = c.nowMs()
 	c.edits.mu.Lock()
-	c.edits.pending = append(c.edits.pending, edit{e, k, name, origin, k.partsOf(kind)})
+	c.edits.pending = append(c.edits.pending, edit{e, k, name, origin, k.partsOf(kind), named})
 	c.edits.mu.Unlock()
 	if k.Replicated && origin != Replication {
 		c.MarkUnflushed()
@@ -107,9 +112,10 @@ func (c *Catalog) Pending() bool {
 // record enters the changes made here in their order. The caller holds mu.
 func (c *Catalog) record() {
 	c.edits.mu.Lock()
-	pending := c.edits.pending
-	c.edits.pending = nil
+	pending, tombstones := c.edits.pending, c.edits.tombstones
+	c.edits.pending, c.edits.tombstones = nil, nil
 	c.edits.mu.Unlock()
+	c.enter(tombstones, nil)
 	if syncs := c.o.Syncs(); syncs != c.synced {
 		c.synced = syncs
 		c.recheck.Store(true)
@@ -146,9 +152,13 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 	proxied := ch.origin == ProxyPort && scope&Shared != 0
 	e = ch.Entry
 	e.Count = c.nextCount(at, e.Count)
+	if e.Gone {
+		e.Count = c.entries.countForTombstone(k.Name, e.Count)
+	}
 	e.Node = c.o.View().Myself().ID.String()
 	if proxied || c.synced {
-		e.Node += old.versions().marks(c.partsToSend(ch))
+		sent := c.partsToSend(ch)
+		e.Node += ch.mentionMarkAfter(old, sent) + old.versions().marks(sent)
 	}
 	if proxied || old.ForAll() {
 		e.Node += forAll
@@ -164,7 +174,7 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 	}
 	if k.Config != nil {
 		c.local.put(at, Entry{Count: ch.Count, Gone: ch.Gone})
-		c.changeHere(k, ch.name, ch.Entry, ch.parts)
+		c.changeHere(ch)
 		return e, false
 	}
 	undoesWrite := old.ForAll() && !k.Released(old) && e.Text != old.Text
@@ -182,7 +192,7 @@ func (c *Catalog) nextCount(at key, atMs uint64) uint64 {
 func (c *Catalog) publish(news Table) {
 	if len(news) > 0 {
 		c.enter(news, nil)
-		c.edits.news.Store(&news)
+		c.contacts.owe(news)
 	}
 }
 

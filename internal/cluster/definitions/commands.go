@@ -65,8 +65,10 @@ func (cs Commands) Exchange(ctx context.Context, n *model.NodeView, q Message) (
 		q.Sums = maps.Clone(q.Sums)
 		maps.DeleteFunc(q.Sums, cs.needsTrust)
 		if len(q.Sums) > 0 {
-			rest, err := cs.Exchange(ctx, n, Message{Sums: q.Sums, HungAfter: q.HungAfter, Entries: q.Entries.Only(func(kind string) bool { return q.Sums[kind] != "" })})
-			rest.Refusal = a.Refusal
+			q.Entries = q.Entries.Only(func(kind string) bool { return q.Sums[kind] != "" })
+			q.Votes = nil
+			rest, err := cs.Exchange(ctx, n, q)
+			rest.Refusal, rest.untrusted = a.Refusal, true
 			return rest, err
 		}
 	}
@@ -126,6 +128,15 @@ func proxied(c *command.Ctx) bool { return engine.SessionOf(c).Dispatcher() != n
 
 // Changed implements command.Definitions.
 func (cs Commands) Changed(c *command.Ctx, kind, name, text string, gone bool) {
+	cs.report(c, kind, name, Entry{Text: text, Gone: gone}, mention{})
+}
+
+// Amended implements acl.Catalog.
+func (cs Commands) Amended(c *command.Ctx, kind, name, text string, named []string) {
+	cs.report(c, kind, name, Entry{Text: text}, mentionOf(named))
+}
+
+func (cs Commands) report(c *command.Ctx, kind, name string, e Entry, named mention) {
 	k, origin := cs.Catalog.changedKind(kind), OrdinaryPort
 	if proxied(c) {
 		origin = ProxyPort
@@ -133,7 +144,7 @@ func (cs Commands) Changed(c *command.Ctx, kind, name, text string, gone bool) {
 	} else if k.Config != nil && cs.Catalog.Has(k.Name, name) {
 		engine.SessionOf(c).AfterLocks(cs.Catalog.settle) // a stored value must be replaced on disk before the reply
 	}
-	cs.Catalog.Changed(kind, name, Entry{Text: text, Gone: gone}, origin)
+	cs.Catalog.changed(kind, name, e, origin, named)
 }
 
 // WriteFiles implements command.Definitions.

@@ -3,6 +3,7 @@ package definitions
 import (
 	"fmt"
 	"slices"
+	"sync"
 )
 
 // Settings and users come from three places: the node's files, commands at its ordinary port, and entries. On each node
@@ -40,25 +41,28 @@ type choice struct {
 	narrowed   bool   // the order of two values was unknown
 	lines060   string // Configured.Lines060, for a downgrade
 	from060    bool   // it has only lines060
+
+	unread   passwordEdit // an edit from before the command, which takes effect at the next start
+	overrode bool         // the command has overridden such an edit
 }
 
-// Release 0.6.0 has the first four fields, and ignores the others.
+// Release 0.6.0 has the first four fields and 0.7.0 the first nine. Both ignore the others.
 const (
-	choiceFormat = "%s %t %q %q %q %d %t %t %d"
+	choiceFormat = "%s %t %q %q %q %d %t %t %d %q %q %t"
 	fieldsIn060  = 4
 	leastFields  = 8 // of any later choice
 )
 
 func (ch choice) row() Entry {
 	fields := fmt.Sprintf(choiceFormat, ch.source, ch.stored, ch.entry, ch.lines060, ch.lines,
-		ch.versions.rules, ch.unreadable, ch.narrowed, ch.versions.passwords)
+		ch.versions.rules, ch.unreadable, ch.narrowed, ch.versions.passwords, ch.unread.removed, ch.unread.added, ch.overrode)
 	return Entry{Count: ch.atMs, Node: fields, Text: ch.Text, Gone: ch.Gone}
 }
 
 func parseChoice(row Entry) (choice, bool) {
 	ch, lines := choice{Value: row.Value(), atMs: row.Count}, ""
 	n, _ := fmt.Sscanf(row.Node, choiceFormat, &ch.source, &ch.stored, &ch.entry, &ch.lines060, &lines,
-		&ch.versions.rules, &ch.unreadable, &ch.narrowed, &ch.versions.passwords)
+		&ch.versions.rules, &ch.unreadable, &ch.narrowed, &ch.versions.passwords, &ch.unread.removed, &ch.unread.added, &ch.overrode)
 	ch.lines = parseLines(lines)
 	ch.from060 = n == fieldsIn060
 	return ch, n >= leastFields || ch.from060
@@ -100,26 +104,49 @@ func (c *Catalog) choose(k *Kind, name string, ch choice, superseded parts) {
 	ch.lines = ch.lines.with(superseded, files.Lines)
 	ch.lines060, ch.from060 = files.Lines060, false
 
-	if ch.narrowed {
-		c.narrowed.Store(at, true)
+	setMember(&c.narrowed, at, ch.narrowed)
+	setMember(&c.overrode, at, ch.overrode)
+	if ch.unread == (passwordEdit{}) {
+		c.atNextStart.Delete(at)
 	} else {
-		c.narrowed.Delete(at)
+		c.atNextStart.Store(at, k.withEdit(ch.Value, ch.unread, files))
 	}
+
 	if c.choices[at] != ch {
 		c.choices[at] = ch
 		c.unwritten.Put(choiceKind, at.String(), ch.row())
 	}
 }
 
+func setMember(set *sync.Map, at key, member bool) {
+	if member {
+		set.Store(at, true)
+	} else {
+		set.Delete(at)
+	}
+}
+
 // commanded is choose for the result of a command. One that concerns only the rules of a Split name does not
 // supersede an edit of its passwords, and the other way round.
-func (c *Catalog) commanded(k *Kind, name string, ch choice, superseded parts) {
+func (c *Catalog) commanded(k *Kind, name string, ch choice, superseded parts, cmd mention) {
 	at := key{k.Name, name}
 	last, chosen := c.choices[at]
 	if !chosen {
 		last.lines = c.history.of(at).lines
 	}
 	ch.lines = last.lines
+
+	if k.Split != nil {
+		var overrides bool
+		ch.unread, overrides = c.afterCommand(k, name, ch.Value, superseded, cmd)
+		files := c.onDisk(k, name)
+		lasts := ch.stored && !k.same(k.withEdit(ch.Value, ch.unread, files), files.Value)
+		setsWholeUser := superseded == allParts && !cmd.limited
+		ch.overrode = lasts && (overrides || (last.overrode && !setsWholeUser))
+		if lasts && overrides {
+			c.warnOfOverride(k, name)
+		}
+	}
 	c.choose(k, name, ch, superseded)
 }
 
@@ -159,6 +186,12 @@ func (c *Catalog) take(k *Kind, name string, e Entry, votes Votes) {
 		ch.source = last.source // that is still where its passwords come from
 	}
 
+	cmd := e.mentionSince(last.versions)
+	if k.Split != nil && taken&passwordParts != 0 {
+		ch.Value = c.withReadEdit(k, name, ch.Value, cmd)
+		ch.Value = c.withEditOfOthers(k, name, e, ch.Value, cmd, votes)
+	}
+
 	v, narrowed := c.againstOwnLines(k, name, e, ch.Value, votes)
 	if !k.same(v, ch.Value) || (e.isReset() && v == files.Value) {
 		ch.Value, ch.source = v, fromFiles
@@ -168,7 +201,7 @@ func (c *Catalog) take(k *Kind, name string, e Entry, votes Votes) {
 		c.warnOfUnknownOrder(k, name, v)
 	}
 
-	c.commanded(k, name, ch, taken)
+	c.commanded(k, name, ch, taken, cmd)
 	c.notePassword(k, name, ch.Value)
 	c.unapplied[at] = attempt{}
 }
@@ -189,15 +222,15 @@ func (c *Catalog) againstOwnLines(k *Kind, name string, e Entry, v Value, votes 
 	}
 
 	seen := c.history.of(at)
-	if seen.lines == files.Lines && seen.atMs <= e.Count {
+	if seen.lines == files.Lines && (seen.atMs <= e.Count || c.madeSinceStart(e)) {
 		return v, false // nobody has touched them since
 	}
 
 	// A node that took e knows that its edit is newer. So the same edit here is newer too.
 	guards := k.Config.GuardsAccess(name)
-	for _, edit := range votes.edits(at, e) {
+	for _, edit := range votes.edits(at, e, seen.lines == files.Lines) {
 		switch {
-		case !k.givenBy(name, files, v, edit):
+		case !k.givenBy(name, files, v, edit) && !(seen.lines == files.Lines && k.passwordsGivenBy(files, v, edit)):
 		case guards && !seen.edited: // a new node may have an old template, which one node has gone back to
 			v = k.Config.Narrower(name, edit, v)
 			return v, !k.same(v, edit)
@@ -224,7 +257,11 @@ func (c *Catalog) warnOfUnknownOrder(k *Kind, name string, v Value) {
 
 // changeHere records a change that is for this node alone. It replaces a stored value, and a password that was set
 // for the cluster. Otherwise it lasts until the node restarts, as in Redis.
-func (c *Catalog) changeHere(k *Kind, name string, e Entry, changed parts) {
+func (c *Catalog) changeHere(cmd edit) {
+	k, name, e, changed := cmd.kind, cmd.name, cmd.Entry, allParts
+	if k.splits(name) {
+		changed = cmd.parts
+	}
 	at := key{k.Name, name}
 	c.notePassword(k, name, e.Value())
 
@@ -234,11 +271,14 @@ func (c *Catalog) changeHere(k *Kind, name string, e Entry, changed parts) {
 	case hasTwin && (c.choices[key{twin.Kind, twin.Name}].stored || (chosen && c.Shares(k.Name, name))):
 		ch.stored = true
 	case !chosen:
+		if _, listed := c.users[at]; listed && cmd.parts&passwordParts != 0 && c.keepsHistory() {
+			c.afterCommand(k, name, e.Value(), passwordParts, cmd.mention) // a later entry may store this value
+		}
 		return
 	}
 	ch.Value, ch.source, ch.atMs = e.Value(), fromNode, e.Count
 	ch.narrowed = false
-	c.commanded(k, name, ch, changed)
+	c.commanded(k, name, ch, changed, cmd.mention)
 	delete(c.unapplied, at)
 }
 
@@ -278,6 +318,10 @@ func (c *Catalog) resume(k *Kind, name string, ch choice) {
 	if ch.narrowed {
 		c.warnOfUnknownOrder(k, name, v)
 	}
+	ch.unread, ch.overrode = passwordEdit{}, ch.overrode && ch.stored
+	if ch.overrode {
+		c.warnOfOverride(k, name)
+	}
 	c.choose(k, name, ch, allParts)
 	if _, hasTwin := k.Config.Twin(name); ch.stored || hasTwin { // a stored twin may have changed it
 		c.unapplied[at] = attempt{}
@@ -288,13 +332,16 @@ func (c *Catalog) resume(k *Kind, name string, ch choice) {
 func (c *Catalog) afterOwnEdit(k *Kind, name string, ch choice) (v Value, edited, withheld bool) {
 	files := c.onDisk(k, name)
 	changed, undated := ch.lines.diff(files.Lines), c.history.outdatedParts(key{k.Name, name}, files.Lines)
+	if c.backToSavedRules(k, name, ch.Value, files) {
+		undated &^= mainPart
+	}
 	switch {
 	case ch.from060:
 		changed, undated = k.editIn060(name, ch, files)
 	case ch.unreadable:
 		undated |= allParts &^ k.processParts(name, files)
 	}
-	v, withheld = k.afterEdit(name, ch.Value, files, changed, undated)
+	v, withheld = k.afterEdit(name, k.withEdit(ch.Value, ch.unread, files), files, changed, undated)
 	return v, changed != 0, withheld
 }
 
@@ -311,11 +358,15 @@ func (c *Catalog) startKind(k *Kind) {
 	for _, name := range union(k.Config.Names(), namesOf(k, c.history.seen), namesOf(k, c.choices)) {
 		at := key{k.Name, name}
 		found := sighting{lines: c.onDisk(k, name).Lines, atMs: c.nowMs(), edited: c.hadHistory}
-		if ch, chosen := c.choices[at]; chosen {
+		ch, chosen := c.choices[at]
+		if chosen {
 			if _, edited, _ := c.afterOwnEdit(k, name, ch); !edited {
 				found.atMs, found.edited = ch.atMs, false
 			}
 			c.resume(k, name, ch)
+		}
+		if k.Split != nil {
+			c.startUser(k, name, ch)
 		}
 		c.history.started(at, found)
 		if ch := c.choices[at]; ch.stored {

@@ -114,6 +114,11 @@ func (k *Kind) givenBy(name string, files Configured, from, to Value) bool {
 	return false
 }
 
+// passwordsGivenBy is givenBy for an edit of only the passwords of any user.
+func (k *Kind) passwordsGivenBy(files Configured, from, to Value) bool {
+	return k.Split != nil && !from.Gone && !files.Gone && k.same(k.Split.WithPasswords(from, files.Value), to)
+}
+
 // endOverlap drops the older passwords of a rotation, if the files name the newest one alone. Such files are ahead
 // of the rotation, so no edit will follow that could drop them.
 func (k *Kind) endOverlap(name string, v Value, files Configured) Value {

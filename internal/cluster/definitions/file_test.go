@@ -100,6 +100,7 @@ func TestCostOfAChangeDoesNotGrowWithTheCatalog(t *testing.T) {
 			many.Put("user", fmt.Sprint("user", i), Entry{Count: 5, Node: "n+", Text: "on"[:i%2*2], Gone: i%2 == 0})
 		}
 		a.Merge(many)
+		b.Merge(many)
 		change()
 		bytes := func() (n int) {
 			w.do(func() { n = a.writtenBytes + b.writtenBytes + a.sentBytes })

@@ -15,12 +15,17 @@ import (
 //	<time> "" "since "
 //	<time> "<edited, or nothing>" "lines <kind> <name>" "<Lines, with commas>"
 //	0 "" "outdated <kind> <name>" "<fingerprint> ..."
+//	0 "" "saved <kind> <name>" "<fingerprint> ..."
+//	0 "" "passwords <kind> <name>" "<in the files>,<removed>,<added>"
 type history struct {
 	sinceMs uint64 // the first start that it covers
 	seen    map[key]sighting
 	// outdated has the fingerprints of lines that a command has superseded: those that the node has overwritten and,
 	// after untilStart, those that would give a password which it has had since its start.
 	outdated map[key][]string
+	// saved has the fingerprints of a user's MainLines that the node itself was the first to write.
+	saved     map[key][]string
+	passwords map[key]readPasswords
 
 	dirty  bool // the file is out of date
 	failed bool // the last attempt to write it
@@ -36,17 +41,19 @@ type sighting struct {
 const (
 	historySuffix = ".definitions.lines"
 
-	sinceKind    = "since"
-	linesKind    = "lines"
-	outdatedKind = "outdated"
-	editedMark   = "edited"
+	sinceKind     = "since"
+	linesKind     = "lines"
+	outdatedKind  = "outdated"
+	savedKind     = "saved"
+	passwordsKind = "passwords"
+	editedMark    = "edited"
 
 	untilStart  = "~"
 	maxOutdated = 32 // for one name
 )
 
 func newHistory(nowMs uint64) history {
-	return history{sinceMs: nowMs, seen: map[key]sighting{}, outdated: map[key][]string{}}
+	return history{sinceMs: nowMs, seen: map[key]sighting{}, outdated: map[key][]string{}, saved: map[key][]string{}, passwords: map[key]readPasswords{}}
 }
 
 // of returns the sighting of a name, which may never have had a line.
@@ -62,16 +69,36 @@ func (h *history) see(at key, s sighting) {
 	h.dirty = true
 }
 
-// outdate adds a fingerprint. The oldest one always stays, because it is likely to be that of a template.
-func (h *history) outdate(at key, fingerprint string) {
-	list := h.outdated[at]
+func (h *history) setPasswords(at key, read readPasswords) {
+	h.dirty = h.dirty || h.passwords[at] != read
+	h.passwords[at] = read
+	if read == (readPasswords{}) {
+		delete(h.passwords, at)
+	}
+}
+
+func (h *history) outdate(at key, fingerprint string) { h.add(h.outdated, at, fingerprint) }
+
+// noteSaved records the MainLines that the node has written for a user.
+func (h *history) noteSaved(at key, fingerprint string) {
+	switch {
+	case fingerprint == "":
+		delete(h.saved, at)
+	case !slices.Contains(h.outdated[at], fingerprint):
+		h.add(h.saved, at, fingerprint)
+	}
+}
+
+// add adds a fingerprint to a list. The oldest one always stays, because it is likely to be that of a template.
+func (h *history) add(lists map[key][]string, at key, fingerprint string) {
+	list := lists[at]
 	if fingerprint == "" || slices.Contains(list, fingerprint) {
 		return
 	}
 	if len(list) >= maxOutdated {
 		list = slices.Delete(list, 1, 2)
 	}
-	h.outdated[at] = append(list, fingerprint)
+	lists[at] = append(list, fingerprint)
 	h.dirty = true
 }
 
@@ -128,6 +155,14 @@ func (h *history) decode(text string) error {
 	for name, row := range rows[outdatedKind] {
 		h.outdated[parseKey(name)] = strings.Fields(row.Text)
 	}
+	for name, row := range rows[savedKind] {
+		h.saved[parseKey(name)] = strings.Fields(row.Text)
+	}
+	for name, row := range rows[passwordsKind] {
+		inFiles, edit, _ := strings.Cut(row.Text, ",")
+		removed, added, _ := strings.Cut(edit, ",")
+		h.passwords[parseKey(name)] = readPasswords{passwords(inFiles), passwordEdit{passwords(removed), passwords(added)}}
+	}
 	return nil
 }
 
@@ -146,6 +181,12 @@ func (h *history) encode() string {
 		if _, remembered := rows[linesKind][at.String()]; remembered && len(list) > 0 {
 			rows.Put(outdatedKind, at.String(), Entry{Text: strings.Join(list, " ")})
 		}
+	}
+	for at, list := range h.saved {
+		rows.Put(savedKind, at.String(), Entry{Text: strings.Join(list, " ")})
+	}
+	for at, read := range h.passwords {
+		rows.Put(passwordsKind, at.String(), Entry{Text: string(read.inFiles + "," + read.edit.removed + "," + read.edit.added)})
 	}
 	text := rows.String()
 	return crc(text) + "\n" + text

@@ -43,12 +43,15 @@ type Configured struct {
 	Lines060    string // what release 0.6.0 has in place of Lines
 }
 
-// Split describes the one name of a kind whose passwords and rules are two values.
+// Split describes a kind whose values have passwords and rules. For one name, these are two values.
 type Split struct {
 	Name          string
 	PasswordsKind string // stands for the kind in a change that concerns only the passwords
 	RulesKind     string // likewise, for everything else
 
+	AnyPassword string // the word that admits every password
+
+	Passwords          func(Value) []string // a word for each; a Text of such words is enough for WithPasswords
 	WithPasswords      func(v, from Value) Value
 	WithNewestPassword func(Value) Value
 }
@@ -130,10 +133,16 @@ const (
 // Data is a kind whose entries have a place in the order of the writes. They are stored and replicated with the data,
 // versions included, so the catalog's file does not have them, and only primaries exchange them.
 type Data interface {
-	Entries() Entries
+	// Entries returns the entries, which nobody changes, and their Entries.Sum.
+	Entries() (_ Entries, sum string)
 	Merge(news Entries) error
 	// Join takes the entries of a cluster, and keeps those of the node's own that do not conflict with them.
 	Join(cluster Entries) error
+}
+
+func (k *Kind) dataEntries() Entries {
+	entries, _ := k.Data.Entries()
+	return entries
 }
 
 // ErrLater is returned by Kind.Apply if the change cannot be made now. It is tried again within a second.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -17,7 +18,7 @@ import (
 //	SUMS                      kind, name and checksum of this node's definitions that should be the same on all nodes
 //	EXPORT                    kind, name, text and perhaps "secret", for the definitions that may go to another cluster
 //	SOURCES                   this node's settings and users, without secrets: see Catalog.sourceRow
-//	PROBLEMS                  "unsaved" and an error, or "narrowed", kind and name
+//	PROBLEMS                  "unsaved" and an error, or "narrowed" or "overrode", kind and name
 //	COMPARE kind name text    "same", "differs", or "absent" if SET would replace nothing that someone has chosen
 //	SET kind name text        changes a definition on all nodes
 //	SHARE kind name           gives all nodes this node's setting or user, or with "passwords default" or "rules default" only those
@@ -120,9 +121,11 @@ func (cs Commands) problems(c *command.Ctx) {
 	if failure := cs.Catalog.unsaved.Load(); failure != nil {
 		rows = append(rows, []string{"unsaved", (*failure).Error()})
 	}
-	for narrowed := range cs.Catalog.narrowed.Range {
-		if at := narrowed.(key); checkRight(c, cs.Catalog.Kind(at.kind).Right) == nil {
-			rows = append(rows, []string{"narrowed", at.kind, at.name})
+	for problem, keys := range map[string]*sync.Map{"narrowed": &cs.Catalog.narrowed, "overrode": &cs.Catalog.overrode} {
+		for member := range keys.Range {
+			if at := member.(key); checkRight(c, cs.Catalog.Kind(at.kind).Right) == nil {
+				rows = append(rows, []string{problem, at.kind, at.name})
+			}
 		}
 	}
 	writeRows(c, rows)
@@ -198,12 +201,15 @@ func (c *Catalog) sourceRow(k *Kind, name string) []string {
 		if last, changed := c.local.get(at); differs && changed {
 			ch.source, ch.atMs = fromNode, last.Count
 		}
-	} else if next, _, _ := c.afterOwnEdit(k, name, ch); !k.same(next, ch.Value) {
+	} else if next, edited, _ := c.afterOwnEdit(k, name, ch); edited && !k.same(next, ch.Value) {
 		ch.stored = false // an edit waits for the next start
 	}
 	sum, problem := "", ""
 	if !now.Gone {
 		sum = Sum(k.Config.Canonical(now.Text))
+	}
+	if ch.overrode {
+		problem = "a command has overridden an edit"
 	}
 	if ch.narrowed {
 		problem = "order unknown, access not widened"

@@ -11,13 +11,16 @@ import (
 // applyReplicated compares a kind's definitions with all its entries, since a failover or a reload may bring older data.
 // The caller holds mu, as for all functions in this file.
 func (c *Catalog) applyReplicated(k *Kind) {
-	entries := c.Table(k.Name)[k.Name]
+	if c.size(k) == 0 {
+		return
+	}
+	texts, ready := k.Present()
+	entries := c.entries.about(k.Name, texts)
 	maps.DeleteFunc(c.tried, func(at key, a attempt) bool { return at.kind == k.Name && entries[at.name] != a.entry })
 	names := c.due(k, entries)
 	if len(names) == 0 {
 		return
 	}
-	texts, ready := k.Present()
 	if !ready { // a primary that has put an entry off during a failover now gets it by replication
 		maps.DeleteFunc(c.tried, func(at key, a attempt) bool { return at.kind == k.Name && a.err == ErrLater })
 		if c.followsOlderPrimary() {
@@ -106,7 +109,7 @@ func (c *Catalog) applyOne(k *Kind, name string, texts map[string]string) bool {
 
 // resolve removes the obstacle to applying an entry. A definition that was never shared is not deleted for another node's sake.
 func (c *Catalog) resolve(k *Kind, name string, conflict *ConflictError, texts map[string]string) error {
-	entries := c.Table(k.Name)[k.Name]
+	entries := c.entries.about(k.Name, texts)
 	other, shared := entries[conflict.Name]
 	switch text, has := texts[conflict.Name]; {
 	case !has: // it has just been made here

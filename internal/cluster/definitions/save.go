@@ -81,7 +81,7 @@ func (c *Catalog) save() (err error) {
 
 // saveHistory writes the history of a node that is likely to need it. After a failure, the next update tries again.
 func (c *Catalog) saveHistory() {
-	if !c.history.dirty || !(c.hadHistory || len(c.choices) > 0 || c.o.Syncs() || c.o.HasProxyPort) {
+	if !c.history.dirty || !c.keepsHistory() {
 		return
 	}
 	err := c.o.Files.Write(historySuffix, c.history.encode())
@@ -89,6 +89,10 @@ func (c *Catalog) saveHistory() {
 		c.o.Log.Warn("Cannot save a file beside nodes.conf", "suffix", historySuffix, "err", err)
 	}
 	c.history.dirty, c.history.failed = err != nil, err != nil
+}
+
+func (c *Catalog) keepsHistory() bool {
+	return c.hadHistory || len(c.choices) > 0 || c.o.Syncs() || c.o.HasProxyPort
 }
 
 func (c *Catalog) saveSnapshot() error {

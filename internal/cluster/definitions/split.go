@@ -140,7 +140,7 @@ func (c *Catalog) takeParts(k *Kind, e Entry, inForce Value) (Value, parts) {
 
 	taken := e.changedParts() | e.versions().newerThan(last.versions)
 	lostChoices := c.damaged || c.taken != nil // release 0.5.0 keeps none
-	isNew := !chosen && (c.history.sinceMs > e.Count || lostChoices)
+	isNew := !chosen && ((c.history.sinceMs > e.Count && !c.madeSinceStart(e)) || lostChoices)
 	if isNew && c.onDisk(k, name).Lines[MainLines] == "" {
 		taken |= mainPart
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -36,7 +35,7 @@ func others(v *model.View) []*model.NodeView {
 func (c *Catalog) Spread(ctx context.Context, which func(model.NodeID) bool) {
 	c.withOthers(ctx, func(ctx context.Context, n *model.NodeView) error {
 		if which(n.ID) {
-			c.tell(ctx, n, nil, patience)
+			c.tell(ctx, n, errand{hungAfter: patience})
 		}
 		return nil
 	})
@@ -50,7 +49,7 @@ func (c *Catalog) Confirm(ctx context.Context, news Table) error {
 		defer cancel()
 
 		for retry := (backoff{}); peers.Reachable(n) && (err == nil || n.Answers); n = c.o.View().Node(n.ID) {
-			r := c.tell(ctx, n, news, patience)
+			r := c.tell(ctx, n, errand{news: news, newsOnly: true, hungAfter: patience})
 			if r.Refusal != "" {
 				err = fmt.Errorf("node %s has not confirmed it: %s", n.ID, r.Refusal)
 			} else if r.err == nil || err == nil { // a later error, such as a timeout, does not undo a refusal
@@ -90,9 +89,10 @@ func (c *Catalog) Flush(ctx context.Context) {
 	}
 }
 
-// Agree exchanges a Data kind with all primaries, and returns the cluster's entries. The error says that a primary which
-// has slots, and is not known to have failed, may have others.
-func (c *Catalog) Agree(ctx context.Context, kind string) (Entries, error) {
+// Agree exchanges a Data kind with all primaries, beginning with the entries that were just made here. The cluster has the
+// entries that it returns and, if withOwn is set, this node's. The error says that a primary which has slots, and is not
+// known to have failed, may have others.
+func (c *Catalog) Agree(ctx context.Context, kind string, made Entries) (_ Entries, withOwn bool, _ error) {
 	if c.Standing() == Outside {
 		c.settle()
 	}
@@ -100,29 +100,33 @@ func (c *Catalog) Agree(ctx context.Context, kind string) (Entries, error) {
 	primaries := slices.DeleteFunc(slices.Clone(v.Nodes), func(n *model.NodeView) bool {
 		return n == v.Myself() || n.Flags.Has(model.FlagFail) || n.Slots.Empty() && !(isPrimary(n) && peers.Reachable(n) && (n.Catalog || n.Skein))
 	})
-	own := func() Table { return Table{kind: c.Kind(kind).Data.Entries()} }
+	withOwn = isPrimary(v.Myself()) || len(primaries) == 0
+	news := Table{}
+	if len(made) > 0 && c.Standing() > Joining {
+		news[kind] = made
+	}
+
 	only := func(k *Kind, _ int) bool { return k.Name == kind }
-	for news, last := (Table{}), false; ; last = true {
-		mine := own()
+	for last := false; ; last = true {
+		mine := Table{kind: c.Kind(kind).dataEntries()}
 		results := peers.Each(primaries, func(n *model.NodeView) result {
 			if !n.Slots.Empty() {
-				return c.exchange(ctx, n, only, news, 0)
+				return c.exchange(ctx, n, errand{which: only, news: news})
 			}
 			ctx, cancel := context.WithTimeout(ctx, round)
 			defer cancel()
-			return result{Message: c.exchange(ctx, n, only, news, 0).Message}
+			return result{Message: c.exchange(ctx, n, errand{which: only, news: news}).Message}
 		})
 		var err error
 		for _, r := range results {
-			all = all.Merge(r.Entries)
+			if len(r.Sums) > 0 || !withOwn {
+				all = all.Merge(r.Entries)
+			}
 			err = cmp.Or(err, r.err)
 		}
 		news = mine.Lacks(all)
-		if isPrimary(v.Myself()) || len(primaries) == 0 {
-			all = all.Merge(own())
-		}
 		if last || err != nil || len(news) == 0 { // otherwise one primary may lack what another has
-			return all[kind], err
+			return all[kind], withOwn, err
 		}
 	}
 }
@@ -143,7 +147,7 @@ func (c *Catalog) CatchUp(ctx context.Context) {
 				break
 			}
 			if n.Answers {
-				r := c.exchange(ctx, n, func(k *Kind, _ int) bool { return k.Data == nil }, nil, patience)
+				r := c.exchange(ctx, n, errand{which: func(k *Kind, _ int) bool { return k.Data == nil }, hungAfter: patience})
 				if r.err == nil && n.Catalog && r.Standing == Member {
 					done()
 				}
@@ -157,83 +161,45 @@ func (c *Catalog) CatchUp(ctx context.Context) {
 	c.settle()
 }
 
-// contacts are what a node knows of its exchanges with the others.
-type contacts struct {
-	mu     sync.Mutex // a leaf
-	byNode map[model.NodeID]*contact
-}
-
-type contact struct {
-	told    occasion // of the last successful exchange
-	reached bool     // by the last attempt
-	busy    bool
-	retry   backoff
-	link    model.LinkID
-}
-
-// occasion changes when a node is due for an exchange: after a change here, and when it has returned or has another role.
-type occasion struct {
-	news     *Table
-	link     model.LinkID
-	hasSlots bool
-}
-
-func (c *Catalog) occasion(n *model.NodeView) occasion {
-	return occasion{c.edits.news.Load(), n.Link, !n.Slots.Empty()}
-}
-
-// contact returns that with n. The caller holds contacts.mu.
-func (c *Catalog) contact(n *model.NodeView) *contact {
-	if known := c.contacts.byNode[n.ID]; known == nil || known.link != n.Link {
-		c.contacts.byNode[n.ID] = &contact{link: n.Link}
-	}
-	return c.contacts.byNode[n.ID]
-}
-
-// tell exchanges the kinds of which this node has entries. Of the others, n tells it. Without news, it sends the latest
-// to a node that has been in touch. For any other node they may be old, and no longer in force.
-func (c *Catalog) tell(ctx context.Context, n *model.NodeView, news Table, hungAfter time.Duration) (r result) {
-	occasion := c.occasion(n)
+// tell exchanges the kinds of which this node has entries. Of the others, n tells it. Without news, it sends what n is owed.
+// newsOnly holds only for a node that is in touch.
+func (c *Catalog) tell(ctx context.Context, n *model.NodeView, job errand) (r result) {
 	c.contacts.mu.Lock()
-	with := *c.contact(n)
+	with := c.contact(n)
+	occasion, unagreed := with.occasion(n), c.unagreed(with)
+	job.news = with.takeOwed(job.news)
+	job.newsOnly = job.newsOnly && with.inTouch(n)
 	c.contacts.mu.Unlock()
-	inTouch := with.reached && with.told.hasSlots == occasion.hasSlots
-	withData := isPrimary(n) && isPrimary(c.o.View().Myself()) && !(inTouch && len(news) > 0)
-	if news == nil && inTouch && occasion.news != nil && occasion.news != with.told.news {
-		news = *occasion.news
+	if job.newsOnly && len(job.news) == 0 {
+		return r
 	}
-	which := func(k *Kind, n int) bool { return n > 0 && (k.Data == nil || withData) }
-	if c.hasAny(which) {
-		r = c.exchange(ctx, n, which, news, hungAfter)
+
+	withData := isPrimary(n) && isPrimary(c.o.View().Myself()) && !job.newsOnly
+	job.which = func(k *Kind, n int) bool { return n > 0 && (k.Data == nil || withData) }
+	job.wantsListed = len(unagreed) > 0 && !job.newsOnly
+	if c.hasAny(job.which) {
+		r = c.exchange(ctx, n, job)
 		if r.err == nil && r.Standing == Outside {
 			r.err = errors.New("it knows no node with slots")
 		}
 	}
-	c.noteExchange(n, occasion, r.err)
+
+	switch {
+	case r.err != nil:
+		c.noteFailure(n, with, r.err)
+	case !job.newsOnly:
+		c.contacts.mu.Lock()
+		with.reached, with.compared, with.retry = true, occasion, backoff{}
+		if n.Catalog {
+			with.agree(unagreed, r.Message)
+		}
+		c.contacts.mu.Unlock()
+	}
 	return r
 }
 
 func (c *Catalog) hasAny(which func(k *Kind, n int) bool) bool {
 	return slices.ContainsFunc(c.kinds, func(k *Kind) bool { return which(k, c.size(k)) })
-}
-
-func (c *Catalog) noteExchange(n *model.NodeView, occasion occasion, err error) {
-	c.contacts.mu.Lock()
-	defer c.contacts.mu.Unlock()
-	with := c.contact(n)
-	with.reached = err == nil
-	if err == nil {
-		with.told = occasion
-		with.retry = backoff{}
-		return
-	}
-	with.retry = with.retry.after(c.o.Clock.Now(), firstPause)
-	const loggedPause = 64 * firstPause // a new node refuses logins for a moment
-	if with.retry.pause == loggedPause {
-		c.o.Log.Warn("Cannot exchange definitions with a node", "node", n.ID, "err", err)
-	} else if with.retry.pause < round {
-		c.o.Clock.AfterFunc(with.retry.pause, c.Wake)
-	}
 }
 
 // Run exchanges in the background until ctx ends: at once with the nodes that are due, and with one more in each round.
@@ -255,22 +221,21 @@ func (c *Catalog) Run(ctx context.Context) {
 		if c.Standing() != Outside && c.hasAny(func(_ *Kind, n int) bool { return n > 0 }) {
 			nodes = others(v)
 		}
+		c.contacts.follow(v)
 		c.contacts.mu.Lock()
-		maps.DeleteFunc(c.contacts.byNode, func(id model.NodeID, _ *contact) bool { return v.Node(id) == nil })
-		for id, with := range c.contacts.byNode {
-			with.reached = with.reached && peers.Reachable(v.Node(id))
-		}
 		for i, n := range nodes {
 			with := c.contact(n)
-			due := with.told != c.occasion(n) && !c.o.Clock.Now().Before(with.retry.until) || newRound && (i == turn%len(nodes) || c.Standing() == Joining)
+			with.hasTurn = with.hasTurn || (newRound && (i == turn%len(nodes) || c.Standing() == Joining))
+			due := with.hasTurn || (with.due(n) && !c.o.Clock.Now().Before(with.retry.until))
 			if due && n.Answers && !with.busy {
-				with.busy = true
+				job := errand{newsOnly: !with.hasTurn}
+				with.busy, with.hasTurn = true, false
 				wg.Go(func() {
-					c.tell(ctx, n, nil, 0)
+					c.tell(ctx, n, job)
 					c.contacts.mu.Lock()
 					defer c.contacts.mu.Unlock()
 					with.busy = false
-					if with.told != c.occasion(n) {
+					if with.due(n) {
 						c.Wake()
 					}
 				})
@@ -285,6 +250,7 @@ func (c *Catalog) Run(ctx context.Context) {
 		case <-rounds.C:
 			newRound = true
 			turn++
+			c.forgetTombstones()
 			c.recheck.Store(true)
 		}
 	}

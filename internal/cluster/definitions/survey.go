@@ -3,6 +3,7 @@ package definitions
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,9 +18,11 @@ import (
 // following words or nothing. An entry that no node has replaced has no votes.
 //
 // Under editsOf(key) are the values that nodes have from an edit since the entry, or will have from it at their next start.
+// Under unreadOf(key) are those that they will have from an edit of passwords before the entry.
 type Votes map[key][]Entry
 
-func editsOf(at key) key { return key{"edit", at.String()} }
+func editsOf(at key) key  { return key{"edit", at.String()} }
+func unreadOf(at key) key { return key{"unread", at.String()} }
 
 const (
 	voteInFiles = "files"  // the node's files say the same
@@ -31,21 +34,23 @@ const (
 	maxVoters  = 16                     // in a large cluster, every node may be asking on behalf of the same new one
 )
 
-// replacements returns this node's votes on the entries that it has replaced, of the kinds in sums.
-func (c *Catalog) replacements(sums map[string]string) Votes {
+// replacements returns this node's votes on the names in t whose entries it has replaced.
+func (c *Catalog) replacements(t Table) Votes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.updates++
 	votes := Votes{}
-	for at, ch := range c.choices {
+	for at := range t.all() {
+		ch, chosen := c.choices[at]
 		k := c.Kind(at.kind)
 		e, known := c.entries.get(at)
-		if !known || k == nil || k.Config == nil || sums[at.kind] == "" {
+		if !known || k == nil || k.Config == nil || !chosen {
 			continue
 		}
 
-		next, _, _ := c.afterOwnEdit(k, at.name, ch)
-		if (ch.source == fromFiles || !k.same(next, ch.Value)) && !k.same(next, e.Value()) {
+		next, edited, _ := c.afterOwnEdit(k, at.name, ch)
+		maps.Copy(votes, c.unreadVotes(Table{at.kind: {at.name: e}}))
+		if ((ch.source == fromFiles && ch.unread == passwordEdit{}) || (edited && !k.same(next, ch.Value))) && !k.same(next, e.Value()) {
 			votes[editsOf(at)] = []Entry{{Count: e.Count, Text: next.Text, Gone: next.Gone}}
 		}
 		if k.same(ch.Value, e.Value()) {
@@ -71,27 +76,33 @@ func (c *Catalog) survey(ctx context.Context, t Table, partner *model.NodeView, 
 	if len(sums) == 0 {
 		return nil
 	}
-	mine := c.Table()
+	mine, only := Table{}, map[string]*bucketSet{}
+	for kind := range sums {
+		only[kind] = t[kind].buckets()
+		mine[kind] = c.entries.in(kind, only[kind])
+	}
 	nodes := slices.DeleteFunc(others(c.o.View()), func(n *model.NodeView) bool { return partner != nil && n.ID == partner.ID })
 	slices.SortFunc(nodes, func(a, b *model.NodeView) int { return cmp.Compare(a.ID.String(), b.ID.String()) })
 	answers := peers.Each(nodes[:min(len(nodes), maxVoters)], func(n *model.NodeView) Message {
 		if !n.Catalog {
 			return Message{}
 		}
-		a, err := c.o.Exchange(ctx, n, Message{Sums: sums, WantsVotes: true, HungAfter: surveyTime})
+		a, err := c.ask(ctx, n, Message{Sums: sums, only: only, WantsVotes: true, HungAfter: surveyTime})
 		if err != nil || a.Refusal != "" {
 			return Message{}
 		}
 		return a
 	})
-	answers = append(answers, heard, Message{Standing: Member, Votes: c.replacements(sums)})
+	answers = append(answers, heard, Message{Standing: Member, Votes: c.replacements(t)})
 	votes := Votes{}
 	for at, e := range t.all() {
 		var cast []Entry
 		replaced := false
 		for _, a := range answers {
-			if edits := a.Votes.on(editsOf(at), e); len(edits) > 0 {
-				votes[editsOf(at)] = append(votes[editsOf(at)], edits[0])
+			for _, of := range []key{editsOf(at), unreadOf(at)} {
+				if edits := a.Votes.on(of, e); len(edits) > 0 {
+					votes[of] = append(votes[of], edits[0])
+				}
 			}
 
 			theirs := mine
@@ -141,10 +152,14 @@ func (k *Kind) tally(e Entry, votes []Entry) (inForce Value, inFiles bool) {
 	return inForce, inFiles
 }
 
-// edits returns the values of the edits that have followed e on other nodes, sorted.
-func (v Votes) edits(at key, e Entry) (values []Value) {
+// edits returns the values of the edits that have followed e on other nodes, and perhaps of the unread ones before it, sorted.
+func (v Votes) edits(at key, e Entry, withUnread bool) (values []Value) {
 	of060 := slices.DeleteFunc(v.on(at, e), func(vote Entry) bool { return vote.Node != voteEdited })
-	for _, vote := range slices.Concat(v.on(editsOf(at), e), of060) {
+	all := slices.Concat(v.on(editsOf(at), e), of060)
+	if withUnread {
+		all = append(all, v.on(unreadOf(at), e)...)
+	}
+	for _, vote := range all {
 		values = append(values, vote.Value())
 	}
 	slices.SortFunc(values, func(a, b Value) int { return cmp.Compare(a.Text, b.Text) })

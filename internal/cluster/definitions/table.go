@@ -20,7 +20,7 @@ import (
 // more than that of the entry which it replaces. So a change made with knowledge of another wins, whatever the clocks say.
 type Entry struct {
 	Count uint64
-	Node  string // where it was made, perhaps followed by the marks of split.go, and by forAll or toFiles
+	Node  string // where it was made, perhaps followed by the marks of passwords.go and split.go, and by forAll or toFiles
 	Gone  bool   // it was deleted, which must be remembered
 	Text  string
 }
@@ -101,7 +101,6 @@ func (t Table) Merge(o Table) Table {
 		merged[kind] = make(Entries, len(t[kind])+len(news))
 		maps.Copy(merged[kind], t[kind])
 		maps.Copy(merged[kind], news)
-		merged[kind].forget()
 	}
 	return merged
 }
@@ -113,9 +112,7 @@ func (t Table) Only(keep func(kind string) bool) Table {
 	return t
 }
 
-// maxGone is how many deletions of one kind are remembered. A node that misses more may bring definitions back.
-const maxGone = 10000
-
+// forget drops all but the latest maxGone tombstones.
 func (es Entries) forget() {
 	gone := slices.DeleteFunc(slices.Collect(maps.Keys(es)), func(name string) bool { return !es[name].Gone })
 	if len(gone) > maxGone {
@@ -129,8 +126,8 @@ func (es Entries) forget() {
 // Sum returns a checksum of a text.
 func Sum(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
-// sum returns a checksum of the entries.
-func (es Entries) sum() string {
+// Sum returns a checksum of the entries.
+func (es Entries) Sum() string {
 	h := sha256.New()
 	for _, name := range slices.Sorted(maps.Keys(es)) {
 		e := es[name]

@@ -40,21 +40,16 @@ func TestMergeIsCommutativeAssociativeAndIdempotent(t *testing.T) {
 	}
 }
 
-func TestOnlyTheLatestDeletionsAreRemembered(t *testing.T) {
-	table := Table{"user": {"stays": {Count: 1, Text: "on"}}}
-	for i := range maxGone + 10 {
-		table.Put("user", fmt.Sprint(i), Entry{Count: uint64(i + 2), Gone: true})
-	}
-	if users := (Table{}).Merge(table)["user"]; len(users) != maxGone+1 || users["9"].Gone || !users["10"].Gone || users["stays"].Text != "on" {
-		t.Errorf("%d entries, the 10th deletion %v, the 11th %v", len(users), users["9"], users["10"])
-	}
-}
-
 func FuzzParse(f *testing.F) {
 	f.Add(Table{"user": {"a": {1, "n", false, "on >\"x\"\n\x00"}}, "function": {"f": {2, "n", true, ""}, "g": {}}}.String())
+	f.Add(Message{from: "n", only: map[string]*bucketSet{"user": {1}}, buckets: map[string]*bucketSums{"user": {2}},
+		Entries: Table{"user": {"a": {3, "n~1,ab@1^2+", false, "on"}}}}.encodeRows())
 	f.Fuzz(func(t *testing.T, text string) {
 		new(Message).decodeRows(text)
 		table, _ := Parse(text)
+		for _, e := range table.all() {
+			e.mentionSince(versions{})
+		}
 		if again, err := Parse(table.String()); err != nil || again.String() != table.String() {
 			t.Errorf("%q is read as\n%s, and that as\n%s, %v", text, table, again, err)
 		}
@@ -74,7 +69,7 @@ func TestStoreAgreesWithMergeInAnyOrder(t *testing.T) {
 	for i := range maxGone + 100 {
 		table.Put("user", fmt.Sprint(i), Entry{Count: uint64(i/3 + 1), Gone: i%500 != 0})
 	}
-	var one, other store
+	one, other := store{}, store{retires: true} // retired tombstones do not count, as in older releases
 	other.put(key{"user", "5000"}, Entry{Gone: true})
 	for _, s := range []*store{&one, &other} {
 		for at, e := range table.all() {
@@ -83,7 +78,8 @@ func TestStoreAgreesWithMergeInAnyOrder(t *testing.T) {
 	}
 	sum, _ := one.sum("user")
 	otherSum, _ := other.sum("user")
-	if sum != otherSum || one.table().String() != (Table{}).Merge(table).String() {
+	table["user"].forget()
+	if sum != otherSum || one.table().String() != table.String() {
 		t.Error("the same entries give different stores")
 	}
 }

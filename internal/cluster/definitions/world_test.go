@@ -148,7 +148,7 @@ func (n *node) view() *model.View {
 	v := new(model.View)
 	n.w.do(func() {
 		for i, o := range n.w.nodes {
-			seen := &model.NodeView{ID: model.NodeID{byte('a' + i)}, Slots: new(model.SlotSet), Catalog: true, Answers: true}
+			seen := &model.NodeView{ID: model.NodeID([]byte(fmt.Sprintf("%c%039d", 'a'+i, 0))), Slots: new(model.SlotSet), Catalog: true, Answers: true}
 			if seen.Slots.SetRange(i, i+1, !o.alone); o == n {
 				v.Me, v.Mine = len(v.Nodes), seen.Slots
 			} else if n.alone || o.alone {

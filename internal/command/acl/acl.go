@@ -81,7 +81,7 @@ func New(cfg *config.Config) *ACL {
 		if ignored := a.ignored.Load(); ignored != nil && *ignored == now {
 			return nil
 		}
-		return a.change(nil, command.UserKind, defaultUser, func(u *User) error { u.setPassword(now); return nil })
+		return a.change(nil, defaultUser, nil, func(u *User) error { u.setPassword(now); return nil })
 	})
 	return a
 }
@@ -201,8 +201,8 @@ func (a *ACL) drop(name string) *Account {
 func (a *ACL) recount() { a.limited(a.bound > 0) }
 
 // change replaces a user with a changed copy, unless f returns an error. If there is no
-// such user it makes one. It reports the change under kind.
-func (a *ACL) change(c *command.Ctx, kind, name string, f func(*User) error) error {
+// such user it makes one. rules are those of the command, which f applies.
+func (a *ACL) change(c *command.Ctx, name string, rules []string, f func(*User) error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	u := newUser(a.table, name, a.allChannels())
@@ -214,7 +214,7 @@ func (a *ACL) change(c *command.Ctx, kind, name string, f func(*User) error) err
 	}
 	a.put(u)
 	a.recount()
-	c.Defined(kind, name, u.rules(), false)
+	reportRules(c, u, rules)
 	return nil
 }
 

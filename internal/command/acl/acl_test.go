@@ -279,7 +279,7 @@ func TestRewrittenLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg, a := start()
-	if err := a.change(nil, command.UserKind, "default", func(u *User) error { return u.apply(">secret", false) }); err != nil {
+	if err := a.change(nil, "default", nil, func(u *User) error { return u.apply(">secret", false) }); err != nil {
 		t.Fatal(err)
 	}
 	do(a, `ACL SETUSER bob ~"a" ~b' ~\x41 (~c"d +get)`)
@@ -300,7 +300,7 @@ func TestRewrittenLine(t *testing.T) {
 	if err := cfg.Set([]string{"requirepass", "new"}, true); err != nil {
 		t.Fatal(err)
 	}
-	a.change(nil, command.UserKind, "default", func(u *User) error { *u = *a.byRequirePass(); return nil })
+	a.change(nil, "default", nil, func(u *User) error { *u = *a.byRequirePass(); return nil })
 	if cfg.Rewrite() != nil {
 		t.Fatal("CONFIG REWRITE failed")
 	}

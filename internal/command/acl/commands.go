@@ -159,7 +159,7 @@ func (a *ACL) setUser(c *command.Ctx) {
 	}
 	rules, err := joinSelectors(words)
 	if err == nil {
-		err = a.change(c, kindOfChange(name, rules), name, func(u *User) error {
+		err = a.change(c, name, rules, func(u *User) error {
 			for _, rule := range rules {
 				if err := u.apply(rule, a.allChannels()); err != nil {
 					return fmt.Errorf("Error in ACL SETUSER modifier '%s': %w", rule[:min(len(rule), 128)], err)

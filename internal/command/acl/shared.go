@@ -58,13 +58,63 @@ func SplitPasswords(rules []string) (passwords, others []string) {
 	return passwords, others
 }
 
-// RulesKind is the counterpart of command.PasswordsKind: a change of the default user that leaves its passwords alone.
+// RulesKind is the counterpart of command.PasswordsKind: a change of a user that leaves its passwords alone.
 const RulesKind = "rules"
 
+// AnyPassword is the rule that admits every password.
+const AnyPassword = "nopass"
+
+// PasswordWords returns the hashes in rules that have the form of Lines, in their order, or AnyPassword.
+func PasswordWords(rules string) []string {
+	words, _ := SplitPasswords(splitLine(rules))
+	return words
+}
+
+// Catalog is a command.Definitions that keeps track of single passwords.
+type Catalog interface {
+	// Amended is Changed for a command that has added or removed only the named PasswordWords.
+	Amended(c *command.Ctx, kind, name, text string, named []string)
+}
+
+// reportRules reports that ACL SETUSER has applied rules to u. c is nil if no command has made the change.
+func reportRules(c *command.Ctx, u *User, rules []string) {
+	if c == nil || c.Env.Definitions == nil {
+		return
+	}
+	named, all := namedPasswords(rules)
+	if catalog, ok := c.Env.Definitions.(Catalog); ok && !all {
+		catalog.Amended(c, kindOfChange(rules), u.Name, u.rules(), named)
+	} else {
+		c.Defined(kindOfChange(rules), u.Name, u.rules(), false)
+	}
+}
+
+// namedPasswords returns the PasswordWords that rules add or remove, or reports that they replace all.
+func namedPasswords(rules []string) (named []string, all bool) {
+	passwords, _ := SplitPasswords(rules)
+	for _, rule := range passwords {
+		switch rule[0] {
+		case '>', '<':
+			named = append(named, "#"+hash([]byte(rule[1:])))
+		case '#', '!':
+			named = append(named, "#"+rule[1:])
+		default:
+			return nil, true
+		}
+	}
+	if len(named) > 0 {
+		named = append(named, AnyPassword)
+	}
+	return named, resets(rules)
+}
+
+func resets(rules []string) bool {
+	return slices.ContainsFunc(rules, func(rule string) bool { return strings.EqualFold(rule, "reset") })
+}
+
 // kindOfChange returns the kind under which ACL SETUSER with these rules is reported.
-func kindOfChange(name string, rules []string) string {
-	resets := slices.ContainsFunc(rules, func(rule string) bool { return strings.EqualFold(rule, "reset") })
-	if name != defaultUser || len(rules) == 0 || resets {
+func kindOfChange(rules []string) string {
+	if len(rules) == 0 || resets(rules) {
 		return command.UserKind
 	}
 

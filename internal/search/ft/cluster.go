@@ -14,8 +14,8 @@ import (
 // Cluster gives all primaries the same definitions (package definitions). Replicas get them from their primaries.
 type Cluster interface {
 	// Agree exchanges them, and returns those of the cluster. The error says that a primary which has slots, and is not
-	// known to have failed, may have others. The caller holds no locks.
-	Agree() (indexdefs.Set, error)
+	// known to have failed, may have others. The caller holds no locks. news are records that were just made here.
+	Agree(news ...*indexdefs.Record) (indexdefs.Set, error)
 	// Rank is for the nodes of release 0.4.0, and HasOlderNodes reports whether there are any.
 	Rank() int
 	HasOlderNodes() bool

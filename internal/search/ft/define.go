@@ -57,7 +57,7 @@ func (s *Search) defineEverywhere(c *command.Ctx, cmd *indexdefs.Command) error 
 		} else if err != nil {
 			return err
 		}
-		s.cluster.Agree()
+		s.cluster.Agree(records...)
 		all, err := s.cluster.Agree() // finds what other nodes did before the records reached them
 		if err != nil {
 			return schema.Errorf("TRYAGAIN The change was made, but has yet to reach all shards, because %v", err)

@@ -30,12 +30,17 @@ type Record struct {
 // A Set has one record for each index, ordered by ID. It never changes; the methods return new sets.
 type Set []*Record
 
-// maxTombstones bounds the drops that a set remembers. A node that misses more of them may bring an index back.
+// maxTombstones bounds the drops that a set remembers. The cluster's catalog keeps the older ones.
 const maxTombstones = 1024
+
+// randomBits follow the time in an ID or a version.
+const randomBits = 20
+
+// ChangedAtMs returns the Unix time in the record's version.
+func (r *Record) ChangedAtMs() uint64 { return r.Version >> randomBits }
 
 // stamp returns an ID or a version that is higher than after, and that no other node is likely to choose.
 func stamp(nowMs int64, after uint64) uint64 {
-	const randomBits = 20
 	return max(uint64(nowMs), after>>randomBits+1)<<randomBits | rand.Uint64N(1<<randomBits)
 }
 

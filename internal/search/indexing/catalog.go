@@ -31,6 +31,8 @@ type Catalog struct {
 	// Flushed, if set, is called when a client has emptied a database, or all if db is negative, and its indexes are
 	// gone. before are the definitions until then.
 	Flushed func(c *command.Ctx, db int, before indexdefs.Set)
+	// Displaced, if set, is called under the global lock with each tombstone for which the definitions have no more room.
+	Displaced func(*indexdefs.Record)
 
 	e          *engine.Engine
 	state      atomic.Pointer[state]
@@ -92,7 +94,15 @@ func (cat *Catalog) merge(records, discard indexdefs.Set) error {
 	for _, r := range records {
 		cat.e.Store.Reach(r.DB)
 	}
-	definitions := cat.Definitions().Without(discard).Merge(records)
+	before := cat.Definitions().Without(discard)
+	definitions := before.Merge(records)
+	if cat.Displaced != nil && !cat.loading {
+		for _, r := range slices.Concat(before, records) {
+			if r.Def == nil && definitions.ByID(r.ID) == nil {
+				cat.Displaced(r)
+			}
+		}
+	}
 	if cat.e.Env.Shards == nil { // only a cluster needs tombstones
 		definitions = definitions.In(-1)
 	}

@@ -53,6 +53,7 @@ type source struct {
 	sums   map[string]string // of its definitions; nil: unknown
 	noSums bool              // it refuses to tell them
 
+	clock      *clockReading
 	catalog    catalogProblems
 	noProblems bool // it refuses to tell them
 }
@@ -105,6 +106,7 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 		return err
 	}
 	s.info = client.Fields(info.Text())
+	s.clock = readClock(s.info)
 	if id := s.info["run_id"]; id != s.runID { // a new process counts from the start again
 		s.runID, s.after, s.noEvents, s.noMigrations, s.stall, s.unsaved = id, 0, false, false, stall{}, false
 		s.noHistogram, s.noSums, s.noProblems = false, false, false

@@ -38,6 +38,7 @@ func (s *source) askDefinitions() error {
 type catalogProblems struct {
 	unsaved  string   // why the node cannot save its catalog
 	narrowed []string // the definitions for which it has not widened access
+	overrode []string // the users for which a command has overridden an edit
 }
 
 func (s *source) askCatalogProblems() error {
@@ -54,6 +55,8 @@ func (s *source) askCatalogProblems() error {
 		switch f := row.Elems; {
 		case len(f) == 2 && f[0].Text() == "unsaved":
 			s.catalog.unsaved = fmt.Sprintf("%.200q", f[1].Text())
+		case len(f) == 3 && f[0].Text() == "overrode":
+			s.catalog.overrode = append(s.catalog.overrode, fmt.Sprintf("%s %.60q", f[1].Text(), f[2].Text()))
 		case len(f) == 3 && f[0].Text() == "narrowed":
 			s.catalog.narrowed = append(s.catalog.narrowed, fmt.Sprintf("%s %.60q", f[1].Text(), f[2].Text()))
 		}
@@ -65,6 +68,10 @@ func (e *examination) catalogProblems(n *Node) {
 	if n.catalog.unsaved != "" {
 		e.add(atRisk, n, fmt.Sprintf("%s cannot save its definitions, so a restart may undo changes of users and settings: %s", n.Addr, n.catalog.unsaved),
 			"Free or repair its disk before you restart it. The node tries again every second.", "")
+	}
+	if len(n.catalog.overrode) > 0 {
+		e.add(remark, n, fmt.Sprintf("On %s, a command has overridden an edit of %s that the node had not read yet", n.Addr, someOf(n.catalog.overrode)),
+			"Compare them with skein cluster settings, and add --reset NAME to use the files. To keep the command's value, send CLUSTER DEFINITIONS SHARE user NAME.", "")
 	}
 	if len(n.catalog.narrowed) > 0 {
 		e.add(remark, n, fmt.Sprintf("%s cannot tell whether its files or a command have the later value of %s, and has not widened access", n.Addr, someOf(n.catalog.narrowed)),

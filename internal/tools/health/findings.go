@@ -53,6 +53,7 @@ func (e *examination) run() []Finding {
 	e.majority()
 	e.databases()
 	e.definitions()
+	e.clocks()
 	outage = slices.ContainsFunc(e.found, func(f Finding) bool { return f.severity >= notServed })
 	for _, n := range p.Nodes {
 		if n.Replica {

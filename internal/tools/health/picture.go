@@ -82,6 +82,7 @@ type Node struct {
 	info         map[string]string
 	sums         map[string]string // of its definitions; nil: unknown
 	catalog      catalogProblems
+	clock        *clockReading
 	stall        stall
 	reason       reasons.Code // of Refuses
 	noAcceptData bool         // its release lacks CLUSTER ACCEPTDATA
@@ -293,7 +294,7 @@ func (p *Picture) buildFrom(table *source, at map[string]*source, asked map[stri
 		}
 		if n.Up {
 			n.fill(s.info)
-			n.sums, n.catalog = s.sums, s.catalog
+			n.sums, n.catalog, n.clock = s.sums, s.catalog, s.clock
 			n.Refuses, n.stall, n.Latency, n.HitRate = s.refuses, s.stall, s.latency.value, s.hitRate.value
 			n.voterIDs, n.noVoters = strings.Fields(s.cluster["cluster_voters"]), s.cluster["cluster_voters_reason"]
 			n.noVotersCode = client.VotersReason(s.cluster)

@@ -18,10 +18,7 @@ func functions(n Node) *definitions.Kind {
 		Replicated: func(name string, source []byte) {
 			n.Catalog.Changed(command.FunctionKind, name, definitions.Entry{Text: string(source), Gone: source == nil}, definitions.Replication)
 		}}
-	ready := func() bool { // a write would hide that a replica has newer data
-		v := n.View()
-		return !n.Engine.View().Replica && !n.Engine.Gates.Closed(gate.Loading|gate.Recovery) && !v.Recovery.Active && !v.Safe.Behind
-	}
+	ready := n.mayWrite
 	return &definitions.Kind{Name: command.FunctionKind, Right: []string{"function", "load"}, Replicated: true,
 		Scope: func(string) definitions.Scope {
 			return definitions.Shared | definitions.Synced | definitions.Compared | definitions.NotExported // snapshots have them
@@ -49,4 +46,10 @@ func functions(n Node) *definitions.Kind {
 			return e.Text, err
 		},
 	}
+}
+
+// mayWrite reports whether the node may change its data. A write would otherwise hide that a replica has newer data.
+func (n Node) mayWrite() bool {
+	v := n.View()
+	return !n.Engine.View().Replica && !n.Engine.Gates.Closed(gate.Loading|gate.Recovery) && !v.Recovery.Active && !v.Safe.Behind
 }

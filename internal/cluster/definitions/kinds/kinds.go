@@ -31,7 +31,7 @@ type Node struct {
 
 // Register adds all kinds to the node's catalog. Users follow settings, because requirepass changes the default user.
 func Register(n Node) {
-	n.Catalog.Register(settings(n), users(n), functions(n), indexes(n), unshard.Kind())
+	n.Catalog.Register(settings(n), users(n), functions(n), indexes(n), droppedIndexes(n), unshard.Kind())
 }
 
 // warnOfPassword logs that the catalog has replaced a password that the node has started with.

@@ -10,6 +10,8 @@ import (
 	"github.com/skeindb/skein/internal/command/acl"
 )
 
+var _ acl.Catalog = definitions.Commands{}
+
 // users are the ACL users, with their rules as text.
 func users(n Node) *definitions.Kind {
 	u := userConfig{n}
@@ -20,6 +22,8 @@ func users(n Node) *definitions.Kind {
 			Name:          defaultUser,
 			PasswordsKind: command.PasswordsKind,
 			RulesKind:     acl.RulesKind,
+			AnyPassword:   acl.AnyPassword,
+			Passwords:     func(v definitions.Value) []string { return acl.PasswordWords(v.Text) },
 			WithPasswords: func(v, from definitions.Value) definitions.Value {
 				return userValue(acl.WithPasswords(v.Text, from.Text))
 			},

@@ -1,0 +1,108 @@
+package definitions
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+)
+
+// manyDeletions gives some nodes enough tombstones to retire all earlier ones.
+func manyDeletions(kind string, nodes ...*node) {
+	time.Sleep(round)
+	many := Table{}
+	for i := range maxGone {
+		many.Put(kind, fmt.Sprint("short-lived-", i), Entry{Count: nodes[0].nowMs(), Node: "n+", Gone: true})
+	}
+	for _, n := range nodes {
+		n.Merge(many)
+	}
+	time.Sleep(5 * round)
+}
+
+func TestTombstoneStaysUntilEveryMemberHasIt(t *testing.T) {
+	for kind, name := range map[string]string{"user": "alice", "function": "f"} {
+		inWorld(t, 2, false, func(w *world, a, absent *node) {
+			a.set(ProxyPort, name, "on")
+			absent.stop()
+			w.do(func() { absent.away = true })
+			a.set(ProxyPort, name, "")
+			manyDeletions(kind, a)
+			a.restart()
+			time.Sleep(5 * round)
+
+			absent.restart()
+			w.endWith("[] []")
+			if a.Has(kind, name) || absent.Has(kind, name) || a.size(a.Kind(kind)) != maxGone {
+				w.t.Errorf("the tombstone of a %s is kept, although all members have seen it", kind)
+			}
+		})
+	}
+}
+
+func TestTombstoneStaysWhileAnotherNodesFilesHaveTheName(t *testing.T) {
+	inWorld(t, 2, false, func(w *world, a, b *node) {
+		w.do(func() { b.config["alice"] = "on" })
+		b.restart()
+		a.set(ProxyPort, "alice", "")
+		manyDeletions("user", a, b)
+
+		w.do(func() { clear(b.files) })
+		b.restart()
+		w.endWith("[] []")
+	})
+}
+
+func TestTombstoneStaysWhileAMemberCannotSaveIt(t *testing.T) {
+	inWorld(t, 2, false, func(w *world, a, b *node) {
+		a.set(ProxyPort, "f", "on")
+		w.do(func() { b.noDisk = true })
+		a.set(ProxyPort, "f", "")
+		manyDeletions("function", a, b)
+
+		b.stop()
+		time.Sleep(round)
+		w.do(func() { b.noDisk = false })
+		b.restart()
+		w.endWith("[] []")
+	})
+}
+
+func TestConcurrentChangesSendOnlyTheirEntries(t *testing.T) {
+	inWorld(t, 2, true, func(w *world, a, b *node) {
+		manyDeletions("user", a, b)
+		sentBy := func(change func()) (bytes int) {
+			w.do(func() { a.sentBytes, b.sentBytes = 0, 0 })
+			change()
+			w.do(func() { bytes = a.sentBytes + b.sentBytes })
+			return bytes
+		}
+
+		const changes = 10
+		w.do(func() { a.delay, b.delay = time.Millisecond, time.Millisecond })
+		time.Sleep(round / 2)
+		for _, origin := range []Origin{ProxyPort, OrdinaryPort} {
+			bytes := sentBy(func() {
+				var wg sync.WaitGroup
+				for i := range changes {
+					n, name := w.nodes[i%2], fmt.Sprint("user", origin, i)
+					n.Changed("user", name, Entry{Text: "on"}, origin)
+					if news := n.newsOf([]key{{"user", name}}); origin == ProxyPort {
+						wg.Go(func() { n.Confirm(w.t.Context(), news) })
+					}
+				}
+				wg.Wait()
+				time.Sleep(round / 10)
+			})
+			if bytes > changes*600 || a.Table().String() != b.Table().String() {
+				w.t.Errorf("%d changes at port %d send %d bytes, or do not arrive", changes, origin, bytes)
+			}
+		}
+
+		w.do(func() { b.away = true })
+		a.set(ProxyPort, "missed", "on")
+		if bytes := sentBy(b.restart); bytes > 20_000 || !b.Has("user", "missed") {
+			w.t.Errorf("one missed change costs %d bytes, or does not arrive", bytes)
+		}
+	})
+}
