@@ -23,7 +23,7 @@ func TestDialect(t *testing.T) {
 			t.Fatal(err)
 		}
 		rewritten := ""
-		for line := range strings.Lines(string(c.rewritten(nil))) {
+		for line := range strings.Lines(string(c.rewritten(nil, nil))) {
 			if strings.HasPrefix(line, "dialect") || strings.HasPrefix(line, "lazyfree") {
 				rewritten += line
 			}

@@ -45,7 +45,7 @@ func FuzzLoad(f *testing.F) {
 		if err != nil {
 			return
 		}
-		text := string(c.rewritten([]byte(s)))
+		text := string(c.rewritten([]byte(s), nil))
 		again, err := load(text)
 		if err != nil {
 			t.Fatalf("rewritten from %q:\n%s\n%v", s, text, err)

@@ -57,8 +57,9 @@ func (c *Config) Rewrite() error {
 // loadableRewrite returns the new text of the file, and the user lines that are outside it.
 func (c *Config) loadableRewrite(old []byte) (text []byte, elsewhere [][]string, err error) {
 	var users []string
+	kept := c.keptAsWritten(old)
 	if c.writesUsers() {
-		without, err := c.loadNext(c.rewritten(old))
+		without, err := c.loadNext(c.rewritten(old, kept))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -74,12 +75,31 @@ func (c *Config) loadableRewrite(old []byte) (text []byte, elsewhere [][]string,
 		})
 	}
 
-	text = c.rewritten(old, users...)
+	text = c.rewritten(old, kept, users...)
 	next, err := c.loadNext(text)
 	if err == nil && len(next.Users) > 0 && next.ACLFile.Get() != "" {
 		err = errors.New("it would have both user lines and an aclfile")
 	}
 	return text, elsewhere, err
+}
+
+// keptAsWritten returns the directive dir if its lines must stay as they are, or else nil. A relative dir on the command
+// line or in an included file starts from the dir before it, so writing the result there would apply it twice.
+func (c *Config) keptAsWritten(old []byte) *Directive {
+	dir := c.byName["dir"]
+	written, writtenErr := c.loadNext(c.rewritten(old, nil))
+	if writtenErr == nil && written.Dir.Get() == c.Dir.Get() {
+		return nil
+	}
+
+	kept, err := c.loadNext(c.rewritten(old, dir))
+	if err != nil || (writtenErr == nil && written.Dir.Get() == kept.Dir.Get()) {
+		return nil // the lines make no difference
+	}
+	if kept.Dir.Get() != c.Dir.Get() && !kept.Startup(dir).FromProcess {
+		return nil // that would drop a CONFIG SET silently
+	}
+	return dir
 }
 
 func (c *Config) writesUsers() bool { return c.UserLines != nil && c.ACLFile.Get() == "" }
@@ -93,13 +113,17 @@ type page struct {
 	fromEnv  map[string]string // directive -> the variable of its from-env line, if no include follows
 }
 
-// rewritten returns the new text of the file, given the old one and the user lines for it.
-func (c *Config) rewritten(old []byte, userLines ...string) []byte {
+// rewritten returns the new text of the file, given the old one and the user lines for it. It leaves the lines of kept
+// alone, which may be nil.
+func (c *Config) rewritten(old []byte, kept *Directive, userLines ...string) []byte {
 	p := &page{places: make(map[string][]int), fromEnv: make(map[string]string)}
 	for raw := range bytes.Lines(cleanText(old)) {
 		c.scan(p, string(bytes.Trim(raw, " \t\r\n")))
 	}
 	for _, d := range c.table {
+		if d == kept {
+			continue
+		}
 		if d.Name == "replicaof" && c.ClusterEnabled.Get() {
 			continue // nodes.conf says which primary a node follows
 		}

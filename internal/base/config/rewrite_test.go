@@ -119,7 +119,7 @@ cluster-link-sendbuf-limit 1gb
 	if err := c.Set([]string{"save", ""}, false); err != nil {
 		t.Fatal(err)
 	}
-	text := string(c.rewritten([]byte("save 1 2\nsave 3 4\n\nuser alice on\nport \"1\nreplicaof a 1\n"), c.UserLines()...))
+	text := string(c.rewritten([]byte("save 1 2\nsave 3 4\n\nuser alice on\nport \"1\nreplicaof a 1\n"), nil, c.UserLines()...))
 	for _, want := range []string{"save \"\"\n\nuser alice off\n# ??? port \"1\n\n# Gen", "\nuser bob on\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("rewritten %q lacks %q", text, want)
@@ -190,5 +190,38 @@ func TestRewriteLeavesFilesThatLoad(t *testing.T) {
 	err = c.Rewrite()
 	if text, _ := os.ReadFile(path); err == nil || strings.Contains(err.Error(), "hush") || strings.Contains(string(text), "timeout") {
 		t.Errorf("beside a broken include: %v, and the file has\n%s", err, text)
+	}
+}
+
+func TestRewriteWithARelativeDirStartsInTheSameFolder(t *testing.T) {
+	for _, tt := range []struct{ file, options, want string }{
+		{"", "dir data", "data"},
+		{"", "dir twice", "twice"},
+		{"", "dir .", "."},
+		{"dir data", "", "data"},
+		{"dir data", "dir inner", "data/inner"},
+		{"dir data/inner", "dir ..", "data"},
+		{"dir data\ninclude more.conf", "", "data/inner"},
+	} {
+		root := t.TempDir()
+		t.Chdir(root)
+		os.MkdirAll("data/inner", 0o755)
+		os.MkdirAll("twice/twice", 0o755)
+		os.WriteFile("data/more.conf", []byte("dir inner\n"), 0o644)
+		os.WriteFile("r.conf", []byte(tt.file+"\nreplicaof 127.0.0.1 1\n"), 0o644)
+
+		for start := range 3 {
+			c := New()
+			if err := (Loader{}).Load(c, CommandLine{File: "r.conf", Options: tt.options}, nil); err != nil {
+				t.Fatalf("%q: %v", tt, err)
+			}
+			if replica := c.ReplicaOf.Get().Host != ""; c.Dir.Get() != filepath.Join(root, tt.want) || replica != (start == 0) {
+				t.Errorf("%q: start %d is in %s, as a replica: %t", tt, start, c.Dir.Get(), replica)
+			}
+			c.Assign("replicaof", "no one")
+			if err := c.Rewrite(); err != nil {
+				t.Errorf("%q: %v", tt, err)
+			}
+		}
 	}
 }
