@@ -54,14 +54,18 @@ func (g *Graph) connect(id ID, level int, near []Match) {
 			if len(links) >= want {
 				break
 			}
-			v := g.Vector(m.ID)
-			covered := func(other ID) bool { return g.Distance(v, g.Vector(other)) < m.Distance }
-			if m.ID != id && !slices.Contains(links, m.ID) && (pass != diverse || !slices.ContainsFunc(links, covered)) &&
+			if m.ID != id && !slices.Contains(links, m.ID) && (pass != diverse || !g.covered(m, links)) &&
 				g.makeRoom(m.ID, level, m.Distance, pass == forced) {
 				g.link(id, m.ID, level)
 			}
 		}
 	}
+}
+
+// covered reports whether one of a node's links leads closer to a match than the node is itself.
+func (g *Graph) covered(m Match, links []ID) bool {
+	v := g.Vector(m.ID)
+	return slices.ContainsFunc(links, func(other ID) bool { return g.Distance(v, g.Vector(other)) < m.Distance })
 }
 
 // makeRoom reports whether a node can take another link of some distance. If it is full it drops its longest
@@ -163,6 +167,7 @@ func (g *Graph) Drop(id ID) {
 }
 
 // adopt gives a node that has lost a link one to the nearest of the others that have, and more if it has few.
+// It skips those that are covered. Otherwise each deletion would shorten a link, until none led from one cluster to another.
 func (g *Graph) adopt(id ID, level int, others []ID) {
 	const considered = 64 // bounds the work where M is large
 	v, links := g.Vector(id), g.Links(id, level)
@@ -177,7 +182,7 @@ func (g *Graph) adopt(id ID, level int, others []ID) {
 		if len(links) >= g.Room(level) {
 			return
 		}
-		if g.makeRoom(m.ID, level, m.Distance, false) {
+		if !g.covered(m, links) && g.makeRoom(m.ID, level, m.Distance, false) {
 			g.link(id, m.ID, level)
 			break
 		}
