@@ -15,7 +15,7 @@ func trimmableFormat1(t *testing.T) *writer {
 	for _, name := range append(w.m.matching(manifestName), w.m.matching(kindCheckpoint)...) {
 		delete(w.m.files, name)
 	}
-	w.m.files[w.b.ID+"/"+manifestName] = bytes.Replace(text, fmt.Appendf(nil, `"format":%d`, Format), []byte(`"format":1`), 1)
+	w.m.files[w.b.ID+"/"+manifestName] = bytes.Replace(text, fmt.Appendf(nil, `"format":%d`, plainFormat), []byte(`"format":1`), 1)
 	return w
 }
 

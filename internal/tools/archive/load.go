@@ -73,7 +73,10 @@ func (a *Archive) Peek(ctx context.Context, id string) (*Backup, error) {
 	for _, seq := range slices.Backward(seqs) {
 		b, err := a.readManifest(ctx, id, seq)
 		if err == nil {
-			b.Damage = damage
+			err = a.loadLists(ctx, b)
+		}
+		if err == nil {
+			b.Damage = append(damage, b.Damage...)
 			return b, nil
 		} else if !IsLost(err) {
 			return nil, err

@@ -11,8 +11,12 @@ import (
 	"time"
 )
 
-// Format is the version of the format that is written, and the highest that is read.
-const Format = 2
+const (
+	// Format is the highest version of the format that is read. Only a manifest with Backup.Lists has it.
+	Format = 3
+	// plainFormat is that of all others, so that older releases can read them.
+	plainFormat = 2
+)
 
 const (
 	// manifestName is the manifest in format 1. Since format 2 that file only names the format, which
@@ -83,6 +87,10 @@ type Backup struct {
 	// Checkpoint is a copy of an earlier manifest of the same shape. Rebuild starts from it.
 	Checkpoint   *File  `json:"checkpoint,omitempty"`
 	checkpointed string // its shape, if this process wrote it
+	// Lists, if set, is the file that has the lists of the stored manifest. See lists.go.
+	Lists     *File `json:"lists,omitempty"`
+	published bool  // this process has saved a manifest with Checkpoint
+	shape     *shapeMemo
 
 	// Damage has the manifests and indexes that Load had to do without.
 	Damage []error `json:"-"`
@@ -109,7 +117,7 @@ type Gap struct {
 }
 
 // Snapshot is an RDB file of one shard. A shard is one replication history: it keeps its number
-// through failovers, and gets a new one when its stream cannot be continued.
+// through failovers, and gets a new one when its stream cannot be continued. Once it is listed, only Until and Missing change.
 type Snapshot struct {
 	File
 	Shard int    `json:"shard"`
@@ -223,7 +231,7 @@ func (b *Backup) Files() (files []File) {
 	for _, n := range slices.Concat(b.Topology, b.Users) {
 		files = append(files, n.File)
 	}
-	for _, f := range []*File{b.Index, b.Checkpoint} {
+	for _, f := range []*File{b.Index, b.Checkpoint, b.Lists} {
 		if f != nil {
 			files = append(files, *f)
 		}

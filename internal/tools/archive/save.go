@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,7 +36,7 @@ var ErrDeleted = errors.New("the backup was deleted while it was running; run th
 
 // Mark writes the file that names a backup's format, unless it is there. Some buckets forbid overwriting.
 func (a *Archive) Mark(ctx context.Context, id string) error {
-	text := fmt.Appendf(nil, "{\"format\":%d}\n", Format)
+	text := fmt.Appendf(nil, "{\"format\":%d}\n", plainFormat)
 	if found, _ := a.readRaw(ctx, id, manifestName, maxManifestBytes); bytes.Equal(found, text) {
 		return nil
 	}
@@ -78,8 +77,11 @@ func (a *Archive) Save(ctx context.Context, b *Backup) error {
 	if err != nil {
 		return err
 	}
-	name := manifestPath(stored.Seq)
-	text := fmt.Appendf(nil, "{\"format\":%d,\"sha256\":\"%x\",\"backup\":%s}\n", Format, sha256.Sum256(body), body)
+	name, format := manifestPath(stored.Seq), plainFormat
+	if stored.Lists != nil {
+		format = Format
+	}
+	text := fmt.Appendf(nil, "{\"format\":%d,\"sha256\":\"%x\",\"backup\":%s}\n", format, sha256.Sum256(body), body)
 	if err := a.storage.PutNew(ctx, b.ID+"/"+name, text); errors.Is(err, fs.ErrExist) {
 		// A request whose reply was lost is repeated, and then meets its own file.
 		if found, _ := a.readRaw(ctx, b.ID, name, maxManifestBytes); !bytes.Equal(found, text) {
@@ -89,7 +91,8 @@ func (a *Archive) Save(ctx context.Context, b *Backup) error {
 	} else if err != nil {
 		return err
 	}
-	if b.Seq = stored.Seq; b.Next == 0 { // no later Save will notice that the number had been used before
+	b.Seq, b.published = stored.Seq, true
+	if b.Next == 0 { // no later Save will notice that the number had been used before
 		if _, err := a.checkNewest(ctx, b); err != nil {
 			return err
 		}
@@ -140,26 +143,17 @@ func (a *Archive) writeParts(ctx context.Context, b *Backup) (*Backup, error) {
 		b.Index, b.indexed = &index, n
 	}
 	stored := *b
-	stored.Layouts, stored.Checkpoint = b.Layouts[b.indexed:], nil
+	stored.Layouts, stored.Checkpoint, stored.Lists = b.Layouts[b.indexed:], nil, nil
 	if shape := b.Shape(); shape != b.checkpointed || b.Next == 0 {
 		f, err := a.writeJSON(ctx, b.Place(), kindCheckpoint, "", &stored)
 		if err != nil {
 			return nil, err
 		}
 		b.Checkpoint, b.checkpointed = &f, shape
+		b.Lists, b.published = nil, false
 	}
 	stored.Checkpoint = b.Checkpoint
-	return &stored, nil
-}
-
-// Shape returns a digest that changes when a manifest changes in more than the end of its log and its last time.
-func (b *Backup) Shape() string {
-	h, snapshots := sha256.New(), slices.Clone(b.Snapshots)
-	for i := range snapshots {
-		snapshots[i].Memory = Memory{} // releases that do not know it must get the same digest
-	}
-	json.NewEncoder(h).Encode([]any{b.From, b.Gaps, snapshots, b.Topology, b.Users, b.Runs, b.Layouts[max(len(b.Layouts)-1, 0):]}) // cannot fail
-	return hex.EncodeToString(h.Sum(nil)[:6])
+	return &stored, a.moveLists(ctx, b, &stored)
 }
 
 // BeginRun makes this process the writer of the backup. That takes effect with the next Save.

@@ -41,11 +41,14 @@ func (u *upkeep) run(ctx context.Context) {
 func (u *upkeep) pass(ctx context.Context) error {
 	r := u.r
 	b, err := r.archive.Load(ctx, r.id)
+	if err == nil && len(b.Damage) > 0 {
+		err = b.Damage[0]
+	}
+	if archive.IsLost(err) {
+		r.edit((*archive.Backup).RewriteParts)
+	}
 	if err != nil {
 		return err
-	} else if len(b.Damage) > 0 {
-		r.edit((*archive.Backup).RewriteParts)
-		return b.Damage[0]
 	}
 	u.recent = append(u.recent[max(len(u.recent)-2, 0):], b.RecentLog())
 	survey, err := r.archive.Survey(ctx, b, slices.Min(u.recent))
