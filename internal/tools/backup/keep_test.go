@@ -18,7 +18,7 @@ import (
 	"github.com/skeindb/skein/skeintest"
 )
 
-// Each flag that narrows a restore leaves the rest of the target alone. With --shift-ttl, the hash is sent as commands.
+// Each flag that narrows a restore leaves the rest of the target alone.
 func TestNarrowRestoreKeepsTheRest(t *testing.T) {
 	t.Parallel()
 	source, target, dir := skeintest.Server(t), skeintest.Server(t), t.TempDir()

@@ -184,7 +184,6 @@ func TestRefusedRestoreKeepsTheTarget(t *testing.T) {
 		{flags: "--replace --yes --shift-ttl", dir: writeAOF(t, t.TempDir(), oldRDB, "SET b 1"), want: "when it was last written"},
 		{flags: "--replace --yes", dir: backupOf(t, "SELECT 5", "SET a 1"), want: "database 5"},
 		{flags: "--replace --yes", dir: backupOf(t, "FT.CREATE i SCHEMA f TAG"), denied: "-ft.create", want: "refuses FT.CREATE"},
-		{flags: "--replace --yes --shift-ttl", dir: backupOf(t, "HSETEX h EX 9999 FIELDS 1 f v"), denied: "-hpexpireat", want: "refuses HPEXPIREAT"},
 	} {
 		do(t, target, "ACL SETUSER default +@all "+tt.denied)
 		cmd := restorer.Command(nil)

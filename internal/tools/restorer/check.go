@@ -36,6 +36,8 @@ type needs struct {
 
 	fieldTTLs  bool               // are set with commands
 	crossRules map[int]crossRules // by database
+	drafts     bool               // some value is too large for one command
+	unreadable error              // of a value that cannot be adapted
 }
 
 type partDB struct {
@@ -110,7 +112,16 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 			n.crossRules[k.DB] = crossRules{n.crossRules[k.DB].count + 1, fmt.Sprintf("from %.100q to %.100q", k.Name, name)}
 		}
 	}
-	if r.target.needsRebuild(k, r.ShiftTTL) {
+	var shiftMs int64
+	if r.ShiftTTL {
+		shiftMs = 1 // its size does not matter here
+	}
+	k, whole, err := r.target.adapt(k, shiftMs)
+	if err != nil {
+		n.unreadable = err
+		return
+	} else if !whole {
+		n.drafts = true
 		n.fieldTTLs = n.fieldTTLs || k.Type.HasFieldTTLs()
 		return
 	}
@@ -188,6 +199,10 @@ func (n *needs) countSaving(p *dataset.Part) {
 // check returns an error if the target would refuse a part of the restore. It changes nothing.
 func (r *restore) check() error {
 	t, n := r.target, &r.needs
+	if n.unreadable != nil {
+		return n.unreadable
+	}
+
 	commands := [][]string{{"SET", markerKey, ""}, {"DEL", markerKey}, {"RESTORE", markerKey, "0", ""}}
 	if r.Replace && r.Match == "" && r.OneDatabase {
 		commands = append(commands, []string{"FLUSHDB"})
@@ -195,6 +210,9 @@ func (r *restore) check() error {
 		commands = append(commands, []string{"FLUSHALL"}, []string{"FUNCTION", "FLUSH"})
 	} else if r.Replace {
 		commands = append(commands, []string{"SELECT", "0"}, []string{"SCAN", "0"})
+	}
+	if n.drafts {
+		commands = append(commands, draftCommands()...)
 	}
 	if n.fieldTTLs {
 		commands = append(commands, []string{"HSET", markerKey, "", ""}, []string{"HPEXPIREAT", markerKey, "0", "FIELDS", "1", ""})

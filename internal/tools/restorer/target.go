@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -31,6 +32,8 @@ type target struct {
 	oneDB   bool  // all other databases are left alone
 	keys    int64 // in the databases that are not left alone
 	hasPXAT bool  // all primaries know SET with PXAT
+
+	commandLimit func() int // askCommandLimit, asked once
 }
 
 func (r *restore) openTarget(ctx context.Context, login client.Login, addr string) (*target, error) {
@@ -76,6 +79,7 @@ func (t *target) lookPatiently() (*target, error) {
 // with returns a copy of t that describes the given nodes.
 func (t target) with(login client.Login, nodes []client.Node) (_ *target, err error) {
 	t.keys, t.hasPXAT = 0, true
+	t.commandLimit = sync.OnceValue((&t).askCommandLimit)
 	t.Target, err = transfer.OpenTarget(t.ctx, login, t.seed, nodes)
 	if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package restorer
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -13,10 +12,8 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/rdb"
-	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/keywriter"
-	"github.com/skeindb/skein/internal/types"
 )
 
 // writer turns keys into commands for the target. One goroutine uses it. Its connections are closed when its context ends.
@@ -34,8 +31,6 @@ type writer struct {
 const (
 	// wholeKey is the tag of a command that restores a key by itself.
 	wholeKey = 1
-	// A larger value is sent as commands, because it may exceed proto-max-bulk-len.
-	maxPayload = 256 << 20
 	// How long a cluster may refuse a key because it is changing.
 	steadyTime = 30 * time.Second
 )
@@ -60,7 +55,10 @@ func (w *writer) put(k *dataset.Key) error {
 	if k.ExpireAtMs != 0 {
 		expiry = strconv.AppendInt(digits[:0], w.shifted(k.ExpireAtMs), 10)
 	}
-	if w.t.needsRebuild(k, w.shiftMs != 0) {
+	k, whole, err := w.t.adapt(k, w.shiftMs)
+	if err != nil {
+		return err
+	} else if !whole {
 		return w.rebuild(k, bytes.Clone(expiry))
 	}
 	if k.Type == rdb.TypeString && w.kept == nil { // SET spares both sides a checksum and a copy
@@ -75,61 +73,6 @@ func (w *writer) put(k *dataset.Key) error {
 		return w.send(c, restoreWord, k.Name, expiry, w.payload, absoluteWord)
 	}
 	return w.send(c, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
-}
-
-// needsRebuild reports whether a value must be sent as commands. Redis and Valkey cannot read each
-// other's format of a hash with field TTLs; Skein reads both.
-func (t *target) needsRebuild(k *dataset.Key, shift bool) bool {
-	if k.Type.HasFieldTTLs() {
-		info := t.Primaries[t.Owners[t.slotOf(k)]].Info
-		if shift || info["skein_version"] == "" && (info["valkey_version"] != "") != (k.Type == rdb.TypeHashValkey) {
-			return true
-		}
-	}
-	return k.Type != rdb.TypeString && len(k.Body) > maxPayload
-}
-
-// rebuild creates a value with the commands of its type, one after the other.
-func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
-	c := keywriter.Command{DB: k.DB, Slot: hashslot.Slot(k.Name)}
-	if w.kept != nil {
-		c.Bytes = resp.AppendCommand(nil, []byte("EXISTS"), k.Name)
-		if err := w.run(c); err != nil {
-			return err
-		}
-		if w.lastReply.Int > 0 {
-			w.sent[k.DB]++
-			w.kept[k.DB]++
-			return nil
-		}
-	}
-
-	commands := bytes.NewBuffer(resp.AppendCommand(nil, []byte("DEL"), k.Name))
-	if err := rdb.Rewrite(commands, types.Table(), k.Name, k.Type, k.Body); err != nil {
-		return err
-	}
-	if k.ExpireAtMs != 0 {
-		commands.Write(resp.AppendCommand(nil, []byte("PEXPIREAT"), k.Name, expiry))
-	}
-
-	runOnce := func(argv [][]byte, _ []byte) error {
-		if archive.Is(argv[0], "hpexpireat") {
-			ms, _ := strconv.ParseInt(string(argv[2]), 10, 64)
-			argv[2] = strconv.AppendInt(nil, w.shifted(ms), 10)
-		}
-		c.Bytes, c.Once = resp.AppendCommand(nil, argv...), true
-		return w.run(c)
-	}
-	for try := 1; ; try++ { // the commands can be repeated only as a whole
-		err := new(archive.Splitter).Commands(commands.Bytes(), runOnce)
-		if err == nil {
-			w.sent[k.DB]++
-		}
-		if !errors.Is(err, keywriter.ErrUncertain) || try == maxAttempts {
-			return err
-		}
-		w.out.Close()
-	}
 }
 
 // send queues c with the given arguments.

@@ -1,0 +1,108 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/tools/restorer"
+	"github.com/skeindb/skein/skeintest"
+)
+
+// tripwire calls a function before some text is sent.
+type tripwire struct {
+	net.Conn
+	text string
+	call func()
+}
+
+func (c tripwire) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(c.text)) {
+		c.call()
+	}
+	return c.Conn.Write(b)
+}
+
+// largeHash returns a backup of a hash with 20 fields that expire, which take more than 1 MB.
+func largeHash(t *testing.T) string {
+	var commands []string
+	for i := range 20 {
+		commands = append(commands, fmt.Sprintf("HSETEX h EX %d FIELDS 1 f%d %s", 9000+i, i, strings.Repeat("v", 60_000)))
+	}
+	return backupOf(t, commands...)
+}
+
+// Something happens after the restore has sent a few fields of a value that is too large for one command.
+func TestRestoreLeavesNoPartOfAKey(t *testing.T) {
+	t.Parallel()
+	dir := largeHash(t)
+	for _, tt := range []struct {
+		name, command string // without a command, the restore is interrupted and repeated
+		add           bool
+		fields        string
+	}{
+		{"interrupted", "", true, "20"},
+		{"interrupted in another mode", "", false, "20"},
+		{"the first fields are lost", "FLUSHALL", true, "20"},
+		{"a client creates the key", "HSET h own 1", true, "1"},
+		{"a client creates a key that is to be overwritten", "HSET h own 1", false, "20"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			target := skeintest.Cluster(t, 1, 0).Owner("h")
+			do(t, target, "CONFIG SET proto-max-bulk-len 1mb")
+			ctx, interrupt := context.WithCancel(t.Context())
+			defer interrupt()
+
+			var mu sync.Mutex
+			sent := 0
+			login := client.Login{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+				conn, err := client.Dial(ctx, addr)
+				return tripwire{conn, "HMSET", func() {
+					mu.Lock()
+					defer mu.Unlock()
+					sent++
+					if sent == 5 && tt.command == "" {
+						interrupt()
+						conn.Close()
+					} else if sent == 5 {
+						do(t, target, tt.command)
+					}
+				}}, err
+			}}
+			err := restorer.Run(ctx, restorer.Options{Yes: true, Add: tt.add, Merge: !tt.add, ShiftTTL: true}, []string{dir}, login, target.Addr(), nil, io.Discard)
+			if tt.command == "" {
+				wantText(t, err, "interrupted")
+				_, err = run(t.Context(), restorer.Command(nil), "--yes", "--add", "--shift-ttl", dir, target.Addr())
+			}
+
+			check(t, err)
+			if got := fmt.Sprintln(target.Keys(), do(t, target, "HLEN h"), do(t, target, "TTL h")); got != "[h] "+tt.fields+" -1\n" {
+				t.Errorf("keys, fields and TTL are %s; want %s fields", got, tt.fields)
+			}
+			if ttl := replies(t, target, "HTTL h FIELDS 1 f0"); strings.Contains(ttl, "-1") {
+				t.Errorf("a field has the TTL %s", ttl)
+			}
+		})
+	}
+}
+
+func TestOnlyAValueInPiecesNeedsMoreRights(t *testing.T) {
+	t.Parallel()
+	args, target := []string{"--replace", "--yes", "--shift-ttl", largeHash(t)}, skeintest.Server(t)
+	for _, denied := range []string{"HPEXPIREAT", "RENAME"} {
+		do(t, target, "FLUSHALL", "SET kept 1", "CONFIG SET proto-max-bulk-len 1mb", "ACL SETUSER default +@all -"+denied)
+		_, err := run(t.Context(), restorer.Command(nil), append(args, target.Addr())...)
+		wantText(t, err, "refuses "+denied)
+		wantText(t, target.Keys(), "[kept]")
+
+		do(t, target, "CONFIG SET proto-max-bulk-len 2mb")
+		must(t, restorer.Command(nil), append(args, target.Addr())...)
+		wantText(t, do(t, target, "HLEN h"), "20")
+	}
+}
