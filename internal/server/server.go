@@ -286,7 +286,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.migrator = bykey.New(moves)
 	s.defrag = defrag.New(s.engine, cfg)
 	s.defrag.Urgency = s.memory.Holes(s.defrag.Wake)
-	s.strings = recompress.New(s.engine, func() bool {
+	s.strings = recompress.New(s.engine, s.memoryAsPrimary, func() bool {
 		holey := s.defrag.Urgency.Urgent()
 		if holey {
 			s.defrag.Wake() // during a load, there is no tick that would
@@ -308,7 +308,8 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	}
 	s.warnOfUnusedPassword()
 	s.acl.OnLimited(s.engine.SetLimited)
-	s.evict = s.memory.NewEvictor(func(short func() bool) { s.strings.Await(s.ctx, short) })
+	s.evict = s.memory.NewEvictor(func(short func() bool) { s.strings.Pace(s.ctx, short) })
+	s.data.Progress.Pace = func() { s.strings.Pace(s.ctx, func() bool { return false }) }
 	s.engine.Hooks = s.hooks()
 	s.followConfig()
 	s.startRole()
@@ -344,11 +345,17 @@ func (s *Server) table() *command.Table {
 // finishLoad runs when the files are read, and clients still get LOADING. Strings that have yet to be
 // compressed must not make the node evict keys or refuse the first writes.
 func (s *Server) finishLoad() {
-	s.strings.Await(s.ctx, func() bool {
-		limit := s.evict.Settings().Limit
-		return limit > 0 && s.evict.Used() > limit-limit/10
-	})
+	s.strings.FinishLoad(s.ctx)
 	s.switchAOFLater()
+}
+
+// memoryAsPrimary counts maxmemory also on a replica that ignores it, since the data must fit after a failover.
+func (s *Server) memoryAsPrimary() recompress.Memory {
+	limit := s.evict.Settings().Limit
+	if most := s.memory.MaxMemory(); most > 0 && (limit == 0 || most < limit) {
+		limit = most
+	}
+	return recompress.Memory{Used: s.evict.Used(), Limit: limit}
 }
 
 // Run starts the node, calls ready when it accepts connections, and serves until ctx ends;

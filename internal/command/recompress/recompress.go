@@ -1,6 +1,8 @@
 // Package recompress compresses existing strings in the background: all of them when string-compression is
 // switched on, and later those that were written before their database had a dictionary that suits them.
 // It has useless dictionaries retired, and moves their values to others. It also reports on compression in INFO.
+//
+// Read recompress.go, then squeeze.go for data that does not fit, and load.go for how a load waits.
 package recompress
 
 import (
@@ -18,10 +20,12 @@ import (
 
 // Converter walks the databases whose strings can be made smaller.
 type Converter struct {
-	engine *engine.Engine
-	holey  func() bool
-	wake   chan struct{}
-	idle   chan bool // between walks, Run offers whether it has no more work
+	engine  *engine.Engine
+	holey   func() bool
+	memory  func() Memory
+	squeeze squeeze
+	wake    chan struct{}
+	idle    chan bool // between walks, Run offers whether it has no more work
 
 	switchedOn atomic.Bool // since the last walk began
 	walking    atomic.Bool
@@ -30,8 +34,8 @@ type Converter struct {
 
 // New returns a Converter. Its owner calls Run once and Tick regularly. Converting leaves holes in the heap,
 // so it waits while holey reports that they endanger a memory limit.
-func New(e *engine.Engine, holey func() bool) *Converter {
-	return &Converter{engine: e, holey: holey, wake: make(chan struct{}, 1), idle: make(chan bool)}
+func New(e *engine.Engine, memory func() Memory, holey func() bool) *Converter {
+	return &Converter{engine: e, memory: memory, holey: holey, wake: make(chan struct{}, 1), idle: make(chan bool)}
 }
 
 // SetEnabled applies the setting. One goroutine at a time may call it.
@@ -41,12 +45,19 @@ func (v *Converter) SetEnabled(on bool) {
 	st.SetCompression(on)
 	if on != was {
 		v.switchedOn.Store(on)
-		v.Tick()
+		v.rouse()
 	}
 }
 
 // Tick makes the converter check whether it has work. It does not block.
 func (v *Converter) Tick() {
+	if v.engine.Store.Strings.Enabled() {
+		v.measure()
+		v.rouse()
+	}
+}
+
+func (v *Converter) rouse() {
 	if !v.engine.Store.Strings.Enabled() {
 		return
 	}
@@ -75,30 +86,8 @@ func (v *Converter) Run(ctx context.Context) {
 			tidied = time.Now()
 		}
 		v.convert(ctx)
+		v.squeezeIfDue(ctx)
 	}
-}
-
-// Await holds a load back while short reports a lack of memory, and converting may still free some. A file without
-// dictionaries can be read faster than its values are converted. The caller holds no locks.
-func (v *Converter) Await(ctx context.Context, short func() bool) {
-	for v.engine.Store.Strings.Enabled() && short() && !v.stalled() {
-		select {
-		case <-ctx.Done():
-			return
-		case done := <-v.idle:
-			if done {
-				return
-			}
-		case <-time.After(restTime):
-		}
-	}
-}
-
-// stalled reports whether the walk has long been waiting. Some holes go only by eviction, which begins after the load.
-func (v *Converter) stalled() bool {
-	const patience = 10 * time.Second
-	since := v.restedAt.Load()
-	return since != nil && time.Since(*since) > patience
 }
 
 // tidy retires the dictionaries that are not worth their memory, or their place.
@@ -152,7 +141,21 @@ func (v *Converter) walk(ctx context.Context, db *store.DB, which compress.Revis
 	defer turns.End()
 	defer v.restedAt.Store(nil)
 	work, began := 0, time.Now()
-	visit := func(o *store.Obj) { work += keyBytes + o.Recompress(which) }
+	var storedBytes, freedBytes int64
+	dictionaryBytes := st.Strings.Stats().Memory
+	visit := func(o *store.Obj) {
+		work += keyBytes
+		if layout := o.Layout(); layout != store.Raw && layout != store.Compressed {
+			return
+		}
+		before := len(o.Bytes())
+		work += o.Recompress(which)
+		if o.Layout() == store.Compressed {
+			storedBytes += int64(before)
+			freedBytes += int64(before - len(o.Bytes()))
+		}
+	}
+
 	pin, pos := db.Pin(), uint64(0)
 	for slot := db.NextOccupied(0); slot < store.Slots && ctx.Err() == nil && st.Strings.Enabled(); {
 		if time.Since(began) > workTime && !v.urgent() || v.holey() || !v.engine.LockOrSkip(uint16(slot)) {
@@ -179,6 +182,10 @@ func (v *Converter) walk(ctx context.Context, db *store.DB, which compress.Revis
 		}
 		turns.Pass()
 	}
+
+	if which == compress.AllValues {
+		db.Compressor().Walked(storedBytes, freedBytes-max(st.Strings.Stats().Memory-dictionaryBytes, 0))
+	}
 }
 
 // urgent reports whether the memory that a walk frees is needed now, or will be when the data has arrived.
@@ -197,7 +204,7 @@ func (v *Converter) Collect(s *stats.Set) {
 		return
 	}
 	set := v.engine.Store.Strings
-	converting := v.switchedOn.Load() || v.walking.Load() || len(set.Revisits()) > 0
+	converting := v.switchedOn.Load() || v.walking.Load() || v.squeeze.pending() || len(set.Revisits()) > 0
 	now := set.Stats()
 	s.Gauge("string_compression_enabled", stats.Flag(set.Enabled()), "Whether new string values are compressed.")
 	s.Gauge("string_compression_converting", stats.Flag(converting), "Whether existing string values are being compressed in the background.")

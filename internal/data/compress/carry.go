@@ -83,3 +83,15 @@ func Import(field []byte, find func(db int) *Compressor) {
 		c.add(field[n:], 2*c.set.maxPerDatabase) // the target of a slot move has its own too
 	}
 }
+
+// BeginCarried suspends learning for a load that has brought the database's dictionaries. They were made from the same values.
+func (c *Compressor) BeginCarried() {
+	if c.set.Enabled() {
+		c.carried.Store(true)
+		c.studied.Store(true)
+		c.hurry.Store(0)
+	}
+}
+
+// EndCarried undoes BeginCarried, if that was called.
+func (c *Compressor) EndCarried() { c.carried.Store(false) }

@@ -12,9 +12,15 @@ import (
 func (db *database) fill(texts [][]byte) (size int) {
 	values := make([][]byte, len(texts))
 	for again := true; again; again = db.TakeRevisit() == AllValues {
+		before, walk := db.set.Stats(), db.next > 0
 		for _, i := range db.order(len(texts)) {
 			old := values[i]
-			b := db.Compress(texts[i], uint64(i))
+			var b *Buffer
+			if walk {
+				b = db.Revise(texts[i], uint64(i), AllValues)
+			} else {
+				b = db.Compress(texts[i], uint64(i))
+			}
 			switch {
 			case b == nil:
 			case old != nil && len(old) <= len(b.Bytes):
@@ -26,6 +32,9 @@ func (db *database) fill(texts [][]byte) (size int) {
 				values[i] = slices.Clone(b.Bytes)
 			}
 			b.Release()
+		}
+		if now := db.set.Stats(); walk {
+			db.Walked(int64(len(texts)*len(texts[0]))-before.Saved, (now.Saved-now.Memory)-(before.Saved-before.Memory))
 		}
 	}
 

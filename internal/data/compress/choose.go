@@ -71,23 +71,46 @@ func (g *group) holders(anchor uint32) byte {
 
 // choose returns the dictionary for a value. The caller holds one of c's locks.
 func (c *Compressor) choose(text []byte, k *sketch) *dictionary {
-	if len(c.active) == 0 {
+	switch len(c.active) {
+	case 0:
 		return &c.set.empty
+	case 1:
+		return c.active[0]
 	}
-	best, most := c.active[0], byte(0)
-	if len(c.active) == 1 {
-		return best
+	return c.mostAnchors(k.spread(text), func(*dictionary) bool { return true })
+}
+
+// contest encodes a value for which an unpaid dictionary was chosen. That one gets it only if it saves a twentieth
+// over the best paid one, so that it cannot live on values that it merely takes from others. The result is that of
+// dictionary.encode. The caller holds c.mu.
+func (c *Compressor) contest(d *dictionary, b *Buffer, text []byte, e Effort) int {
+	rival := c.mostAnchors(b.sketch.spread(text), func(other *dictionary) bool { return !other.unpaid.Load() })
+	old := rival.encode(b, text, c.set.searchFor(rival, e))
+
+	trial := NewBuffer()
+	defer trial.Release()
+	size := d.encode(trial, text, c.set.searchFor(d, e))
+	if 20*size > 19*old {
+		return old
 	}
 
-	anchors := k.spread(text)
+	d.wonBytes.Add(int64(len(text) - size))
+	d.leadBytes.Add(int64(old - size))
+	b.Bytes, trial.Bytes = trial.Bytes, b.Bytes
+	return size
+}
+
+// mostAnchors returns the best of the admitted dictionaries that are in groups, or else the empty one.
+func (c *Compressor) mostAnchors(anchors []uint32, admitted func(*dictionary) bool) *dictionary {
+	best, most := &c.set.empty, -1
 	for _, g := range c.groups {
 		var counts uint64 // a byte for each member, the first one highest
 		for _, anchor := range anchors {
 			counts += uint64(g.holders(anchor)) * 0x8040201008040201 >> 7 & 0x0101010101010101
 		}
 		for i, d := range &g.members {
-			n := byte(counts >> (56 - 8*i))
-			if n > most || (n == most && d != nil && d.serial < best.serial) {
+			n := int(byte(counts >> (56 - 8*i)))
+			if n >= most && d != nil && (n > most || d.serial < best.serial) && admitted(d) {
 				best, most = d, n
 			}
 		}

@@ -7,7 +7,7 @@
 //
 //	| marker + dictionary's ID, u16 big endian | length of the text, uvarint | S2 elements |
 //
-// Read compress.go, dictionary.go, choose.go, learn.go, kinds.go, tidy.go, carry.go and encode.go. All methods are safe for
+// Read compress.go, dictionary.go, choose.go, learn.go, kinds.go, tidy.go, carry.go, effort.go and encode.go. All methods are safe for
 // concurrent use, also under slot locks. The order of locks is Compressor.learning, Compressor.mu, Set.mu, and then those of the heap.
 package compress
 
@@ -36,7 +36,7 @@ const (
 	lengthClasses = 19
 )
 
-// Compressor compresses the values of one database. It treats those of clients, files, a primary and slot moves alike.
+// Compressor compresses the values of one database.
 type Compressor struct {
 	set  *Set
 	keys func() int
@@ -44,6 +44,8 @@ type Compressor struct {
 	hurry    atomic.Int64                // bytes for which all values are sampled
 	failures [lengthClasses]atomic.Int32 // values in a row that gained too little
 	revisit  atomic.Uint32               // a Revisit
+	carried  atomic.Bool                 // a load is under way that has brought the dictionaries
+	studied  atomic.Bool                 // the stored values have nothing more to teach
 	owned    []*dictionary               // active and retired, oldest first; guarded by Set.mu
 
 	mu     sync.RWMutex  // held for reading while an index is in use
@@ -64,18 +66,63 @@ func (s *Set) NewCompressor(keys func() int) *Compressor {
 // Compress returns the compressed form of text, or nil if text should stay plain. The caller releases the
 // buffer, and calls Set.Free when the value is gone. keyHash tells similar values from versions of one value.
 func (c *Compressor) Compress(text []byte, keyHash uint64) *Buffer {
+	return c.compress(text, keyHash, newValue, c.set.effortFrom(OnAll))
+}
+
+// Receive is Compress for a value that a server has held before, and that has to fit again.
+func (c *Compressor) Receive(text []byte, keyHash uint64) *Buffer {
+	e := c.set.effortFrom(OnReceived)
+	b := c.compress(text, keyHash, newValue, e)
+	if b != nil && e == Quick && !c.set.loose.Load() {
+		c.set.loose.Store(true)
+	}
+	return b
+}
+
+// Revise is Compress for an eligible value that a walk has found in the database.
+func (c *Compressor) Revise(text []byte, keyHash uint64, which Revisit) *Buffer {
+	switch which {
+	case LooseValues:
+		return c.encode(text, Thorough)
+	case StrandedValues: // without learning, or else the retired dictionary might come again
+		return c.encode(text, c.set.effortFrom(OnReceived))
+	}
+	return c.compress(text, keyHash, storedValue, c.set.effortFrom(OnAll))
+}
+
+// Walked takes the result of a walk over AllValues: the bytes of the values before it, and how many it has freed, less
+// those of new dictionaries. A dictionary asks for a walk, and a walk can find a dictionary. To end that, walks learn
+// nothing after one that has freed little, until new values come.
+func (c *Compressor) Walked(storedBytes, freedBytes int64) {
+	if freedBytes <= storedBytes/32 {
+		c.studied.Store(true)
+	}
+}
+
+// age says whether the learner may have seen a value before.
+type age uint8
+
+const (
+	newValue age = iota
+	storedValue
+)
+
+func (c *Compressor) compress(text []byte, keyHash uint64, a age, e Effort) *Buffer {
 	if !Eligible(text) {
 		return nil
 	}
 	failures := &c.failures[bits.Len(uint(len(text)))]
 	futile := failures.Load() >= maxFailures
-	if c.picks(text) {
-		c.learn(text, keyHash)
-	} else if futile {
+	picked := c.picks(text)
+	if futile && !picked {
 		return nil
 	}
+	if picked && !c.carried.Load() && (a == newValue || !c.studied.Load()) {
+		c.studied.Store(false)
+		c.learn(text, keyHash)
+	}
 
-	b := c.Encode(text)
+	b := c.encode(text, e)
 	if b == nil && !futile {
 		failures.Add(1)
 	} else if b != nil && failures.Load() != 0 {
@@ -84,13 +131,18 @@ func (c *Compressor) Compress(text []byte, keyHash uint64) *Buffer {
 	return b
 }
 
-// Encode is Compress for an eligible text from which nothing is to be learned.
-func (c *Compressor) Encode(text []byte) *Buffer {
+// encode is Compress for an eligible text from which nothing is to be learned.
+func (c *Compressor) encode(text []byte, e Effort) *Buffer {
 	b := NewBuffer()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 
-	size := c.choose(text, &b.sketch).encode(b, text)
+	var size int
+	if d := c.choose(text, &b.sketch); len(c.active) > 1 && d.unpaid.Load() {
+		size = c.contest(d, b, text, e)
+	} else {
+		size = d.encode(b, text, c.set.searchFor(d, e))
+	}
 	if size == len(text) {
 		b.Release()
 		return nil
@@ -129,8 +181,9 @@ type Revisit uint32
 // The values of Revisit.
 const (
 	NoValues       Revisit = 0b00
-	StrandedValues Revisit = 0b01 // a dictionary has been retired
-	AllValues      Revisit = 0b11 // a new dictionary compresses much better
+	StrandedValues Revisit = 0b01  // a dictionary has been retired
+	AllValues      Revisit = 0b11  // a new dictionary compresses much better
+	LooseValues    Revisit = 0b101 // memory is short, so all are compressed thoroughly
 )
 
 // TakeRevisit returns what has become worth another look since the last call.
@@ -163,9 +216,8 @@ func (c *Compressor) Reset() {
 	c.learning.Lock()
 	defer c.learning.Unlock()
 
-	c.endRound()
-	c.set.free(c.learner.seenRef)
-	c.learner = learner{}
+	c.forget()
+	c.studied.Store(false)
 	c.hurry.Store(hurryBytes)
 
 	for len(c.active) > 0 {

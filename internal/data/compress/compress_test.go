@@ -123,7 +123,7 @@ func (db *database) moveStranded() {
 	for i, v := range values {
 		if db.Stranded(v) {
 			db.set.Free(v)
-			b := db.Encode(texts[i])
+			b := db.Revise(texts[i], 0, StrandedValues)
 			if b == nil {
 				continue
 			}
@@ -304,16 +304,19 @@ func TestConcurrentWriters(t *testing.T) {
 
 // roundTrip checks that the library reads what the encoder writes.
 func roundTrip(t *testing.T, dict, text []byte) {
-	dict = append(make([]byte, s2.MinDictSize), dict[:min(len(dict), dictionaryBytes)]...)
+	dict = append(make([]byte, s2.MinDictSize), dict[:min(len(dict), maxText)]...)
 	x := index{dict, make([]uint16, 1<<headBits)}
 	x.fill()
-	block, refers := x.encode(nil, text, new(recent))
-	if !refers {
-		dict = make([]byte, s2.MinDictSize)
-	}
-	got, err := s2.MakeDict(dict, nil).Decode(nil, block)
-	if err != nil || !bytes.Equal(got, text) {
-		t.Fatalf("%d bytes come back changed: %v", len(text), err)
+	for _, how := range []search{{step: quickStep}, {step: 1, chain: x.newChain()}} {
+		block, refers := x.encode(nil, text, how, new(recent))
+		used := dict
+		if !refers {
+			used = make([]byte, s2.MinDictSize)
+		}
+		got, err := s2.MakeDict(used, nil).Decode(nil, block)
+		if err != nil || !bytes.Equal(got, text) {
+			t.Fatalf("%d bytes come back changed: %v", len(text), err)
+		}
 	}
 }
 

@@ -34,6 +34,10 @@ type Set struct {
 	memory   atomic.Int64
 	revisits chan struct{}
 
+	pressure atomic.Uint32 // a Pressure
+	loose    atomic.Bool   // see TakeLoose
+	chains   atomic.Int32  // dictionaries that have one
+
 	maxPerDatabase int // lower in tests
 
 	mu      sync.Mutex
@@ -51,14 +55,18 @@ type dictionary struct {
 	anchors          *anchorSet // in the memory of headRef
 	group            *group
 	serial           uint64 // higher for newer ones
-	unpaid           bool   // it was learned here, and has never saved its own memory
-	savedAtTidy      int64  // -1 before the first Tidy
+	chain            atomic.Pointer[chain]
+	unpaid           atomic.Bool // it was learned here, and has never been worth its own memory
+	worthAtTidy      int64       // -1 before the first Tidy
 	id               uint16
 	owner            *Compressor // nil for a candidate and for Set.empty
 
 	_     [64]byte     // readers use the fields above, and writers change those below
 	refs  atomic.Int64 // valueRef for each value, plus 1 until it is retired
 	saved atomic.Int64 // bytes by which its values are shorter than their texts
+
+	// What all values that it has won while unpaid have saved: over their texts, and over the best paid dictionary.
+	wonBytes, leadBytes atomic.Int64
 }
 
 const valueRef = 2
@@ -119,9 +127,9 @@ func (s *Set) Free(value []byte) {
 
 // encode compresses text into b, and returns the size that it would be stored with. That is its own
 // unless it shrinks by a fifth.
-func (d *dictionary) encode(b *Buffer, text []byte) int {
+func (d *dictionary) encode(b *Buffer, text []byte, how search) int {
 	var refers bool
-	b.Bytes, refers = d.index.encode(binary.BigEndian.AppendUint16(b.Bytes[:0], marker+d.id), text, &b.seen)
+	b.Bytes, refers = d.index.encode(binary.BigEndian.AppendUint16(b.Bytes[:0], marker+d.id), text, how, &b.seen)
 	if !refers { // so the value does not keep d alive
 		binary.BigEndian.PutUint16(b.Bytes, marker)
 	}
@@ -170,7 +178,7 @@ func (s *Set) newDictionary(text []byte, owner *Compressor, limit int) *dictiona
 	}
 	d.extend(text)
 	d.fill()
-	d.decoder, d.savedAtTidy = s2.MakeDict(d.text, nil), -1
+	d.decoder, d.worthAtTidy = s2.MakeDict(d.text, nil), -1
 
 	registered := s.register(d, owner, limit)
 	if !registered {
@@ -199,6 +207,7 @@ func (s *Set) register(d *dictionary, owner *Compressor, limit int) bool {
 
 // retire frees the index of a dictionary with which nothing is encoded any more.
 func (s *Set) retire(d *dictionary) {
+	s.dropChain(d)
 	s.free(d.headRef)
 	d.head, d.anchors = nil, nil
 	s.release(d, 1)

@@ -12,9 +12,8 @@ import (
 // then need, and the stronger one clears 576 kB. Their indexes are on Go's heap, where maxmemory does not count them.
 
 const (
-	step       = 3 // bytes from one place of a value that the encoder tries to the next
 	headBits   = 14
-	recentBits = 12
+	recentBits = 12        // of a quick search
 	maxNear    = 1<<16 - 1 // the longest distance that fits into two bytes
 	// lastReference is how far into a value a copy from the dictionary may begin. It leaves room for the
 	// second element of a long copy.
@@ -27,8 +26,19 @@ type index struct {
 	head []uint16 // by the low bits of the hash: the last place
 }
 
+// search says how hard the encoder looks for matches.
+type search struct {
+	step  int    // bytes from one place of a value that it tries to the next
+	chain *chain // if set, it compares up to chainTries places of the dictionary with each, instead of one
+}
+
+const quickStep, chainTries = 3, 8
+
+// chain holds, for each place of an index's text, the previous one that has the same entry in head.
+type chain [dictionaryBytes]uint16
+
 // recent holds, by hash, the low bits of the last place of a value that the encoder has tried.
-type recent [1 << recentBits]uint16
+type recent [1 << headBits]uint16
 
 func load(b []byte, i int) uint64   { return binary.LittleEndian.Uint64(b[i : i+8 : i+8]) }
 func load32(b []byte, i int) uint32 { return binary.LittleEndian.Uint32(b[i : i+4 : i+4]) }
@@ -47,17 +57,41 @@ func (x *index) fill() {
 	}
 }
 
+func (x *index) newChain() *chain {
+	previous, head := new(chain), make([]uint16, len(x.head))
+	for i := 0; i+8 <= len(x.text); i++ {
+		last := &head[hash(load(x.text, i))&uint64(len(head)-1)]
+		previous[i], *last = *last, uint16(i)
+	}
+	return previous
+}
+
+// longest returns the best match for src among a place and those that are chained to it.
+func (x *index) longest(src []byte, place int, previous *chain) (best int) {
+	length := 0
+	for left := chainTries; left > 0 && place != 0; left-- {
+		if n := common(src, x.text[place:]); n > length {
+			best, length = place, n
+		}
+		place = int(previous[place])
+	}
+	return best
+}
+
 // encode appends src to dst as an S2 block, and reports whether that refers to x.text. The format treats x.text
 // as if it came just before src.
-func (x *index) encode(dst, src []byte, seen *recent) (_ []byte, refers bool) {
+func (x *index) encode(dst, src []byte, how search, seen *recent) (_ []byte, refers bool) {
 	dst = binary.AppendUvarint(dst, uint64(len(src)))
 	mask := uint64(1)<<min(bits.Len(uint(len(src))), recentBits) - 1
+	if how.step < quickStep {
+		mask = 1<<min(bits.Len(uint(len(src)))+1, headBits) - 1
+	}
 	clear(seen[:mask+1])
 	done := 0 // bytes of src that dst holds
 	for i := 0; i+8 <= len(src); {
 		word := load(src, i)
 		h := hash(word)
-		last := &seen[h&mask%(1<<recentBits)]
+		last := &seen[h&mask%(1<<headBits)]
 		distance := int(uint16(i) - *last)
 		*last = uint16(i)
 
@@ -65,14 +99,18 @@ func (x *index) encode(dst, src []byte, seen *recent) (_ []byte, refers bool) {
 		if load32(src, at) == uint32(word) && distance > 0 {
 			length = common(src[i:], src[at:])
 		}
-		if place := int(x.head[h&uint64(len(x.head)-1)]); i <= lastReference && load32(x.text, place) == uint32(word) {
+		place := int(x.head[h&uint64(len(x.head)-1)])
+		if how.chain != nil && i <= lastReference {
+			place = x.longest(src[i:], place, how.chain)
+		}
+		if i <= lastReference && load32(x.text, place) == uint32(word) {
 			if n := common(src[i:], x.text[place:]); n > length {
 				length, from, at, distance = n, x.text, place, len(x.text)-place+i
 				refers = true
 			}
 		}
 		if length == 0 {
-			i += step + (i-done)>>5 // go faster through data that has no matches
+			i += how.step + (i-done)>>5 // go faster through data that has no matches
 			continue
 		}
 		end := i + length

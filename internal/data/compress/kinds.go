@@ -4,15 +4,15 @@ import "slices"
 
 // A kind is a set of values that are made from one template. A database may have hundreds, so that each is too
 // rare to win a trial. The learner recognizes one directly: much of what a value's dictionary lacks has occurred
-// under several other keys, and last in one single value.
+// under several other keys, and last in the same two values. Values that only share a vocabulary rarely agree twice.
 
 // sightings remembers anchors of about the last thousand samples.
 type sightings [1 << 16]sighting
 
 type sighting struct {
-	key         uint16 // from the hash of the last key that had the anchor
+	keys        uint16 // a byte from the hash of each of the last two keys that had the anchor, the last one lowest
 	fingerprint uint8
-	count       uint8 // how often that key has changed, plus 1
+	count       uint8 // how often the key has changed, plus 1
 }
 
 const sightingsBytes = 4 << 16
@@ -42,7 +42,7 @@ type finding struct {
 
 // observe records a sample, for which the dictionary chosen is the best so far.
 func (l *learner) observe(text []byte, keyHash uint64, chosen *dictionary, k *sketch) finding {
-	anchors, key := k.lowest(text), uint16(keyHash)
+	anchors, key := k.lowest(text), uint8(keyHash)
 	earlierKeys := make([]uint16, 0, len(k))
 	missing, uncollected, recurring, counts := 0, 0, 0, 0
 	for _, anchor := range anchors {
@@ -53,13 +53,13 @@ func (l *learner) observe(text []byte, keyHash uint64, chosen *dictionary, k *sk
 
 		s := &l.seen[anchor>>16]
 		if s.fingerprint != uint8(anchor) || s.count == 0 {
-			*s = sighting{key, uint8(anchor), 1}
-		} else if s.key != key {
+			*s = sighting{uint16(key), uint8(anchor), 1}
+		} else if uint8(s.keys) != key {
 			if int(s.count) >= leastSightings+l.doubt {
-				earlierKeys = append(earlierKeys, s.key)
+				earlierKeys = append(earlierKeys, s.keys)
 				counts += min(int(s.count)+1, mostSightings)
 			}
-			s.key, s.count = key, min(s.count, 254)+1
+			s.keys, s.count = s.keys<<8|uint16(key), min(s.count, 254)+1
 		}
 
 		if !l.candidate.anchors.has(anchor) {
@@ -71,7 +71,7 @@ func (l *learner) observe(text []byte, keyHash uint64, chosen *dictionary, k *sk
 	}
 
 	shared := mostEqual(earlierKeys)
-	if shared < 3 || 4*shared < missing {
+	if shared < 3 || 4*shared < missing || 2*shared <= len(earlierKeys) {
 		return finding{}
 	}
 	return finding{gainBytes: len(text) * shared / len(anchors), sightings: counts / len(earlierKeys), wanted: recurring >= max(2, uncollected/8, shared/6)}

@@ -156,6 +156,13 @@ func (c *Compressor) endRound() {
 	c.learner.round = round{}
 }
 
+// forget frees the learner's memory. The caller holds c.learning.
+func (c *Compressor) forget() {
+	c.endRound()
+	c.set.free(c.learner.seenRef)
+	c.learner = learner{}
+}
+
 // pieceOf returns a random one of the equal pieces of a value.
 func pieceOf(text []byte) []byte {
 	pieces := (len(text) + pieceBytes - 1) / pieceBytes
@@ -194,10 +201,10 @@ func (c *Compressor) collectPiece(piece []byte) {
 // whole database more than its own memory.
 func (c *Compressor) compare(text []byte, chosen *dictionary, b *Buffer) {
 	r := &c.learner.round
-	size := chosen.encode(b, text)
+	size := chosen.encode(b, text, search{step: quickStep})
 	r.old += size
 	if anchors := b.sketch.spread(text); r.candidate.anchors.count(anchors) > chosen.anchors.count(anchors) {
-		size = r.candidate.encode(b, text)
+		size = r.candidate.encode(b, text, search{step: quickStep})
 	}
 	r.new += size
 
@@ -223,7 +230,7 @@ func (c *Compressor) adoptCandidate(revisit bool) {
 		return
 	}
 
-	d.unpaid = true
+	d.unpaid.Store(true)
 	c.hurryFor(hurryBytes / 4)
 	if revisit {
 		c.askRevisit(AllValues)

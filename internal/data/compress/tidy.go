@@ -13,26 +13,35 @@ const (
 	retiredAtOnce = 8
 )
 
-// pays reports whether a dictionary saves at least the memory that it takes.
-func (d *dictionary) pays() bool { return d.saved.Load() >= int64(d.cost()) }
+// worth returns the bytes that a dictionary saves. For an unpaid one, only those count that the others would not save.
+func (d *dictionary) worth() int64 {
+	saved, won := d.saved.Load(), d.wonBytes.Load()
+	if !d.unpaid.Load() || won == 0 {
+		return saved
+	}
+	return int64(float64(saved) * float64(d.leadBytes.Load()) / float64(won))
+}
+
+// pays reports whether a dictionary is worth the memory that it takes.
+func (d *dictionary) pays() bool { return d.worth() >= int64(d.cost()) }
 
 func (d *dictionary) cost() int { return cap(d.text) + 2*len(d.head) + anchorSetBytes + filterBytes/8 }
 
 // unpaidBytes returns the memory of the learned dictionaries that have never paid. The caller holds c.learning.
 func (c *Compressor) unpaidBytes() (sum int) {
 	for _, d := range c.active {
-		if d.unpaid && d.pays() {
-			d.unpaid = false
+		if d.unpaid.Load() && d.pays() {
+			d.unpaid.Store(false)
 			c.learner.doubt /= 2
 		}
-		if d.unpaid {
+		if d.unpaid.Load() {
 			sum += d.cost()
 		}
 	}
 	return sum
 }
 
-// Tidy retires the dictionaries that save less than they take, and no more than at the last call. It spares a
+// Tidy retires the dictionaries that are worth less than they take, and no more than at the last call. It spares a
 // database's only one while that has values. Call it every few seconds, but not while values are on their way here.
 func (c *Compressor) Tidy() {
 	c.learning.Lock()
@@ -44,15 +53,29 @@ func (c *Compressor) Tidy() {
 	}
 
 	for _, d := range slices.Clone(c.active) {
-		before := d.savedAtTidy
-		d.savedAtTidy = d.saved.Load()
-		if d.pays() || d.savedAtTidy > before || (len(c.active) == 1 && d.hasValues()) {
+		c.set.dropChain(d)
+		before := d.worthAtTidy
+		d.worthAtTidy = d.worth()
+		if d.pays() || d.worthAtTidy > before || (len(c.active) == 1 && d.hasValues()) {
 			continue
 		}
-		if d.unpaid {
+		if d.unpaid.Load() {
 			c.learner.doubt = min(c.learner.doubt+1, maxDoubt)
 		}
 		c.remove(d)
+	}
+}
+
+// Shed frees the samples, and retires at once what Tidy would retire later. It is for a load that has not fitted.
+func (c *Compressor) Shed() {
+	c.learning.Lock()
+	defer c.learning.Unlock()
+
+	c.forget()
+	for _, d := range slices.Clone(c.active) {
+		if !d.pays() && len(c.active) > 1 {
+			c.remove(d)
+		}
 	}
 }
 
@@ -96,6 +119,11 @@ func (c *Compressor) remove(d *dictionary) {
 	c.leave(d)
 	if len(c.active) == 1 {
 		c.leave(c.active[0])
+	}
+	if !d.unpaid.Load() { // the values of the unpaid ones can no longer fall back on d
+		for _, other := range c.active {
+			other.leadBytes.Store(other.wonBytes.Load())
+		}
 	}
 	c.mu.Unlock()
 

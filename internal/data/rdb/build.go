@@ -77,7 +77,7 @@ func (b *Builder) Build(v *Value, st *store.Store, shard int) (err error) {
 func (b *Builder) Create(db *store.DB, slot uint16, hash uint64, key []byte, expireAtMs int64, second uint32, o *store.Obj) {
 	var packed *compress.Buffer
 	if b.layout == store.Raw && db.Compresses() {
-		packed = db.Compressor().Compress(b.inline, hash)
+		packed = db.Compressor().Receive(b.inline, hash)
 	}
 	if packed != nil {
 		copy(db.Create(slot, hash, key, store.Compressed, len(packed.Bytes), expireAtMs, second, o), packed.Bytes)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -137,9 +138,13 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 	s.Info.Repl = &ReplInfo{DB: -1, Offset: -1}
 	r.AnyVersion, r.DropKeyMeta, r.s.types = o.AnyVersion, o.SkipModules, st.Types
 	p := newPipeline(&r.s, st, o)
+	carried := map[*compress.Compressor]bool{}
 	defer func() {
 		if werr := p.close(&s); werr != nil {
 			err = werr // about an earlier record than the last one read
+		}
+		for c := range carried {
+			c.EndCarried()
 		}
 		s.Bytes, s.Version = r.Offset(), r.Version()
 		if s.Info.Repl.ID == "" || s.Info.Repl.Offset < 0 {
@@ -177,7 +182,11 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 				o.Aux(name, value)
 			}
 			if string(name) == dictionaryAux {
-				st.ImportDictionary(value)
+				c := st.ImportDictionary(value)
+				if c != nil {
+					c.BeginCarried()
+					carried[c] = true
+				}
 			}
 			if string(name) == ScriptAux && o.Function != nil && !IsLibrary(value) {
 				if err := o.Function(value); err != nil {

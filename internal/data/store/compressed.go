@@ -52,26 +52,28 @@ func (o *Obj) Edit() {
 	b.Release()
 }
 
-// ImportDictionary takes a dictionary that a snapshot or a slot move has brought. It needs no lock.
-func (st *Store) ImportDictionary(field []byte) {
+// ImportDictionary takes a dictionary that a snapshot or a slot move has brought, and returns the Compressor that it is
+// for, or nil. It needs no lock.
+func (st *Store) ImportDictionary(field []byte) (c *compress.Compressor) {
 	compress.Import(field, func(db int) *compress.Compressor {
-		if db >= st.MaxDBs() {
-			return nil
+		if db < st.MaxDBs() {
+			c = st.DB(db).Compressor()
 		}
-		return st.DB(db).Compressor()
+		return c
 	})
+	return c
 }
 
 // Recompress stores a string again if its dictionary is to go. With AllValues, it also compresses one that is plain or has an
-// outdated dictionary, if that saves memory. It leaves other values alone, and returns how many bytes it has worked on.
+// outdated dictionary, if that saves memory, and with LooseValues any string. It leaves other values alone, and returns how many bytes it has worked on.
 func (o *Obj) Recompress(which compress.Revisit) (work int) {
 	var try, must bool
-	switch c, all := o.db.Compressor(), which == compress.AllValues; o.Layout() {
+	switch c := o.db.Compressor(); o.Layout() {
 	case Raw:
-		try = all && compress.Eligible(o.Bytes())
+		try = which != compress.StrandedValues && compress.Eligible(o.Bytes())
 	case Compressed:
 		must = c.Stranded(o.Bytes())
-		try = must || (all && c.Outdated(o.Bytes()))
+		try = must || which == compress.LooseValues || (which == compress.AllValues && c.Outdated(o.Bytes()))
 	}
 	if !try || !o.db.Compresses() || o.Reader() != nil {
 		return 0
@@ -81,7 +83,9 @@ func (o *Obj) Recompress(which compress.Revisit) (work int) {
 		return 0
 	}
 	defer heap.Unclaim(need)
-	o.recode(which == compress.AllValues, must) // or else the retired dictionary might be learned again
+	o.recode(must, func(text []byte, keyHash uint64) *compress.Buffer {
+		return o.db.Compressor().Revise(text, keyHash, which)
+	})
 	return o.Len()
 }
 
@@ -89,7 +93,7 @@ func (o *Obj) Recompress(which compress.Revisit) (work int) {
 // compression is off, that would expand it, so it stays as it is. The caller has claimed AdoptBytes.
 func (o *Obj) Adopt() {
 	if o.Layout() == Compressed && o.db.Compresses() {
-		o.recode(true, true)
+		o.recode(true, o.db.Compressor().Compress)
 	}
 }
 
@@ -101,20 +105,18 @@ func (o *Obj) AdoptBytes() int64 {
 	return int64(o.valOff) + int64(o.Len())
 }
 
-// recode stores a string again with the best dictionary. With learn it may be sampled. Only with must may it grow.
-func (o *Obj) recode(learn, must bool) {
+// recode stores a string again as encode returns it. Only with must may it grow.
+func (o *Obj) recode(must bool, encode func(text []byte, keyHash uint64) *compress.Buffer) {
 	text, expanded := o.Text()
 	defer expanded.Release()
 
-	var b *compress.Buffer
-	if learn {
-		b = o.db.Compressor().Compress(text, Hash(o.Key()))
-	} else {
-		b = o.db.Compressor().Encode(text)
-	}
+	b := encode(text, Hash(o.Key()))
 	defer b.Release()
 	switch {
 	case b != nil && (must || len(b.Bytes) < o.valLen()):
+		if o.apart() != 0 { // Reset would keep its allocation unless that is far too large
+			o.Reset(Raw, 0)
+		}
 		copy(o.Reset(Compressed, len(b.Bytes)), b.Bytes)
 		o.Shrink()
 	case b != nil:

@@ -16,6 +16,9 @@ import (
 // Progress tracks the loading of an RDB file, an append-only file or a full sync, for INFO and
 // the log. It is safe for concurrent use.
 type Progress struct {
+	// Pace, if set before the first load, is called without locks between the keys of an RDB. It may wait briefly.
+	Pace func()
+
 	ctx context.Context
 	e   *engine.Engine
 	log *slog.Logger
@@ -60,6 +63,9 @@ func (p *Progress) Track(total int64) rdb.Progress {
 	return rdb.Progress{At: func(loaded int64, st *rdb.LoadStats) error {
 		if err := context.Cause(p.ctx); err != nil {
 			return err
+		}
+		if st != nil && p.Pace != nil {
+			p.Pace()
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()

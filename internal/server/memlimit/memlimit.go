@@ -110,6 +110,9 @@ func (l *Limiter) bufferMemory() int64 {
 	return l.engine.FixedMemory() + l.net.Input() + l.engine.HeldBySessions() + l.sampled.Load()
 }
 
+// MaxMemory returns the maxmemory that is in force, or 0.
+func (l *Limiter) MaxMemory() int64 { return l.limits.Load().max }
+
 // NewEvictor returns the evictor that keeps memory under maxmemory. A load cannot evict, so it calls
 // awaitShrinking, which may wait while short reports true.
 func (l *Limiter) NewEvictor(awaitShrinking func(short func() bool)) *evict.Evictor {

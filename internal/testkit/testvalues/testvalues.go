@@ -47,6 +47,25 @@ func Form(number int) Kind {
 	}
 }
 
+// Listing returns a kind whose values are random rows of a table. They share a vocabulary and some rows, but no template.
+func Listing(rows int) Kind {
+	return func(i, size int) []byte {
+		return repeat(i, size, func(b []byte, r *rand.Rand) []byte { return append(b, JSON(-1-r.IntN(rows), 200)...) })
+	}
+}
+
+// Rights is a list with most of a hundred permissions. Its size depends much on how hard an encoder searches.
+func Rights(i, size int) []byte {
+	return repeat(i, size, func(b []byte, r *rand.Rand) []byte {
+		for n := 0; n < 100 && len(b) < size; n++ {
+			if r.IntN(5) < 3 {
+				b = fmt.Appendf(b, `"app.%x.%s", `, uint32(n/4+1)*0x9e3779b9, [...]string{"view", "change", "add", "delete"}[n%4])
+			}
+		}
+		return b
+	})
+}
+
 func repeat(i, size int, add func([]byte, *rand.Rand) []byte) []byte {
 	b, r := make([]byte, 0, size), rand.New(rand.NewPCG(uint64(i), 1))
 	for len(b) < size {
