@@ -308,8 +308,8 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	}
 	s.warnOfUnusedPassword()
 	s.acl.OnLimited(s.engine.SetLimited)
-	s.evict = s.memory.NewEvictor(func(short func() bool) { s.strings.Pace(s.ctx, short) })
-	s.data.Progress.Pace = func() { s.strings.Pace(s.ctx, func() bool { return false }) }
+	s.evict = s.memory.NewEvictor(func(short func() bool) { s.strings.PaceReplay(s.ctx, short) })
+	s.data.Progress.Pace = func(last bool) { s.strings.PaceSnapshot(s.ctx, last) }
 	s.engine.Hooks = s.hooks()
 	s.followConfig()
 	s.startRole()

@@ -171,7 +171,9 @@ func TestCompressedDataStillFits(t *testing.T) {
 	a.Must("CLUSTER", "SETSLOT", slot, "NODE", a.Myself().ID)
 	fits(a, "a move by keys")
 
-	restored, replica := proc.StartNode(t, proc.Skein(t), args...), proc.StartNode(t, proc.Skein(t), args...)
+	small := proc.Skein(t)
+	small.Procs = 2 // with many processors, the target has less room for data than the source had
+	restored, replica := proc.StartNode(t, small, args...), proc.StartNode(t, proc.Skein(t), args...)
 	skeinSays(t, true, "", "restore", "--yes", backup, "redis://"+restored.Addr())
 	fits(restored, "a restore")
 	replica.Must("REPLICAOF", "127.0.0.1", restored.Port)

@@ -19,6 +19,7 @@ func eachLength(t *testing.T, p proc.Program, test func(*testing.T, *proc.Node, 
 		all, bytes = all[:2], 24<<20
 	}
 
+	p.Procs = 4 // the memory beside the data depends on it
 	for _, v := range all {
 		t.Run(fmt.Sprint(v.Size), func(t *testing.T) {
 			n := proc.StartNode(t, p, compressing("--rdbcompression", "no", "--repl-backlog-size", "16kb", "--repl-diskless-sync-delay", "0")...)
@@ -34,7 +35,7 @@ func restartWithATenthFree(t *testing.T, n *proc.Node, v *workload.Values) {
 	n.Args = append(n.Args, "--maxmemory", fmt.Sprint(n.InfoInt("memory", "used_memory")*10/9), "--maxmemory-policy", "allkeys-lru")
 	n.Must("SAVE")
 	n.Stop()
-	n.Program = proc.Skein(t)
+	n.Program.Path = proc.Skein(t).Path
 	n.Launch()
 	n.WaitReadyWithin(proc.ToolPatience)
 
@@ -75,7 +76,7 @@ func TestCompressedDataFitsAtAnyLength(t *testing.T) {
 			t.Errorf("dictionaries and samples take %d bytes after the load, and took %d; it should sample nothing", got, learned)
 		}
 
-		replica := proc.StartNode(t, proc.Skein(t), n.Args...)
+		replica := proc.StartNode(t, n.Program, n.Args...)
 		replica.Must("REPLICAOF", "127.0.0.1", n.Port)
 		proc.Wait(t, proc.ToolPatience, "the full sync", func() string { return strings.TrimPrefix(replica.Info("replication")["master_link_status"], "up") })
 		replica.Must("REPLICAOF", "NO", "ONE")

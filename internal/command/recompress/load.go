@@ -5,32 +5,40 @@ import (
 	"time"
 )
 
-// Pace holds a load back, because a file can be read faster than its values are converted. It waits while exhausted
-// reports that the process may run out of memory. At the limit of the data it waits only briefly each time, so that a
-// primary that sends the file sees progress. The caller holds no locks.
-func (v *Converter) Pace(ctx context.Context, exhausted func() bool) {
-	const briefly = time.Second
-	if !v.engine.Store.Strings.Enabled() {
-		return
+// PaceReplay holds commands back while exhausted reports that the process may run out of memory. A file can be read
+// faster than its values are converted. The caller holds no locks.
+func (v *Converter) PaceReplay(ctx context.Context, exhausted func() bool) {
+	v.await(ctx, func(Memory) bool { return exhausted() })
+}
+
+// PaceSnapshot holds the load of a snapshot back at the limit of the data. After the last key it waits like FinishLoad,
+// because a replica may be promoted at once. Each wait has a bound, so that a primary sees progress. The caller holds no locks.
+func (v *Converter) PaceSnapshot(ctx context.Context, last bool) {
+	patience, short := time.Second, func(m Memory) bool { return m.above(full) }
+	if last {
+		patience, short = 10*time.Second, v.shortToServe
 	}
 
 	began := time.Now()
-	v.await(ctx, func(m Memory) bool { return exhausted() || (m.above(full) && time.Since(began) < briefly) })
+	v.await(ctx, func(m Memory) bool { return short(m) && time.Since(began) < patience })
 }
 
 // FinishLoad waits until a tenth of the limit is free, so that strings that have yet to shrink do not make a starting
 // node evict keys or refuse writes. The caller holds no locks.
 func (v *Converter) FinishLoad(ctx context.Context) {
-	short := func(m Memory) bool { return m.above(tight) && (v.walking.Load() || !v.squeeze.optional()) }
-	v.await(ctx, short)
-	if !short(v.memory()) {
+	v.await(ctx, v.shortToServe)
+	if !v.shortToServe(v.memory()) {
 		return
 	}
 
 	for _, db := range v.engine.Store.AllDBs() {
 		db.Compressor().Shed()
 	}
-	v.await(ctx, short)
+	v.await(ctx, v.shortToServe)
+}
+
+func (v *Converter) shortToServe(m Memory) bool {
+	return m.above(tight) && (v.walking.Load() || !v.squeeze.optional())
 }
 
 // await waits while memory is short, and converting may still free some.

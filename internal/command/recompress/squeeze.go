@@ -46,6 +46,7 @@ func (q *squeeze) observe(set *compress.Set, m Memory, loading, refusing bool) b
 	switch pressed := m.above(tight) || (m.above(roomy) && set.Pressure() != compress.Relaxed); {
 	case !pressed:
 		set.SetPressure(compress.Relaxed)
+		q.overflowed = false
 	case loading:
 		set.SetPressure(compress.OnAll)
 	default:

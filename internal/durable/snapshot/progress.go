@@ -16,8 +16,9 @@ import (
 // Progress tracks the loading of an RDB file, an append-only file or a full sync, for INFO and
 // the log. It is safe for concurrent use.
 type Progress struct {
-	// Pace, if set before the first load, is called without locks between the keys of an RDB. It may wait briefly.
-	Pace func()
+	// Pace, if set before the first load, is called without locks between the keys of an RDB, and after the last one.
+	// It may wait for some seconds.
+	Pace func(last bool)
 
 	ctx context.Context
 	e   *engine.Engine
@@ -65,7 +66,7 @@ func (p *Progress) Track(total int64) rdb.Progress {
 			return err
 		}
 		if st != nil && p.Pace != nil {
-			p.Pace()
+			p.Pace(false)
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -87,6 +88,9 @@ func (p *Progress) Track(total int64) rdb.Progress {
 		}
 		return nil
 	}, Done: func(st *rdb.LoadStats) {
+		if st != nil && p.Pace != nil {
+			p.Pace(true)
+		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.active = false
