@@ -8,6 +8,7 @@
 package yield
 
 import (
+	"math"
 	"os"
 	"runtime"
 	"time"
@@ -21,21 +22,24 @@ const (
 )
 
 // After slow commands, or on an overloaded machine, a turn lasts a quarter of the wait, so that the work is not
-// starved. A wait counts up to longestWait, because the whole process may have been stopped.
+// starved. A single wait counts up to longestWait, because the whole process may have been stopped.
 const longestWait = 100 * time.Millisecond
 
 // A Yielder divides the work of one goroutine into turns.
 type Yielder struct {
 	r     *os.File
 	kick  chan struct{}
-	since time.Time     // when the work of this turn began
-	least time.Duration // that this turn lasts
+	since time.Time     // when the present step began
+	left  time.Duration // of the work of this turn
+
+	longestStep time.Duration // a step counts as no more work than this
+	lastWait    time.Duration
 }
 
 // New begins the first turn. End frees the pipe and the goroutine that it uses. If there
 // is no file descriptor for a pipe, Pass only yields.
 func New() *Yielder {
-	t := &Yielder{since: time.Now(), least: shortest}
+	t := &Yielder{since: time.Now(), left: shortest, longestStep: math.MaxInt64}
 	r, w, err := os.Pipe()
 	if err != nil {
 		return t
@@ -53,11 +57,21 @@ func New() *Yielder {
 	return t
 }
 
+// NewWalk is New for work in small steps that each take a lock. A step that takes long has mostly waited, for the lock or
+// for a processor. If that counted as work, a busy node would allow just one step in each turn.
+func NewWalk() *Yielder {
+	t := New()
+	t.longestStep = longest
+	return t
+}
+
 // Pass ends the turn if it has lasted long enough, and returns when the next one begins.
 // The caller must not hold locks.
 func (t *Yielder) Pass() {
 	ended := time.Now()
-	if ended.Sub(t.since) < t.least {
+	t.left -= min(ended.Sub(t.since), t.longestStep)
+	t.since = ended
+	if t.left > 0 {
 		return
 	}
 	if t.kick != nil {
@@ -70,13 +84,14 @@ func (t *Yielder) Pass() {
 	// Of the goroutines that one poll wakes, the scheduler runs the last one first, which is this one.
 	runtime.Gosched()
 	t.since = time.Now()
-	t.least = turnAfter(t.since.Sub(ended))
+	wait := t.since.Sub(ended)
+	t.left, t.lastWait = turnAfter(wait, t.lastWait), wait
 }
 
-// turnAfter returns the length of a turn that has waited for the given time.
-func turnAfter(wait time.Duration) time.Duration {
+// turnAfter returns the length of a turn that has waited for the given time, and the one before it for lastWait.
+func turnAfter(wait, lastWait time.Duration) time.Duration {
 	short := min(wait, longest)
-	return max(shortest, short*short/longest, min(wait, longestWait)/4)
+	return max(shortest, short*short/longest, min(wait, max(longestWait, lastWait))/4)
 }
 
 // End closes the pipe. After that Pass only yields.

@@ -119,8 +119,18 @@ func pair(t *testing.T) (a, b net.Conn) {
 func TestTurnsKeepUpWithSlowCommands(t *testing.T) {
 	const us, ms = time.Microsecond, time.Millisecond
 	for wait, want := range map[time.Duration]time.Duration{10 * us: 50 * us, 200 * us: 100 * us, ms: 400 * us, 20 * ms: 5 * ms, time.Minute: 25 * ms} {
-		if got := turnAfter(wait); got != want {
+		if got := turnAfter(wait, 0); got != want {
 			t.Errorf("after a wait of %v a turn lasts %v, want %v", wait, got, want)
 		}
+	}
+}
+
+func TestWaitForALockDoesNotEndTheTurnOfAWalk(t *testing.T) {
+	turns := NewWalk()
+	defer turns.End()
+	turns.left, turns.since = 5*time.Millisecond, time.Now().Add(-time.Second)
+	turns.Pass()
+	if want := 5*time.Millisecond - longest; turns.left != want {
+		t.Errorf("%v of the turn are left, want %v", turns.left, want)
 	}
 }

@@ -210,7 +210,7 @@ func (c *Collector) Write(s *store.Snapshot, w *Writer, info *Info) error {
 		}
 	}
 	c.w, c.spare = w, make([]byte, 0, 2*writerBuffer)
-	c.turns = yield.New()
+	c.turns = yield.NewWalk()
 	defer c.turns.End()
 	var core yield.Core
 	delay, delayed := Delay{PerKey: c.KeyDelay}, 0

@@ -66,14 +66,23 @@ func (db *DB) NextDue(slot int, now int64) int {
 					return slot
 				}
 			}
-			bound.Store(0) // it may be too low
-			for s := end - groupSlots; s < end; s++ {
-				lower(bound, db.NextExpiry(uint16(s)))
-			}
+			// The bound may be too low. Other searches read it meanwhile, and writers may lower a slot's.
+			bound.Store(db.earliestExpiry(end-groupSlots, end))
+			lower(bound, db.earliestExpiry(end-groupSlots, end))
 		}
 		slot = end
 	}
 	return Slots
+}
+
+// earliestExpiry returns when the first of some slots is due, 0 for never.
+func (db *DB) earliestExpiry(from, end int) (earliest int64) {
+	for slot := from; slot < end; slot++ {
+		if at := db.NextExpiry(uint16(slot)); at != 0 && (earliest == 0 || at < earliest) {
+			earliest = at
+		}
+	}
+	return earliest
 }
 
 // DueSlot reports whether a key of the slot may have expired by now. Without the slot's
@@ -98,7 +107,7 @@ type ExpireCursor struct {
 // looksPerMilli spaces sweeps out. A sweep looks at each key of the slot that has an
 // expiry, 0.1 to 0.4 us per key. If there are many and one expires every moment, the next
 // sweep waits 1 ms for each looksPerMilli keys, so that sweeps take a few per cent of the
-// time.
+// time. It waits less if a quarter of the keys will have expired before.
 const looksPerMilli = 100
 
 // ExpireStep continues a sweep of the slot for expired keys and for hashes with expired
@@ -137,6 +146,7 @@ func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expir
 				}
 				return
 			}
+			c.soon.countLife(at - now)
 			c.saw(c.soon.offer(at, &o))
 		})
 		for i := range due[:k] {
@@ -158,7 +168,7 @@ func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expir
 			}
 			keys, rest := c.soon.finish()
 			c.saw(rest)
-			if wait := now + c.looked/looksPerMilli; c.next != 0 && c.next < wait {
+			if wait := now + min(c.looked/looksPerMilli, c.soon.quarterLife()); c.next != 0 && c.next < wait {
 				c.next = wait
 			}
 			db.setUpcoming(slot, keys, c.next)

@@ -33,6 +33,15 @@ func (l *lock) TryLock() bool {
 
 func (l *lock) Unlock() { l.mu.Unlock() }
 
+// seemsFree reports whether the lock was free just now. It never waits, so the caller may hold any lock.
+func (l *lock) seemsFree() bool {
+	free := l.mu.TryLock()
+	if free {
+		l.mu.Unlock()
+	}
+	return free
+}
+
 // outcome is how a wait for a lock ended.
 type outcome uint8
 

@@ -51,7 +51,7 @@ type readings struct {
 	mu    sync.Mutex
 	open  bool                 // a walk is under way or about to begin
 	byRef map[mem.Ref]*reading // those whose value is in a record
-	queue []*reading           // not finished, in the order they were begun
+	queue []*reading           // not finished; the walk works on the first
 
 	// The deleted values in the queue take so many bytes of the heap, and of Go's.
 	held, copied atomic.Int64
@@ -156,7 +156,7 @@ func (st *Store) freeDetached(rd *reading, slot uint16) {
 // finishReadings completes all readings that were begun.
 func (s *Snapshot) finishReadings() error {
 	for {
-		rd := s.st.snap.reads.first()
+		rd := s.nextReading()
 		if rd == nil {
 			return nil
 		}
@@ -172,11 +172,25 @@ func (s *Snapshot) finishReadings() error {
 	}
 }
 
-func (r *readings) first() *reading {
+// readingChoice is among how many readings nextReading looks for a free lock.
+const readingChoice = 256
+
+// nextReading moves a reading to the front of the queue and returns it, or nil if there is none. Like walkDB, it
+// prefers one whose lock is free.
+func (s *Snapshot) nextReading() *reading {
+	r := &s.st.snap.reads
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.queue) == 0 {
 		return nil
+	}
+
+	for i, rd := range r.queue[:min(len(r.queue), readingChoice)] {
+		if s.st.stripes[StripeOf(uint16(rd.slot.Load()))].mu.seemsFree() {
+			copy(r.queue[1:], r.queue[:i])
+			r.queue[0] = rd
+			break
+		}
 	}
 	return r.queue[0]
 }

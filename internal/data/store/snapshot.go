@@ -229,28 +229,8 @@ func (s *Snapshot) Walk(between func() error) error {
 func (s *Snapshot) walk(between func() error) error {
 	sc := new(scanner)
 	for i := range s.dbs {
-		for slot := s.nextOccupied(i, 0); slot < Slots; slot = s.nextOccupied(i, slot+1) {
-			if !s.wants(uint16(slot)) {
-				continue
-			}
-			for pos := uint64(0); ; {
-				s.st.Lock(uint16(slot))
-				if err := s.abortion(); err != nil {
-					s.st.Unlock(uint16(slot))
-					return err
-				}
-				pos = s.walkSome(i, uint16(slot), pos, sc)
-				s.st.Unlock(uint16(slot))
-				if err := s.finishReadings(); err != nil {
-					return err
-				}
-				if err := between(); err != nil {
-					return err
-				}
-				if pos == 0 {
-					break
-				}
-			}
+		if err := s.walkDB(i, sc, between); err != nil {
+			return err
 		}
 	}
 	// Since the walk passed their slots, writers may have begun to write out more values.
@@ -264,6 +244,55 @@ func (s *Snapshot) walk(between func() error) error {
 		s.st.snap.lag = 0 // the next cut comes after this walk: the turn is held
 	}
 	return nil
+}
+
+// walkDB visits the slots of a database. It puts off those whose lock is taken, and waits only if no other is left. On a
+// saturated node the holder of a lock is often waiting for a processor, for tens of milliseconds.
+func (s *Snapshot) walkDB(db int, sc *scanner, between func() error) error {
+	var slots []uint16
+	for slot := s.nextOccupied(db, 0); slot < Slots; slot = s.nextOccupied(db, slot+1) {
+		if s.wants(uint16(slot)) {
+			slots = append(slots, uint16(slot))
+		}
+	}
+
+	for len(slots) > 0 {
+		busy := slots[:0]
+		for _, slot := range slots {
+			locked := s.st.TryLock(slot)
+			if !locked && len(busy) < len(slots)-1 {
+				busy = append(busy, slot)
+				continue
+			}
+			if !locked {
+				s.st.Lock(slot)
+			}
+			if err := s.walkSlot(db, slot, sc, between); err != nil {
+				return err
+			}
+		}
+		slots = busy
+	}
+	return nil
+}
+
+// walkSlot visits a slot whose lock the caller has taken, and releases the lock.
+func (s *Snapshot) walkSlot(db int, slot uint16, sc *scanner, between func() error) error {
+	for pos := uint64(0); ; s.st.Lock(slot) {
+		if err := s.abortion(); err != nil {
+			s.st.Unlock(slot)
+			return err
+		}
+		pos = s.walkSome(db, slot, pos, sc)
+		s.st.Unlock(slot)
+
+		if err := s.finishReadings(); err != nil {
+			return err
+		}
+		if err := between(); err != nil || pos == 0 {
+			return err
+		}
+	}
 }
 
 // nextOccupied is DB.NextOccupied of a database as it was at the cut. Clearing a database

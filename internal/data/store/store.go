@@ -67,7 +67,8 @@ type Store struct {
 	seen       atomic.Int32         // how many of them clients can use
 	pinChanges atomic.Uint32
 	demands    atomic.Pointer[Demands]
-	undeclared lock // see LockUndeclared
+	undeclared lock         // see LockUndeclared
+	collecting atomic.Int32 // callers of lockInOrder
 	// Stream is held while a replica applies a part of its primary's stream. Take it before all other
 	// locks of the store.
 	Stream sync.Mutex

@@ -686,3 +686,43 @@ func TestLockGlobalUnderContention(t *testing.T) {
 	stop.Store(true)
 	wg.Wait()
 }
+
+func TestWalkPutsOffALockedSlot(t *testing.T) {
+	st := newTest(t, 1)
+	put(st.DB(0), "b", "v", 0)
+	put(st.DB(0), "a", "v", 0)
+	first := hashslot.Slot([]byte("b"))
+
+	var written counter
+	snap := cut(t, st, &written)
+	st.Lock(first)
+	rescue := time.AfterFunc(time.Minute, func() {
+		t.Error("the walk waits for the first slot")
+		st.Unlock(first)
+	})
+	err := snap.Walk(func() error {
+		held := rescue.Stop()
+		if held {
+			st.Unlock(first)
+		}
+		return nil
+	})
+	if err != nil || written != 2 {
+		t.Errorf("Walk = %v, with %d of 2 keys", err, written)
+	}
+}
+
+func TestSweepOfABigSlotReturnsWhenManyKeysHaveExpired(t *testing.T) {
+	db, slot := newTest(t, 1).DB(0), hashslot.Slot([]byte("x"))
+	for i := range 20_000 {
+		put(db, fmt.Sprint("{x}", i), "v", int64(1+i/1000))
+	}
+	for _, now := range []int64{1, 30} {
+		for c := new(ExpireCursor); db.DueSlot(slot, now); {
+			db.ExpireStep(slot, now, c, 10, db.Delete)
+		}
+	}
+	if left := db.slot(slot).n.Load(); left != 0 {
+		t.Errorf("%d expired keys are left", left)
+	}
+}

@@ -137,6 +137,10 @@ const (
 	globalPatience = 2 * time.Millisecond
 )
 
+// LocksWanted reports whether something needs many slot locks: a snapshot, or a caller of LockSet or LockGlobal that
+// has to wait.
+func (st *Store) LocksWanted() bool { return st.SnapshotRunning() || st.collecting.Load() > 0 }
+
 // lockInOrder takes the locks of a set in ascending order, and keeps them while it waits for
 // the next. It releases them and starts again in two cases:
 //
@@ -145,6 +149,9 @@ const (
 //   - A script on undeclared keys waits for one of them, which could be a deadlock. The caller
 //     then keeps further such scripts from starting until it has its locks.
 func (st *Store) lockInOrder(s *StripeSet, patience time.Duration, giveUp func() bool) bool {
+	st.collecting.Add(1)
+	defer st.collecting.Add(-1)
+
 	for exclusive := false; ; {
 		if exclusive && !st.undeclared.lockUnless(giveUp) {
 			return false

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"math"
+	"math/bits"
 	"slices"
 
 	"github.com/skeindb/skein/internal/data/ds"
@@ -35,6 +36,8 @@ type soonest struct {
 	keys  []upcomingKey
 	want  int
 	limit int64 // keys from this time on are not among the first
+
+	lives [20]uint32 // all keys, by the bit length of the milliseconds that they have left
 }
 
 func newSoonest(keysInSlot int) *soonest {
@@ -55,6 +58,32 @@ func (s *soonest) offer(at int64, o *Obj) (unlisted int64) {
 		return 0
 	}
 	return s.trim()
+}
+
+// countLife counts a key that has so many milliseconds left.
+func (s *soonest) countLife(ms int64) {
+	if s != nil {
+		s.lives[min(bits.Len64(uint64(ms)), len(s.lives)-1)]++
+	}
+}
+
+// quarterLife returns in about how many milliseconds a quarter of the counted keys will have expired.
+func (s *soonest) quarterLife() int64 {
+	if s == nil {
+		return math.MaxInt64
+	}
+
+	var all, expired uint32
+	for _, n := range s.lives {
+		all += n
+	}
+	for i, n := range s.lives[:len(s.lives)-1] {
+		expired += n
+		if expired > all/4 {
+			return 1 << i
+		}
+	}
+	return math.MaxInt64
 }
 
 // trim sorts the keys and keeps the first. It returns the earliest time of the others, or 0.
