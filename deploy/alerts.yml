@@ -61,6 +61,14 @@ groups:
           summary: "{{ $labels.instance }} has no link to its primary"
           description: The replica's data is getting old. Its log says why the link is down.
           runbook: docs/guides/alerts.md#replicawithoutprimary
+      - alert: ReplicaLagging
+        expr: redis_skein_replica_lag_seconds > 5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replica {{ $labels.replica }} is more than 5 seconds behind {{ $labels.instance }}"
+          description: A failover to it would lose writes. Check its processor and its link, or add shards.
+          runbook: docs/guides/alerts.md#replicalagging
       - alert: PrimaryUnreachable
         expr: redis_cluster_slots_pfail > 0 or redis_master_last_io_seconds_ago > 20
         for: 20s

@@ -22,7 +22,7 @@ const wallReadings = `
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Collect
 	a forged message of the bus, in tests: fakepeer.Peer.Entry
 	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.transfer.write repl.peer.sendRest
-	when keys expire: search.*.Catalog.now expire.Expirer.expireAll expire.Expirer.expireLocalKey expire.Expirer.Awaited engine.Engine.serveList engine.Engine.collectKeyspace
+	when keys expire: search.*.Catalog.now expire.Expirer.expireAll expire.Expirer.expireLocalKey expire.Expirer.Awaited expire.Expirer.Help expire.Expirer.Reclaim engine.Engine.serveList engine.Engine.collectKeyspace
 	when keys of a file expire: aside.Keeper.allExpired aside.Keeper.surveyRDB aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
 	when keys were used: evict.pool.evictOne snapshot.Dataset.Begin migration.byslot.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.relock engine.Session.Replay engine.Session.pauseBatch
@@ -47,7 +47,7 @@ func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
 const systemReadings = `
 	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.Connected netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.link.authenticate bus.Bus.withClient bus.Bus.handshakeHangs netio.Server.displaceStranger
 	the time to log in: netio.newConn netio.Conn.lateForLogin netio.Conn.limitTrial web.newHTTPServer
-	how long work takes, and how much it may: engine.trimmer.run engine.trimmer.empty engine.trimmer.rest server.engineNode.AwaitLogReaders expire.Expirer.Cycle defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit server.Server.cron memlimit.Limiter.CollapsePages memlimit.Holes.await memlimit.Limiter.awaitSnapshot defrag.Defragmenter.Run
+	how long work takes, and how much it may: engine.trimmer.run engine.trimmer.empty engine.trimmer.rest server.engineNode.AwaitLogReaders expire.Expirer.Cycle expire.Expirer.Help defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit server.Server.cron memlimit.Limiter.CollapsePages memlimit.Holes.await memlimit.Limiter.awaitSnapshot defrag.Defragmenter.Run
 	a moment's patience with running commands: engine.scriptQueue.await engine.Engine.awaitUnlessBusy server.Server.watchLocks bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.New netio.Server.now
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas shutdown.Coordinator.awaitIndexes shutdown.Coordinator.prepare shutdown.Coordinator.keepRedirecting shutdown.Coordinator.leaveCluster bus.Bus.HandOver

@@ -167,9 +167,10 @@ type Ctx struct {
 	Changes       []Change
 	Effects       []byte // commands to propagate, as RESP arrays; see Propagate
 	NEffects      int    // number of commands in Effects
-	Hits, Misses  int64
+	Hits, Misses  uint32
 	ExpiredKeys   int64
 	ExpiredFields int64
+	TTLs          TTLCount // of the whole batch
 	Blocked       *Block
 
 	block *Block // nil until a command blocks

@@ -16,6 +16,16 @@ const (
 	ExpireIgnore                   // commands from the primary, loading: treat it as present
 )
 
+// TTLCount counts the expiry times that commands have given to keys and fields.
+type TTLCount struct {
+	N        uint32
+	LastSlot uint16
+}
+
+// CountTTL records that the key in argument i, or one of its fields, has got an expiry time. While expiry
+// is behind, the client pays for that (package upkeep).
+func (c *Ctx) CountTTL(i int) { c.TTLs = TTLCount{c.TTLs.N + 1, c.key(i).Slot} }
+
 // ExpireObj deletes an expired key, writes that to the log and records the event.
 func (c *Ctx) ExpireObj(o *store.Obj) {
 	key := append([]byte(nil), o.Key()...)

@@ -4,18 +4,31 @@ import (
 	"context"
 	"time"
 
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
 )
 
 // hooks returns the parts that the engine calls.
 func (s *Server) hooks() engine.Hooks {
-	h := engine.Hooks{Ack: &s.ack, Evictor: s.evict, LimitOutput: s.memory.LimitOutput, Node: engineNode{s}, Indexer: s.search.Catalog, Interceptor: interceptor(s.env.Watch),
+	h := engine.Hooks{Ack: &s.ack, Evictor: s.evict, Expirer: s.expirer, LimitOutput: s.memory.LimitOutput, Node: engineNode{s}, Indexer: s.search.Catalog, Interceptor: interceptor(s.env.Watch),
 		Watchdog: &function.Watchdog{Libraries: &s.functions, Engine: s.engine, ThresholdMillis: s.Config.BusyReplyThreshold.Get}}
 	if s.logins != nil {
 		h.Peers = s.logins
 	}
 	return h
+}
+
+// addWork makes the writes among specs call Env.Work.
+func addWork(specs []*command.Spec, work func(argv [][]byte)) {
+	for _, spec := range specs {
+		if run := spec.Run; run != nil && spec.Flags&command.Write != 0 {
+			spec.Run = func(c *command.Ctx) {
+				work(c.Argv)
+				run(c)
+			}
+		}
+	}
 }
 
 // engineNode implements engine.Node.

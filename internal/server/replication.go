@@ -29,6 +29,7 @@ func (s *Server) newRepl() {
 	}
 	if c.ClusterEnabled.Get() {
 		o.Cluster = replCluster{s}
+		o.Fit = func(nodeID string) bool { return s.bus.IsFit(nodeID) }
 	}
 	s.repl = repl.New(o)
 	c.OnChanges(func([]config.Change) error { s.repl.ForgetSlow(); return nil }, "client-output-buffer-limit", "repl-write-floor")

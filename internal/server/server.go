@@ -94,6 +94,7 @@ type Server struct {
 	cmdEnv   *command.Env
 	engine   *engine.Engine
 	evict    *evict.Evictor
+	expirer  *expire.Expirer
 	defrag   *defrag.Defragmenter
 	strings  *recompress.Converter
 	net      *netio.Server
@@ -169,6 +170,10 @@ type Env struct {
 	// Watch sees the commands of clients before they run, with the name of each in lower
 	// case. If it returns a text, that is the error reply instead. Nil: nobody looks.
 	Watch func(name string, args []string) (refuse string)
+
+	// Work is called under the locks of each write, also on a replica. In virtual time a command takes no time,
+	// unless Work sleeps. It may be nil.
+	Work func(argv [][]byte)
 
 	// Guest says that the process belongs to another program, so its memory is left to that.
 	Guest bool
@@ -249,6 +254,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.engine = engine.New(engine.Options{Asleep: asleep, Store: s.store, Env: s.cmdEnv, Log: log, Auth: s.acl, Slow: s.observer.Recorder(), Clock: env.Clock, Nodes: env.Nodes})
 	s.engine.BeginLoad() // until Run has looked for data on disk
 	s.observer.Attach(s.engine)
+	s.expirer = expire.New(s.engine)
 	s.budget = s.newBudget()
 	s.net = netio.New(s.netOptions())
 	s.listeners = network.NewListeners(cfg, log, s.tls, s.net)
@@ -311,6 +317,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.evict = s.memory.NewEvictor(func(short func() bool) { s.strings.PaceReplay(s.ctx, short) })
 	s.data.Progress.Pace = func(last bool) { s.strings.PaceSnapshot(s.ctx, last) }
 	s.engine.Hooks = s.hooks()
+	s.evict.Reclaim = s.expirer.Reclaim
 	s.followConfig()
 	s.startRole()
 	return s, nil
@@ -329,6 +336,9 @@ func (s *Server) table() *command.Table {
 	}
 	if s.heap.Limit() > 0 {
 		command.ClaimArguments(onData)
+	}
+	if s.env.Work != nil {
+		addWork(onData, s.env.Work)
 	}
 	core := engine.Specs()
 	if compat.SubscribeDeniesOOM(s.Config.RedisVersion.Get()) {
@@ -553,7 +563,6 @@ func (s *Server) cron(ctx context.Context) {
 	t := s.env.Clock.NewAlignedTicker(cronEvery)
 	defer t.Stop()
 	events := s.observer.Recorder()
-	expirer := expire.New(s.engine)
 	for n := 1; ; n++ {
 		select {
 		case <-ctx.Done():
@@ -561,18 +570,18 @@ func (s *Server) cron(ctx context.Context) {
 		case <-t.C:
 		case done := <-s.timers:
 			s.engine.SyncClock()
-			expirer.Awaited()
+			s.expirer.Awaited()
 			s.engine.PauseTick()
 			s.evict.Tick()
 			if s.cmdEnv.Limits().ActiveExpire {
-				expirer.Cycle(func() bool { return false })
+				s.expirer.Cycle(func() bool { return false })
 			}
 			close(done)
 			continue
 		}
 		tick := time.Now()
 		s.engine.SyncClock()
-		expirer.Awaited()
+		s.expirer.Awaited()
 		s.engine.PauseTick()
 		s.engine.Tracking.Tick()
 		s.functions.Tick()
@@ -600,7 +609,7 @@ func (s *Server) cron(ctx context.Context) {
 			began := time.Now()
 			// A quarter of the time, plus a fiftieth for each step of effort.
 			until := began.Add(cronEvery * time.Duration(23+2*s.Config.ActiveExpireEffort.Get()) / 100)
-			expirer.Cycle(func() bool { return time.Now().After(until) })
+			s.expirer.Cycle(func() bool { return time.Now().After(until) })
 			events.Event("expire-cycle", time.Since(began))
 		}
 		s.engine.Stats.CronNanos.Add(int64(time.Since(tick)))

@@ -49,6 +49,7 @@ func (s *Server) newMover() {
 				Silence:     time.Duration(c.ReplTimeout.Get()) * time.Second,
 				NodeTimeout: c.NodeTimeout(),
 				Patience:    2 * time.Duration(c.ClusterManualFailoverTimeout.Get()) * time.Millisecond,
+				SlowWriters: c.ReplWriteFloor.Get() > 0,
 				PauseLag:    c.SlotMigrationMaxFailoverReplBytes.Get(),
 				LogLen:      int(c.ClusterSlotMigrationLogMaxLen.Get()), Safe: c.ClusterSafeWrites.Get(),
 				ArchivedTasks: int(c.ClusterSlotMigrationMaxArchivedTasks.Get()),

@@ -36,7 +36,7 @@ func (s *Session) after() {
 	}
 	if c.ExpiredKeys|c.ExpiredFields != 0 {
 		s.tally.dirty += c.ExpiredFields
-		s.tally.expired += c.ExpiredKeys
+		s.tally.expired += uint32(c.ExpiredKeys)
 		e.Stats.ExpiredFields.Add(c.ExpiredFields)
 		c.ExpiredKeys, c.ExpiredFields = 0, 0
 	}

@@ -42,6 +42,7 @@ import (
 	"github.com/skeindb/skein/internal/command/pubsub"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/command/tracking"
+	"github.com/skeindb/skein/internal/command/upkeep"
 	"github.com/skeindb/skein/internal/command/watch"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -103,6 +104,9 @@ type Engine struct {
 	clientLimit atomic.Int64                  // maxmemory-clients in bytes, 0 for none; see LimitClients
 	slotStats   slotStats                     // counters of CLUSTER SLOT-STATS
 	monitors    monitor.Feed                  // sessions that have sent MONITOR
+
+	// Brake slows the writers that outrun the replicas, or the target of a slot move (bill.go).
+	Brake *upkeep.Brake
 
 	Lease     route.Lease
 	start     time.Time    // when the engine was made; nanos counts from here
@@ -246,7 +250,7 @@ type SlowLog interface {
 
 // New returns an engine without commands; SetTable completes it.
 func New(o Options) *Engine {
-	e := &Engine{Store: o.Store, Env: o.Env, Log: o.Log, Now: o.Now, Auth: o.Auth, slowlog: o.Slow, Clock: o.Clock, Nodes: o.Nodes}
+	e := &Engine{Brake: new(upkeep.Brake), Store: o.Store, Env: o.Env, Log: o.Log, Now: o.Now, Auth: o.Auth, slowlog: o.Slow, Clock: o.Clock, Nodes: o.Nodes}
 	if e.Clock == nil {
 		e.Clock = new(clock.Clock)
 	}

@@ -14,7 +14,7 @@ import (
 // them may close the link or make it wait, so such a command is Declined with one of these codes.
 const (
 	CodePaused  = "PAUSED"  // by CLIENT PAUSE
-	CodeSlow    = "SLOW"    // its slot stays paused for a move; it should wait on a link of its own
+	CodeSlow    = "SLOW"    // its slot stays paused for a move, or its writers are slowed; it should wait on a link of its own
 	CodeHidden  = "HIDDEN"  // precedes an error that hide-cluster-errors covers; the command must not be sent again
 	CodeTooLong = "TOOLONG" // the command has run, but its reply is over the output limit
 )

@@ -12,6 +12,7 @@ import (
 type Hooks struct {
 	Ack     Acknowledger // required for a View with Safe
 	Evictor Evictor
+	Expirer Expirer
 	// LimitOutput is called after each batch, without locks, and may call EvictSlowReaders. It must be set
 	// if Env.ContainerRoom is.
 	LimitOutput func()
@@ -41,6 +42,12 @@ type Evictor interface {
 	// Run evicts keys until memory is under the limit, and sets or clears gate.OOM. It returns how
 	// many more bytes the data may take. It is called without locks.
 	Run() (room int64)
+}
+
+// Expirer lets writers delete expired keys; expire.Expirer implements it.
+type Expirer interface {
+	// Help is called without locks after a batch that has set TTLs. ran is the run time of its writes.
+	Help(ttls command.TTLCount, ran time.Duration)
 }
 
 // Watchdog knows how long scripts have been running; function.Watchdog implements it.

@@ -208,6 +208,10 @@ func (s *Session) continueAfterFailure(argv [][]byte) bool {
 // ErrStream says that a replication stream contains something that is not a command.
 var ErrStream = errors.New("engine: the stream from the primary is damaged")
 
+// maxReplayWork is the run time after which a replica ends a batch early. Its offset advances only between
+// batches, and its primary must be able to tell many slow commands from a stall.
+const maxReplayWork = int64(100 * time.Millisecond)
+
 // Replay runs the complete commands at the start of in, at most a batch, and returns how
 // many bytes they took. The error is ErrMore if there is no complete command, and ErrStream
 // if the data are not a command. done is called after each command with its arguments and
@@ -257,6 +261,7 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 	}
 	err = nil // the next call finds the error again
 	t := s.nanos()
+	began := t
 	s.ctx.Now = s.e.Now()
 	slots := s.e.slotStats.on.Load()
 	for i := range s.batch[:cmds] {
@@ -277,6 +282,13 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 			break
 		}
 		done(p.argv, sizes[i])
+		if t-began > maxReplayWork && s.Link.OnGetAck != nil {
+			for _, n := range sizes[i+1 : cmds] {
+				used -= n
+			}
+			s.parser.Reset() // the rest will be parsed again
+			break
+		}
 	}
 	s.foldTally()
 	s.shown.active.Store(s.e.nanos())

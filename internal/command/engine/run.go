@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"runtime"
 	"strings"
 	"time"
 
@@ -8,6 +9,11 @@ import (
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/outage"
 )
+
+// costlyCommand is the run time after which a client gives way to a snapshot, or to whatever else needs many locks. On a
+// saturated node it would otherwise run until it is preempted, most likely under a lock, and keep that for a whole
+// round of the scheduler.
+const costlyCommand = int64(100 * time.Microsecond)
 
 // runBatch runs the planned commands from the index from up to cmds, and returns the index after the last
 // that it ran. That is cmds, unless one blocked or closed the connection, or Batch.Try stops early.
@@ -46,7 +52,7 @@ func (s *Session) runBatch(from, cmds int) int {
 			t = s.nanos()
 			s.ctx.Now = s.e.nowAt(t)
 		}
-		mark := s.replied()
+		mark, dirty := s.replied(), s.tally.dirty
 		s.began, s.deferral.more = t, i+1 < cmds
 		s.runOne(p)
 		if s.blocked.left {
@@ -75,8 +81,13 @@ func (s *Session) runBatch(from, cmds int) int {
 			s.noteVolume(big, p.spec, p.argv, s.replied()-mark)
 		}
 		s.measure(p, time.Duration(end-t))
+		billDue := s.tally.dirty > dirty && s.billWrite(time.Duration(end-t))
 		if d != nil && d.Link {
 			d.worked += end - t
+		}
+		if end-t > costlyCommand && s.e.Store.LocksWanted() {
+			runtime.Gosched()
+			end = s.nanos()
 		}
 		t = end
 		if t > lease && s.slept(began, t, &lease, s.batch[from:i+1]) && s.wrote || s.discarded {
@@ -100,7 +111,7 @@ func (s *Session) runBatch(from, cmds int) int {
 		if s.closing || s.kill.Load() {
 			return i + 1
 		}
-		if len(s.out.Buf) >= flushAt || (d != nil && d.worked > maxLinkWork) {
+		if len(s.out.Buf) >= flushAt || (d != nil && d.worked > maxLinkWork) || billDue {
 			s.endBatch()
 			s.holdPushes()
 			if s.closing {
@@ -166,7 +177,10 @@ func (s *Session) runOne(p *planned) {
 	} else if spec == s.e.exec {
 		s.planExec()
 	}
-	s.execute(spec)
+	declined := s.e.Brake.On() && s.declineSlowed(spec)
+	if !declined {
+		s.execute(spec)
+	}
 }
 
 // runSpecial handles a command that cannot take the fast path, and reports whether it is

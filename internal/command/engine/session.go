@@ -118,6 +118,7 @@ type Session struct {
 	tally      tally // statistics that are added to the engine's at the end of the batch
 
 	// Each feature keeps its state in a type of its own.
+	bill       bill
 	login      login
 	multi      multiState
 	watcher    watch.Watcher
@@ -545,6 +546,9 @@ func (s *Session) endBatch() {
 		s.conn.Write(nil) // waits for what is queued
 		close(s.answered)
 		s.answered = nil
+	}
+	if s.ctx.TTLs.N != 0 {
+		s.payForTTLs()
 	}
 	if changed && s.e.Gates.Closed(gate.CheckOOM) && !s.e.view.Load().Replica {
 		s.evict() // frees what the batch has used beyond maxmemory

@@ -112,9 +112,10 @@ func (st *Stats) Reset() {
 // tally is what a session has counted since it last added its counts to Stats.
 type tally struct {
 	callTally
-	commands, dirty, expired int64
-	ownNanos                 int64 // for CommandNanos
-	notRun                   bool  // the command was refused, or queued: it did not run
+	commands, dirty int64
+	ownNanos        int64 // for CommandNanos
+	expired         uint32
+	notRun          bool // the command was refused, or queued: it did not run
 }
 
 // callTally holds the counts for one command.
@@ -233,13 +234,13 @@ func (s *Session) foldTally() {
 		s.dirtied = true
 	}
 	if t.expired != 0 {
-		st.Expired.Add(t.expired)
+		st.Expired.Add(int64(t.expired))
 	}
 	if c.Hits != 0 {
-		s.lane().hits.Add(c.Hits)
+		s.lane().hits.Add(int64(c.Hits))
 	}
 	if c.Misses != 0 {
-		s.lane().misses.Add(c.Misses)
+		s.lane().misses.Add(int64(c.Misses))
 	}
 	t.commands, t.dirty, t.expired, c.Hits, c.Misses = 0, 0, 0, 0, 0
 }

@@ -75,6 +75,9 @@ type Evictor struct {
 	Await func(replaying bool) (room int64, ok bool)
 	// Futile, if set, reports that deleting a key would free no memory now. Await must then hold writers back.
 	Futile func() bool
+	// Reclaim, if set, deletes a few expired keys, and returns false if it finds none. They go before any other key,
+	// and before a write is refused.
+	Reclaim func() bool
 
 	pools sync.Pool
 }
@@ -171,11 +174,16 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 		if e.Store.ReclaimKept() {
 			continue
 		}
-		if set.evicts() && (e.Gates.Load().LogPaused() || (v.Futile != nil && v.Futile())) {
+		futile := e.Gates.Load().LogPaused() || (v.Futile != nil && v.Futile())
+		if set.evicts() && futile {
 			giveUp(false) // writes wait for the end of that, and make room then
 			return 0
 		}
-		if !set.evicts() || e.Gates.Closed(gate.Import) || !p.evictOne(set) {
+		freed := !futile && v.Reclaim != nil && v.Reclaim()
+		if !freed && set.evicts() && !e.Gates.Closed(gate.Import) {
+			freed = p.evictOne(set)
+		}
+		if !freed {
 			if heap := e.Store.Heap; over() && -room <= heap.Slack() {
 				heap.Settle() // refuse only by the exact figure
 			}

@@ -1,23 +1,34 @@
 // Package expire deletes expired keys and hash fields that no command accesses. Commands delete those
 // that they find themselves (command.ExpireMode).
 //
-// Read expire.go, then replica.go. One goroutine, the cron, owns an Expirer.
+// Read expire.go, writers.go and replica.go. One goroutine, the cron, runs the cycle. Clients help it through writers.go.
 package expire
 
 import (
 	"cmp"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/upkeep"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
 // Expirer runs the active expiry of one node.
 type Expirer struct {
-	engine *engine.Engine
-	at     place
+	engine      *engine.Engine
+	at          place                // where the next cycle resumes
+	interrupted bool                 // the cycle has stopped in the middle of that slot
+	deleted     int64                // keys and fields, by the running cycle
+	sweeps      [store.Stripes]sweep // each is guarded by its slot lock
+
+	debt                      upkeep.ExpiryDebt
+	helpers                   sync.Pool
+	helpersMade               atomic.Uint32
+	helpFromMs, reclaimFromMs atomic.Int64 // see restMs; by Engine.Elapsed
 }
 
 // New returns an Expirer that begins with the first slot.
@@ -26,13 +37,15 @@ func New(e *engine.Engine) *Expirer { return &Expirer{engine: e} }
 // expireBatch is the most keys that are expired before the lock is released.
 const expireBatch = 32
 
-// place is where the next expiry cycle resumes. A cycle that ran out of time must not start
-// again with the same slots, or at the beginning of a big slot. Only the cycle's goroutine uses it.
-type place struct {
-	db, slot int
+// place is a slot of a database. A search that ran out of time must not start again with the same slots.
+type place struct{ db, slot int }
 
-	within  store.ExpireCursor // in slot
-	of      *store.DB
+// sweep is a walk through one slot, which the cycle and the writers continue in turn. The store allows one
+// at a time for each slot lock.
+type sweep struct {
+	within  store.ExpireCursor // zero: none is under way
+	db      *store.DB
+	slot    uint16
 	flushes int64
 }
 
@@ -52,7 +65,10 @@ func (x *Expirer) Cycle(stop func() bool) {
 	e.LocalKeys.Take() // left from when the node was a replica; this cycle covers every key
 	began := time.Now()
 	before := e.Stats.Expired.Load()
-	if !x.expireAll(stop) {
+	x.deleted = 0
+	through := x.expireAll(stop)
+	x.debt.CycleEnded(x.deleted, through)
+	if !through {
 		e.Stats.ExpireCapped.Add(1)
 	}
 	e.Stats.NoteStale(x.percentOfVolatile(e.Stats.Expired.Load() - before))
@@ -83,9 +99,6 @@ func (x *Expirer) expireAll(stop func() bool) (through bool) {
 	at.db %= n
 	first := *at
 	var room [64]dueSlot
-	if db := e.Store.DB(at.db); at.of != db || at.flushes != e.Flushes() || db.NextOccupied(at.slot) != at.slot {
-		at.within = store.ExpireCursor{} // that slot's cursor means nothing in another
-	}
 	for i := 0; i <= n; i++ { // the database it starts in comes again at the end
 		db, end := e.Store.DB(at.db), store.Slots
 		if i == n {
@@ -95,9 +108,7 @@ func (x *Expirer) expireAll(stop func() bool) (through bool) {
 			var due []dueSlot
 			due, next = x.dueSlots(room[:0], db, next, end, now)
 			for _, d := range due {
-				if at.slot != int(d.slot) {
-					at.slot, at.within = int(d.slot), store.ExpireCursor{}
-				}
+				at.slot = int(d.slot)
 				if c == nil {
 					c = &command.Ctx{Env: e.Env}
 				}
@@ -110,7 +121,7 @@ func (x *Expirer) expireAll(stop func() bool) (through bool) {
 			*at = place{db: (at.db + 1) % n}
 		}
 	}
-	*at = place{}
+	*at, x.interrupted = place{}, false
 	return true
 }
 
@@ -127,7 +138,7 @@ func (x *Expirer) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64
 	for next = db.NextDue(from, now); next < end && len(due) < cap(due); next = db.NextDue(next+1, now) {
 		if slot := uint16(next); !e.Store.SlotHidden(slot) {
 			d := dueSlot{slot, db.NextExpiry(slot)}
-			if next == x.at.slot && x.at.within != (store.ExpireCursor{}) {
+			if next == x.at.slot && x.interrupted {
 				d.since = 0 // its sweep goes on
 			}
 			due = append(due, d)
@@ -141,25 +152,40 @@ func (x *Expirer) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64
 // it.
 func (x *Expirer) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64, stop func() bool) bool {
 	e := x.engine
-	at := &x.at
-	for done := false; !done; {
+	for {
+		x.interrupted = false
 		if !e.LockOrSkip(slot) {
-			at.within = store.ExpireCursor{}
 			return !stop()
 		}
-		at.of, at.flushes = db, e.Flushes()
-		if !db.DueSlot(slot, now) || !x.mayExpire(slot) {
-			e.Store.Unlock(slot)
-			at.within = store.ExpireCursor{}
-			return true
-		}
-		done = x.expireStep(c, db, slot, now, &at.within)
+		deleted, done := x.sweepStep(c, db, slot, now, expireBatch)
 		e.Store.Unlock(slot)
+
+		x.deleted += deleted
+		x.interrupted = !done
 		if stop() {
 			return false
 		}
+		if done {
+			return true
+		}
 	}
-	return true
+}
+
+// sweepStep brings the sweep of a slot one step nearer to its end, and reports whether nothing is left to do there. The
+// caller holds the slot's lock. If another slot of that lock has a sweep under way, that one comes first.
+func (x *Expirer) sweepStep(c *command.Ctx, db *store.DB, slot uint16, now int64, most int) (deleted int64, done bool) {
+	e := x.engine
+	if !db.DueSlot(slot, now) || !x.mayExpire(slot) {
+		return 0, true
+	}
+
+	s := &x.sweeps[store.StripeOf(slot)]
+	underWay := s.within != (store.ExpireCursor{}) && s.flushes == e.Flushes() && e.Store.DB(s.db.Index()) == s.db
+	if !underWay || s.db.NextExpiry(s.slot) == 0 || !x.mayExpire(s.slot) {
+		*s = sweep{db: db, slot: slot, flushes: e.Flushes()}
+	}
+	deleted, done = x.expireStep(c, s.db, s.slot, now, &s.within, most)
+	return deleted, done && s.db == db && s.slot == slot
 }
 
 // mayExpire reports whether this node may delete the expired keys of a slot now. The caller holds its lock.
@@ -170,11 +196,11 @@ func (x *Expirer) mayExpire(slot uint16) bool {
 
 // expireStep deletes some of the keys of a slot whose time has come, and reports whether
 // none is left. The caller holds the slot's lock.
-func (x *Expirer) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64, within *store.ExpireCursor) (done bool) {
+func (x *Expirer) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64, within *store.ExpireCursor, most int) (deleted int64, done bool) {
 	e := x.engine
 	c.Reset(nil, nil)
 	c.Now, c.LogOn = now, e.LogOn()
-	done = db.ExpireStep(slot, now, within, expireBatch, c.ExpireDue)
+	done = db.ExpireStep(slot, now, within, most, c.ExpireDue)
 	if len(c.Effects) > 0 {
 		e.Propagate(db.Index(), c.Effects)
 	}
@@ -192,8 +218,9 @@ func (x *Expirer) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int6
 	e.Stats.Expired.Add(c.ExpiredKeys)
 	e.Stats.ActiveExpiredFields.Add(c.ExpiredFields)
 	e.Stats.ActiveExpired.Add(c.ExpiredKeys)
+	deleted = c.ExpiredFields + c.ExpiredKeys
 	c.ExpiredFields, c.ExpiredKeys = 0, 0
-	return done
+	return deleted, done
 }
 
 // Awaited deletes expired keys that appeared under blocked clients, as after SWAPDB. It runs even if active expiry is off.
@@ -205,7 +232,7 @@ func (x *Expirer) Awaited() {
 			continue // left to the expiry cycle
 		}
 		if x.mayExpire(at.Slot) { // else they are deleted later, or by the primary
-			x.expireStep(&c, e.Store.DB(at.DB), at.Slot, e.ExpiryTime(e.Now()), new(store.ExpireCursor))
+			x.expireStep(&c, e.Store.DB(at.DB), at.Slot, e.ExpiryTime(e.Now()), new(store.ExpireCursor), expireBatch)
 		}
 		e.Store.Unlock(at.Slot)
 	}

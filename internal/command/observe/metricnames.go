@@ -77,6 +77,7 @@ var metricNames = []struct{ field, name string }{
 	{"master_last_io_seconds_ago", "master_last_io_seconds_ago"},
 	{"master_sync_in_progress", "master_sync_in_progress"},
 	{"master_link_status", "master_link_up"},
+	{"repl_write_limit_cores", "skein_write_limit_cores"},
 	{"repl_backlog_active", "repl_backlog_is_active"},
 	{"repl_backlog_size", "replication_backlog_bytes"},
 	{"repl_backlog_size", "repl_backlog_size_bytes"},
@@ -237,6 +238,7 @@ var rowMetrics = []struct {
 	{errorFamily, "count", metric{"errors_total", counter, "Error replies by their code; OTHER counts those of scripts and built-in modules."}},
 	{"slave", "offset", metric{"connected_slave_offset_bytes", gauge, "Offset that a replica has acknowledged."}},
 	{"slave", "lag", metric{"connected_slave_lag_seconds", gauge, "Seconds since a replica's last acknowledgement."}},
+	{"repl_lag", "msec", metric{"skein_replica_lag_seconds", gauge, "Age of the oldest write that a replica has not applied."}},
 }
 
 // rowLabels returns the labels that identify a row of one of those families.
@@ -246,6 +248,8 @@ func rowLabels(f *stats.Field) string {
 		return "db=" + label(f.Name)
 	case "cmdstat_":
 		return "cmd=" + label(f.Key)
+	case "repl_lag":
+		return "replica=" + label(f.Column("addr").String())
 	case errorFamily:
 		return "err=" + label(f.Key)
 	}

@@ -313,6 +313,7 @@ func (p *peer) readAck(words [][]byte) {
 	}
 	fack := int64(-1)
 	safe := int64(-1)
+	busy := false
 	for words = words[1:]; len(words) >= 2; words = words[2:] {
 		switch n, err := strconv.ParseUint(string(words[1]), 10, 64); {
 		case err != nil:
@@ -322,9 +323,11 @@ func (p *peer) readAck(words [][]byte) {
 			safe = int64(n)
 		case command.Word(words[0], "skein-life"):
 			p.alive(n)
+		case command.Word(words[0], "skein-busy"):
+			busy = n == 1
 		}
 	}
-	p.ack(off, fack)
+	p.ack(off, fack, busy)
 	p.confirm(off, fack, safe)
 }
 

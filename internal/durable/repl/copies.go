@@ -72,6 +72,7 @@ type Lag struct {
 	State string // as in INFO
 	Bytes int64
 	ACK   time.Duration // since its last sign of life
+	Age   time.Duration // of the oldest write that it lacks; 0 during a full sync
 }
 
 // InSync returns how many replicas have everything, how many are connected, and those that lag.
@@ -84,7 +85,8 @@ func (r *Repl) InSync() (n, of int, lagging []Lag) {
 		if p.hasLocked(needed, inMemory) {
 			n++
 		} else if p.isCopyLocked() {
-			lagging = append(lagging, Lag{p.nameLocked(), p.stateLocked(), end - p.ackOff.Load(), r.clock.Since(p.ackAt.Time())})
+			age, _ := p.lagLocked(r.clock.Now())
+			lagging = append(lagging, Lag{p.nameLocked(), p.stateLocked(), end - p.ackOff.Load(), r.clock.Since(p.ackAt.Time()), age})
 		}
 	}
 	return n, n + len(lagging), lagging

@@ -202,6 +202,7 @@ type link struct {
 	failure   *engine.Failure // the command that ended the stream, if one did
 	told      map[string]bool // skipped commands that were logged
 	life      atomic.Uint64   // of this node's data, as the primary was told
+	effort    busyGauge
 }
 
 // LoggedIn is what Options.Dial returns if it has logged in to the primary, so that no password is sent.
@@ -332,10 +333,10 @@ func (l *link) pulse() {
 		if l.r.e.Gates.Closed(gate.Asleep) {
 			continue
 		}
-		f := l.f
+		f, settings := l.f, l.r.o.Settings()
 		// While we load a snapshot that has arrived completely, we do not read from the
 		// primary.
-		silent := min(now.Sub(f.lastIO.Time()), now.Sub(f.loadAt.Time())) > l.r.o.Settings().Timeout
+		silent := min(now.Sub(f.lastIO.Time()), now.Sub(f.loadAt.Time())) > settings.Timeout
 		phase := l.r.Role().Phase
 		if silent {
 			switch {
@@ -349,7 +350,9 @@ func (l *link) pulse() {
 			l.hangUp()
 			return
 		}
-		if now.Sub(last) < time.Second {
+		mayLead := l.r.o.Cluster != nil || settings.Priority != 0
+		l.effort.tick(phase == role.Streaming && mayLead && l.r.safe.applying.Load())
+		if since := now.Sub(last); since < busyAckEvery || (since < time.Second && !l.effort.busy()) {
 			continue
 		}
 		last = now
@@ -388,6 +391,9 @@ func (l *link) ack(off int64) {
 		} else {
 			b = resp.AppendBulkInt(b, off)
 		}
+	} else if l.effort.busy() {
+		option("SKEIN-BUSY")
+		b = resp.AppendBulkInt(b, 1)
 	}
 	if life := l.r.safe.state.Load().Life; life != l.life.Swap(life) { // others ignore this word
 		option("SKEIN-LIFE")

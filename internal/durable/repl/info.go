@@ -32,6 +32,7 @@ func (r *Repl) Collect(s *stats.Set) {
 		now := r.clock.Now()
 		r.collectRole(s, now)
 		r.collectReplicas(s, now)
+		r.collectLag(s, now)
 		r.collectHistory(s)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/upkeep"
 )
 
 // Writers work on all cores. A replica takes none of the stream while it receives a
@@ -24,6 +25,8 @@ import (
 // until this rate allows the stream to be as long as it is (pacer). There are two bounds:
 // nobody waits longer than paceMost for a batch, and the rate never falls below
 // Settings.WriteFloor. A replica that is still too slow is cut off.
+//
+// These limits protect memory. lag.go adds one that goes by time, and Pace waits for both.
 
 // pacer makes writers wait until the rate allows the stream to be as long as it is.
 type pacer struct {
@@ -38,7 +41,7 @@ type pacer struct {
 }
 
 const (
-	paceMost  = time.Second
+	paceMost  = upkeep.LongestWait
 	paceBurst = 64 << 10 // bytes that the stream may be ahead
 	paceFrom  = 1 << 20  // a replica is watched when it is more bytes behind than this
 )
@@ -83,13 +86,18 @@ func (p *pacer) limit() int64 {
 // Pace is called at the end of a session's batch that wrote, before its replies leave. It
 // runs on the session's goroutine, without locks.
 func (r *Repl) Pace(s *engine.Session) {
-	if !r.pace.on.Load() {
+	owed := s.ChargeWrites()
+	if owed == 0 && !r.pace.on.Load() {
 		return
 	}
 	began := r.clock.Now()
 	waited := false
 	for now := began; ; now = r.clock.Now() {
-		d := min(r.pace.delay(s.LogOffset, now), paceMost-now.Sub(began), tickEvery)
+		if !r.e.Brake.On() {
+			owed = 0
+		}
+		d := max(r.pace.delay(s.LogOffset, now), owed-now.Sub(began))
+		d = min(d, paceMost-now.Sub(began), tickEvery)
 		if d <= 0 || s.Closing() || r.ctx.Err() != nil {
 			break
 		}

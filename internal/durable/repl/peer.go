@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/upkeep"
 	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
@@ -71,6 +72,7 @@ type peer struct {
 	onlineAt      time.Time
 	bulk          int64 // size of its snapshot, once that is known
 	drain         flow  // how fast it takes the stream
+	progress      upkeep.Follower
 
 	// A full sync over two connections (side.go), under r.mu too.
 	offers    sideWay // what it can
@@ -224,6 +226,7 @@ func (p *peer) serveContinue(rd *changelog.Reader, h *changelog.History) {
 		p.state = peerOnline
 		pos, _ := r.log.ReaderLag(rd)
 		p.ackOff.Store(pos)
+		p.progress.Report(&r.lag.stream, pos, false, now)
 	}
 	ok := r.addLocked(p)
 	if ok {
@@ -301,8 +304,9 @@ func (p *peer) feed(rd *changelog.Reader) {
 }
 
 // ack handles REPLCONF ACK on the session's goroutine.
-func (p *peer) ack(off, fack int64) {
-	p.ackAt.Set(p.r.clock.Now())
+func (p *peer) ack(off, fack int64, busy bool) {
+	now := p.r.clock.Now()
+	p.ackAt.Set(now)
 	p.r.mu.Lock()
 	was := p.state
 	loaded := (was == peerBeside || was == peerLoading) && p.start.At(off).Covers(p.start)
@@ -312,6 +316,7 @@ func (p *peer) ack(off, fack int64) {
 	if p.state == peerOnline { // an earlier offset would be one of its old data
 		p.ackOff.Store(max(p.ackOff.Load(), off))
 		p.fackOff.Store(max(p.fackOff.Load(), fack))
+		p.progress.Report(&p.r.lag.stream, off, busy, now)
 	}
 	p.r.mu.Unlock()
 	if loaded {

@@ -94,6 +94,8 @@ type Options struct {
 
 	// Cluster is nil on a standalone node. In a cluster, REPLICAOF and FAILOVER are refused.
 	Cluster Cluster
+	// Fit reports whether a replica could take over from this node. It must not block. Nil: any could.
+	Fit func(nodeID string) bool
 	// Storage is nil if a full sync has no effect on the node's files.
 	Storage Storage
 	// Observer may be nil.
@@ -215,6 +217,7 @@ type Repl struct {
 	made        flow      // how fast the stream grows
 	pacing      bool      // a replica is far behind; used only by the ticking goroutine
 	slow        slowReplicas
+	lag         lagState
 }
 
 // New returns the replication of a node that is a primary. Start begins the work.
@@ -385,6 +388,7 @@ func (r *Repl) tick(now time.Time) {
 	r.tickPeers(&s, now)
 	r.tickSafe()
 	r.tickPace(&s, now)
+	r.tickLag(&s)
 	r.tickBacklog(&s, now)
 	r.checkWaits()
 }

@@ -224,6 +224,7 @@ func (c *Coordinator) saveForExit(how admin.Shutdown) error {
 		defer cancel()
 		c.o.AOF.AwaitFirstBase(ctx)
 	}
+	var saved []string
 	if c.o.AOF.Enabled() { // first: a refusal need not wait for the snapshot
 		c.o.Log.Info("Calling fsync() on the AOF file.")
 		if err := c.o.AOF.Flush(); err != nil {
@@ -235,6 +236,8 @@ func (c *Coordinator) saveForExit(how admin.Shutdown) error {
 			if !how.Force {
 				return errCantExit
 			}
+		} else {
+			saved = append(saved, c.o.Config.Path(c.o.Config.AppendDirname.Get()))
 		}
 	}
 	if how.Save || !how.NoSave && len(c.o.Config.Save.Get()) > 0 {
@@ -247,7 +250,10 @@ func (c *Coordinator) saveForExit(how admin.Shutdown) error {
 			if !how.Force {
 				return errCantExit
 			}
+		} else {
+			saved = append(saved, c.o.Config.Path(c.o.Config.DBFilename.Get()))
 		}
 	}
+	c.reportUnreplicated(saved)
 	return nil
 }

@@ -45,6 +45,7 @@ func (e *examination) run() []Finding {
 			e.refusals(n, writesRefused, notServed)
 			e.clusterDown(s, n, outage)
 			e.failover(s, n)
+			e.slowedWriters(n)
 		} else if n.Running() {
 			e.refusals(n, degraded, degraded)
 			e.cutOff(n, outage)
@@ -333,6 +334,9 @@ func (e *examination) replica(n *Node, outage bool) {
 			"Check the network between the two, and their disks. To see the link's state", e.cli(n, "INFO replication"))
 	case n.suspectsPrimary && !n.Failed && n.Refuses == "" && !outage:
 		e.add(degraded, n, n.title()+" cannot reach primary "+e.p.name(n.Primary)+" on the cluster bus", e.busAdvice(), e.cli(n, "CLUSTER NODES"))
+	case n.LagMillis >= lateMillis && primary != nil:
+		e.lateReplica(n, primary)
+		e.cutOff(n, outage)
 	default:
 		e.cutOff(n, outage)
 	}

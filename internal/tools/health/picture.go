@@ -66,7 +66,8 @@ type Node struct {
 	LinkUp    bool   `json:"linkUp"`            // of a replica, to its primary
 	Syncing   bool   `json:"syncing"`
 	Offset    int64  `json:"offset"`
-	Lag       int64  `json:"lag"` // bytes that a replica is behind
+	Lag       int64  `json:"lag"`                 // bytes that a replica is behind
+	LagMillis int64  `json:"lagMillis,omitempty"` // age of the oldest write that it has not applied
 
 	State       string   `json:"state"`                   // in a word or two: ok, in sync, down, ...
 	Level       string   `json:"level"`                   // of the worst finding about this node
@@ -563,6 +564,7 @@ func (p *Picture) group() {
 			}
 			if q := p.Nodes[top]; q.Up && n.Up {
 				n.Lag = max(q.Offset-n.Offset, 0)
+				n.LagMillis = q.lagOf(n)
 			}
 		}
 	}

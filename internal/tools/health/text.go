@@ -120,7 +120,9 @@ func (n *Node) row(slots string) string {
 	if !n.Up {
 		return fmt.Sprintf("%s\t%s\t%s\t-\t-\t-\t-\t%s\t-\t-\t-", terminal.Escape(n.Addr), role, slots, state)
 	}
-	if state == "in sync" && n.Lag > 0 {
+	if state == "in sync" && n.LagMillis >= 1000 {
+		state = fmt.Sprintf("%.1f s behind", float64(n.LagMillis)/1000)
+	} else if state == "in sync" && n.Lag > 0 {
 		state = fmt.Sprintf("%d bytes behind", n.Lag)
 	}
 	if n.Latency != nil {

@@ -259,6 +259,7 @@ func hashSetTimed(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (
 	}
 	if at != 0 {
 		o.NoteFieldTime()
+		c.CountTTL(1)
 	}
 	if !added && !lives { // it had expired
 		if c.ExpiredFields++; !overwrote(c) {

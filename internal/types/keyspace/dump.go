@@ -179,6 +179,9 @@ func restore(c *command.Ctx) {
 	build.Create(c.DB, key.Slot, key.Hash, c.Arg(1), at, c.Second(), o)
 	o.SetAccessFacts(c.Second(), opt.idleSec, int(opt.freq))
 	c.Changed(1, "restore")
+	if at != 0 || o.FieldsExpire() {
+		c.CountTTL(1)
+	}
 	c.Overwrote(c.DB, c.Arg(1), old, o.Type())
 	if p := propagatorOf(c, o); p != nil {
 		propagateAsCommands(c, p, at)

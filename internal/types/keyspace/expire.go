@@ -110,6 +110,7 @@ func expire(c *command.Ctx, unit int64, absolute bool) {
 	}
 	o.SetExpire(at)
 	c.Changed(1, "expire")
+	c.CountTTL(1)
 	if len(c.Argv) == 3 {
 		var tmp [20]byte
 		c.Propagate([]byte("PEXPIREAT"), c.Argv[1], strconv.AppendInt(tmp[:0], at, 10))

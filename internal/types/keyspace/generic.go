@@ -259,6 +259,9 @@ func copyKey(c *command.Ctx) {
 		db.Delete(dst)
 	}
 	copyValue(c, src, db, c.Argv[2], dst)
+	if dst.ExpireAt() != 0 || dst.FieldsExpire() {
+		c.CountTTL(2)
+	}
 	c.ChangedKey(db, c.Argv[2], "copy_to")
 	c.Overwrote(db, c.Argv[2], old, dst.Type())
 	if gone && !replace {

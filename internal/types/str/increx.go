@@ -234,6 +234,7 @@ func (x *increment) store(c *command.Ctx, o *store.Obj, text []byte, layout stor
 	c.Changed(1, event)
 	if expires {
 		c.Notify(1, "expire")
+		c.CountTTL(1)
 		propagateSetAt(c, text, at)
 		return
 	}

@@ -330,6 +330,7 @@ func set(c *command.Ctx) {
 	c.Changed(1, "set")
 	if x.given {
 		c.Notify(1, "expire")
+		c.CountTTL(1)
 		if len(c.Argv) > 5 || !x.absolute || x.unit != 1 { // SET k v PXAT n is what is sent anyway
 			propagateSetAt(c, v, expireAt)
 		}
@@ -392,6 +393,7 @@ func setWithExpiry(c *command.Ctx, unit int64) {
 	putString(c, 1, o, v, stringLayout(v), at)
 	c.Changed(1, "set")
 	c.Notify(1, "expire")
+	c.CountTTL(1)
 	propagateSetAt(c, v, at)
 	c.OK()
 }
@@ -474,6 +476,7 @@ func getex(c *command.Ctx) {
 		c.Write(o)
 		o.SetExpire(at)
 		c.Changed(1, "expire")
+		c.CountTTL(1)
 		var tmp [20]byte
 		c.Propagate([]byte("PEXPIREAT"), c.Argv[1], strconv.AppendInt(tmp[:0], at, 10))
 	case persist && o.ExpireAt() != 0:
@@ -589,11 +592,13 @@ func msetex(c *command.Ctx) {
 		putString(c, i, o, v, stringLayout(v), until)
 		if x.given && !c.Env.Valkey {
 			c.Notify(i, "expire")
+			c.CountTTL(i)
 		}
 		c.Changed(i, "set")
 		if x.given {
 			if c.Env.Valkey {
 				c.Notify(i, "expire")
+				c.CountTTL(i)
 			}
 			var tmp [20]byte
 			c.Propagate([]byte("SET"), k, v, []byte("PXAT"), strconv.AppendInt(tmp[:0], at, 10))

@@ -31,6 +31,7 @@ type exporter struct {
 	kick    chan struct{} // capacity 1: there is something in todo, or the state has changed
 	ended   chan struct{} // closed when the job is in the log
 	brake   brake
+	late    targetLag
 	recs    records
 	filter  *filter
 	flushes int64
@@ -89,6 +90,7 @@ func (m *Mover) newExporter(j Job) *exporter {
 	x.x = NewExport(j, m.limitsOf(&j), m.now())
 	x.slots = &x.x.Slots
 	x.brake = brake{e: e, slots: x.slots.set(), stats: &m.stats, backlog: x.backlog, longest: time.Duration(x.x.lim.MaxPause) * time.Millisecond}
+	x.late = targetLag{brake: e.Brake, slots: x.slots.set()}
 	x.recs.many = e.Store.MaxDBs() > 1 // SELECT may add a database during the migration
 	x.recs.second = func() uint32 { return uint32(e.Now() / 1000) }
 	x.filter = newFilter(e.Table, x.slots, e.Store.MaxDBs())
@@ -220,6 +222,7 @@ func (x *exporter) run() {
 func (x *exporter) end() {
 	x.cancel()
 	x.brake.release()
+	x.late.release()
 	if x.tail != nil {
 		x.tail.Close()
 	}
@@ -510,7 +513,7 @@ func (x *exporter) stream() {
 			continue // obey still has to send that
 		case s == WaitingToPause:
 			idle = time.Millisecond
-			if !x.m.NoPause.Load() {
+			if !x.m.NoPause.Load() && (x.x.lim.PauseLag == anyLag || !x.late.draining(time.Now())) {
 				x.step(Event{Kind: EvLag, Lag: x.lag()})
 			}
 		case s == FailoverPaused && x.drainTo >= 0 && x.tail.Pos() >= x.drainTo:
@@ -668,7 +671,7 @@ func (x *exporter) snapshot() bool {
 	x.shared.Store(&tail)
 	x.step(Event{Kind: EvBegun})
 	var core yield.Core
-	t := yield.New()
+	t := yield.NewWalk()
 	defer t.End()
 	delay, delayed := rdb.Delay{PerKey: x.m.o.KeyDelay}, int64(0)
 

@@ -120,6 +120,7 @@ type Settings struct {
 	LogLen         int           // cluster-slot-migration-log-max-len
 	PauseLag       int64         // slot-migration-max-failover-repl-bytes; negative: any
 	Safe           bool          // cluster-safe-writes
+	SlowWriters    bool          // repl-write-floor is not 0
 
 	// For tasks.
 	ArchivedTasks int           // cluster-slot-migration-max-archived-tasks
@@ -330,6 +331,7 @@ func (m *Mover) tick() {
 			x.step(Event{Kind: EvFail, Text: "Connection lost to target node: it is no longer a primary"})
 		}
 		x.lookAtStream()
+		x.lookAtLag()
 		x.lookAtDrain()
 		x.lookAtOwner()
 		x.step(Event{Kind: EvTick})

@@ -1,0 +1,73 @@
+package byslot
+
+import (
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/command/upkeep"
+)
+
+// targetLag measures in time how far the target is behind, and limits the run time of the slots' writers if they
+// outrun it. The limits of throttle.go count bytes, which with costly writes can be minutes of work.
+type targetLag struct {
+	brake *upkeep.Brake
+	slots *upkeep.Slots
+
+	mu         sync.Mutex
+	stream     upkeep.Timeline
+	target     upkeep.Follower
+	drainUntil time.Time // the hand-over waits for the target until then; zero unless it is outrun after the snapshot
+	over       bool
+}
+
+// drainPatience is how long a hand-over waits for that. A slow or distant target may never get close.
+const drainPatience = 10 * time.Second
+
+// lookAtLag runs at each tick. A target that does not say how far it is cannot be judged (see exporter.lag).
+func (x *exporter) lookAtLag() {
+	if x.shared.Load() == nil {
+		return
+	}
+
+	reports := !x.toValkey() && (x.channels == nil || x.channels.caughtUpAt.Load() != 0)
+	x.late.update(x.streamed.Load(), x.acked.Load(), x.state(), reports && x.m.o.Settings().SlowWriters, time.Now())
+}
+
+func (l *targetLag) update(sent, acked int64, state State, maySlow bool, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.over {
+		return
+	}
+
+	l.stream.Note(sent, now)
+	l.stream.Forget(acked)
+	l.target.Report(&l.stream, acked, maySlow, now)
+
+	share := l.target.Share(now)
+	switch {
+	case share == upkeep.Unlimited:
+		l.drainUntil = time.Time{}
+	case state != Snapshotting: // to keep pace is no longer enough
+		share = upkeep.LeastShare
+		if state == WaitingToPause && l.drainUntil.IsZero() {
+			l.drainUntil = now.Add(drainPatience)
+		}
+	}
+	l.brake.Limit(l.slots, share)
+}
+
+// draining reports whether a pause for the hand-over would be much shorter a little later.
+func (l *targetLag) draining(now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.target.Share(now) != upkeep.Unlimited && (l.drainUntil.IsZero() || now.Before(l.drainUntil))
+}
+
+// release lets writers run at full speed, for good.
+func (l *targetLag) release() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.over = true
+	l.brake.Limit(l.slots, upkeep.Unlimited)
+}

@@ -1,0 +1,76 @@
+package upkeep
+
+import "time"
+
+// Follower judges a node that applies a stream, by its reports. The zero value has not reported yet.
+type Follower struct {
+	offset     int64
+	reportedAt time.Time
+	advancedAt time.Time
+	lag        time.Duration // at advancedAt
+
+	standing standing
+	bestLag  time.Duration // the least lag since it became late
+	bestAt   time.Time
+}
+
+type standing uint8
+
+const (
+	keepingUp standing = iota // or behind for a reason that slower writers would not cure
+	late                      // but it may be catching up, as after a pause or one slow command
+	outrun                    // it works without rest, and has fallen further behind
+)
+
+const (
+	// A follower is outrun if its lag is above outrunLag, and has not reached a new low for trendTime. It stays so until
+	// the lag is below lateLag: many cores would make a long backlog each time that they were let go.
+	lateLag   = 500 * time.Millisecond
+	outrunLag = 2 * time.Second
+	trendTime = time.Second
+
+	stalledAfter = 3 * time.Second         // without progress
+	reportDue    = 1500 * time.Millisecond // followers report at least once a second
+)
+
+// Report records that the follower has applied the stream up to offset. busy says that it is not waiting for its link.
+func (f *Follower) Report(stream *Timeline, offset int64, busy bool, now time.Time) {
+	f.reportedAt = now
+	if offset <= f.offset {
+		return
+	}
+
+	resumed := now.Sub(f.advancedAt) > stalledAfter
+	f.offset, f.advancedAt, f.lag = offset, now, stream.Age(offset, now)
+	switch {
+	case !busy || f.lag < lateLag:
+		f.standing = keepingUp
+	case resumed || f.standing == keepingUp || (f.standing == late && f.lag < f.bestLag):
+		f.standing, f.bestLag, f.bestAt = late, f.lag, now
+	case f.lag >= outrunLag && now.Sub(f.bestAt) >= trendTime:
+		f.standing = outrun
+	}
+}
+
+// Lag returns the age of the oldest write that the follower had not applied at its last report. If the next report
+// is overdue, it returns that write's age now.
+func (f *Follower) Lag(stream *Timeline, now time.Time) time.Duration {
+	if now.Sub(f.reportedAt) < reportDue {
+		now = f.reportedAt
+	}
+	return stream.Age(f.offset, now)
+}
+
+// Stalled reports whether the follower has work, and makes no progress.
+func (f *Follower) Stalled(stream *Timeline, now time.Time) bool {
+	return min(now.Sub(f.advancedAt), stream.Age(f.offset, now)) > stalledAfter
+}
+
+// Share returns the run time to which writers should be held. It falls as the lag grows, so the lag settles
+// where the follower keeps pace: at outrunLag, if it is as fast as one core here.
+func (f *Follower) Share(now time.Time) Share {
+	if f.standing != outrun || now.Sub(f.advancedAt) > stalledAfter {
+		return Unlimited
+	}
+	return max(Share(outrunLag)/Share(f.lag), LeastShare)
+}

@@ -1,0 +1,120 @@
+package repl
+
+import (
+	"math/bits"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/command/upkeep"
+	"github.com/skeindb/skein/internal/durable/changelog"
+)
+
+// Bytes say little about how long a replica needs: a megabyte may take a millisecond or a minute. So the lag is
+// also measured in time, and package upkeep slows writers that outrun every possible successor.
+
+// lagState is guarded by Repl.mu.
+type lagState struct {
+	stream upkeep.Timeline
+	end    changelog.Mark // at the last tick
+}
+
+// tickLag notes the length of the stream, and sets the writers' share of run time.
+func (r *Repl) tickLag(s *Settings) {
+	share := upkeep.Unlimited
+	r.mu.Lock()
+	now := r.noteStreamLocked()
+	if s.WriteFloor > 0 && !r.IsReplica() {
+		share = r.shareLocked(now)
+	}
+	r.mu.Unlock()
+
+	was := r.e.Brake.Share(upkeep.NoSlot)
+	r.e.Brake.Limit(nil, share)
+	switch {
+	case was == upkeep.Unlimited && share != upkeep.Unlimited:
+		r.slog.Info("Writers are slowed, because no replica applies their writes fast enough. More writes need more shards")
+	case was != upkeep.Unlimited && share == upkeep.Unlimited:
+		r.slog.Info("The run time of writers is no longer limited", "waits", r.pace.waits.Load())
+	}
+}
+
+func (r *Repl) noteStreamLocked() (now time.Time) {
+	end, offset := r.neededLocked()
+	if !end.Covers(r.lag.end.At(0)) { // another history
+		r.lag.stream = upkeep.Timeline{}
+	}
+	r.lag.end, now = end, r.clock.Now()
+	r.lag.stream.Note(offset, now)
+
+	for _, p := range r.peers {
+		offset = min(offset, p.ackOff.Load())
+	}
+	if h := r.log.History(); h.Backlog { // a replica may return and continue from there
+		offset = min(offset, h.First-1)
+	}
+	r.lag.stream.Forget(offset)
+	return now
+}
+
+// shareLocked returns the share that the fastest possible successor allows.
+func (r *Repl) shareLocked(now time.Time) (share upkeep.Share) {
+	for _, p := range r.peers {
+		advancing := p.isCopyLocked() && p.state == peerOnline && !p.progress.Stalled(&r.lag.stream, now)
+		if advancing && (r.o.Fit == nil || r.o.Fit(p.nodeID)) {
+			share = max(share, p.progress.Share(now))
+		}
+	}
+	if share == 0 {
+		return upkeep.Unlimited
+	}
+	return share
+}
+
+// lagLocked returns the age of the oldest write that a replica has not applied. It is unknown during a full sync.
+func (p *peer) lagLocked(now time.Time) (lag time.Duration, known bool) {
+	if p.state != peerOnline || !p.psync {
+		return 0, false
+	}
+	return p.progress.Lag(&p.r.lag.stream, now), true
+}
+
+// collectLag adds a row for each replica that applies the stream. Clients parse the rows named slave strictly,
+// so those get no new column.
+func (r *Repl) collectLag(s *stats.Set, now time.Time) {
+	share := r.e.Brake.Share(upkeep.NoSlot)
+	if share == upkeep.Unlimited {
+		share = 0
+	}
+	s.Gauge("repl_write_limit_cores", stats.Float(float64(share), 2), "Run time to which writers are slowed for the replicas, 0: no limit.")
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	rows := 0
+	for _, p := range r.peers {
+		if lag, known := p.lagLocked(now); known && p.isCopyLocked() {
+			s.Row("repl_lag", strconv.Itoa(rows), stats.Col("addr", stats.String(p.nameLocked())),
+				stats.Col("node", stats.String(p.nodeID)), stats.Col("msec", stats.Millis(lag.Milliseconds())))
+			rows++
+		}
+	}
+}
+
+// busyGauge has a bit for each of the last eight ticks at which a replica was applying the stream, and not waiting
+// for it. By that its primary tells a replica that is outrun from one behind a slow or long link. With safe
+// writes it is not told, because writers wait for the replicas anyway.
+type busyGauge struct{ ticks atomic.Uint32 }
+
+// busyAckEvery is how often a busy replica acknowledges, so that its primary reacts soon.
+const busyAckEvery = 200 * time.Millisecond
+
+func (g *busyGauge) tick(applying bool) {
+	ticks := g.ticks.Load() << 1
+	if applying {
+		ticks |= 1
+	}
+	g.ticks.Store(ticks)
+}
+
+func (g *busyGauge) busy() bool { return bits.OnesCount8(uint8(g.ticks.Load())) >= 7 }
