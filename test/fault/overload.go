@@ -65,6 +65,9 @@ func (g *generator) overload() Schedule {
 			g.operatorJob()
 		}
 	}
+	if g.rnd.IntN(3) == 0 {
+		g.step(0, "costly-stop", 4+g.rnd.IntN(5), time.Duration(10+g.rnd.IntN(20))*time.Millisecond, g.one(clientPortText, proxyPortText))
+	}
 	return g.Schedule
 }
 
@@ -86,6 +89,7 @@ type overloadState struct {
 	bytesPerSecond int           // of each node's link; 0: no limit
 	loads          int           // clients of load.go that have not finished
 	requests       []sentRequest // by the number in their marker
+	costly         *costlyLoad   // nil: the run has none
 }
 
 // sentRequest counts how often nodes have passed a request on.
@@ -154,6 +158,9 @@ func (r *run) auditOverload() {
 		}
 	}
 	r.checkPrompt()
+	if r.costly != nil {
+		r.stopUnderCostlyWrites(r.costly)
+	}
 }
 
 // awaitReplicas waits until each replica has what its primary has now.

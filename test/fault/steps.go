@@ -48,11 +48,12 @@ func init() {
 		"slow-cpu":      {"NODES DURATION", each((*run).slowCPU)},
 		"long-command":  {"NODES DURATION", each((*run).longCommand)},
 
-		"rate":       {"KB", (*run).limitRates},
-		"writes":     {"NODES GROUP KB DURATION", each((*run).offerWrites)},
-		"value":      {"NODES GROUP KB", each((*run).offerValue)},
-		"messages":   {"NODES PORT COUNT KB", each((*run).offerMessages)},
-		"reconnects": {"NODES GROUP COUNT", each((*run).offerReconnects)},
+		"rate":        {"KB", (*run).limitRates},
+		"writes":      {"NODES GROUP KB DURATION", each((*run).offerWrites)},
+		"value":       {"NODES GROUP KB", each((*run).offerValue)},
+		"messages":    {"NODES PORT COUNT KB", each((*run).offerMessages)},
+		"reconnects":  {"NODES GROUP COUNT", each((*run).offerReconnects)},
+		"costly-stop": {"CLIENTS DURATION PORT", (*run).planCostlyStop},
 
 		"slow-disk":    {"NODES DURATION [aof]", each((*run).slowDisk)},
 		"hang-disk":    {"NODES [aof]", each(func(r *run, n *node, args []string) { r.slowDisk(n, append([]string{"1h"}, args...)) })},
