@@ -77,7 +77,7 @@ type Evictor struct {
 	Futile func() bool
 	// Reclaim, if set, deletes a few expired keys, and returns false if it finds none. They go before any other key,
 	// and before a write is refused.
-	Reclaim func() bool
+	Reclaim func(nowMs int64) bool
 
 	pools sync.Pool
 }
@@ -179,9 +179,10 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 			giveUp(false) // writes wait for the end of that, and make room then
 			return 0
 		}
-		freed := !futile && v.Reclaim != nil && v.Reclaim()
+		now := e.Now()
+		freed := !futile && v.Reclaim != nil && v.Reclaim(now)
 		if !freed && set.evicts() && !e.Gates.Closed(gate.Import) {
-			freed = p.evictOne(set)
+			freed = p.evictOne(set, now)
 		}
 		if !freed {
 			if heap := e.Store.Heap; over() && -room <= heap.Slack() {

@@ -42,8 +42,8 @@ type victim struct {
 }
 
 // evictOne deletes the best of some sampled keys, and returns false when there is none.
-func (p *pool) evictOne(set *Settings) bool {
-	second := uint32(p.e.Now() / 1000)
+func (p *pool) evictOne(set *Settings, nowMs int64) bool {
+	second := uint32(nowMs / 1000)
 	if p.n == 0 || p.left <= 0 || p.second != second {
 		p.left, p.second = batch, second
 		if !p.choosePolicy(set) {

@@ -25,10 +25,11 @@ type Expirer struct {
 	deleted     int64                // keys and fields, by the running cycle
 	sweeps      [store.Stripes]sweep // each is guarded by its slot lock
 
-	debt                      upkeep.ExpiryDebt
-	helpers                   sync.Pool
-	helpersMade               atomic.Uint32
-	helpFromMs, reclaimFromMs atomic.Int64 // see restMs; by Engine.Elapsed
+	debt            upkeep.ExpiryDebt
+	helpers         sync.Pool
+	helpersMade     atomic.Uint32
+	helpFromMs      atomic.Int64 // see restMs; by Engine.Elapsed
+	reclaimFailedAt atomic.Int64 // likewise; by Engine.Now, which eviction reads anyway
 }
 
 // New returns an Expirer that begins with the first slot.

@@ -55,18 +55,18 @@ func (x *Expirer) Help(ttls command.TTLCount, ran time.Duration) {
 	x.debt.Paid(paid)
 }
 
-// Reclaim deletes a few expired keys or fields to make room, and returns false if a short search finds none.
-// Any goroutine may call it, without locks.
-func (x *Expirer) Reclaim() bool {
+// Reclaim deletes a few expired keys or fields to make room, and returns false if a short search finds none. now is
+// a fresh reading of Engine.Now. Any goroutine may call it, without locks.
+func (x *Expirer) Reclaim(now int64) bool {
 	e := x.engine
-	if e.Elapsed() < x.reclaimFromMs.Load() || !x.mayHelp() {
+	if since := now - x.reclaimFailedAt.Load(); (since >= 0 && since < restMs) || !x.mayHelp() {
 		return false
 	}
 
 	h := x.takeHelper()
 	defer x.helpers.Put(h)
 
-	now := e.ExpiryTime(e.Now())
+	now = e.ExpiryTime(now)
 	for range maxMisses {
 		found := x.seek(&h.at, now)
 		if !found {
@@ -85,7 +85,7 @@ func (x *Expirer) Reclaim() bool {
 			return true
 		}
 	}
-	x.reclaimFromMs.Store(e.Elapsed() + restMs)
+	x.reclaimFailedAt.Store(e.Now())
 	return false
 }
 
