@@ -52,6 +52,7 @@ func (s subscriberConn) AfterChange() {
 func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
 	e, c, b := s.e, &s.ctx, &s.e.PubSub
 	e.Stats.PubSubMessages.Add(1)
+	s.multi.published = true
 	s.touched |= command.PubSubFlag
 	m := pubsub.Message{Shard: shard, Channel: channel, Text: text, Forward: b.Forward != nil, Paced: !s.multi.inAtomicUnit}
 	if m.Forward && s.special&specialPrimary == 0 {

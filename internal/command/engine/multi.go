@@ -50,6 +50,7 @@ type execPlan struct {
 // begin starts a transaction or a script.
 func (m *multiState) begin() {
 	m.inAtomicUnit, m.wrote, m.effects, m.neffects = true, false, m.effects[:0], 0
+	m.published = false
 }
 
 // noteCommand comes before each of their commands.
@@ -322,8 +323,9 @@ func (s *Session) endTransaction() {
 		s.dropMessages()
 		s.discarded = true
 	}
-	m.published = m.kept != nil
-	if m.published {
+	sends := m.kept != nil
+	m.published = m.published || sends
+	if sends {
 		s.e.PubSub.Publishing.Lock()
 	}
 	if m.neffects > 0 || m.file != nil {
@@ -332,7 +334,7 @@ func (s *Session) endTransaction() {
 	if s.e.indexed() {
 		s.indexTransaction()
 	}
-	if m.published {
+	if sends {
 		s.locks.publish(s.e.Store)
 		s.sendMessages()
 		s.e.PubSub.Publishing.Unlock()
