@@ -45,11 +45,11 @@ func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
 // not change how long these wait. The rooms aof, byslot, migrate and function have none:
 // they wait for disks, peers and scripts.
 const systemReadings = `
-	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.Connected netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.link.authenticate bus.Bus.withClient bus.Bus.handshakeHangs netio.Server.displaceStranger
+	sockets: netio.Server.watchPatience netio.watchedConn.look netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.Connected netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.link.authenticate bus.Bus.withClient bus.Bus.handshakeHangs netio.Server.displaceStranger
 	the time to log in: netio.newConn netio.Conn.lateForLogin netio.Conn.limitTrial web.newHTTPServer
 	how long work takes, and how much it may: engine.trimmer.run engine.trimmer.empty engine.trimmer.rest server.engineNode.AwaitLogReaders expire.Expirer.Cycle expire.Expirer.Help defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit server.Server.cron memlimit.Limiter.CollapsePages memlimit.Holes.await memlimit.Limiter.awaitSnapshot defrag.Defragmenter.Run
 	a moment's patience with running commands: engine.scriptQueue.await engine.Engine.awaitUnlessBusy server.Server.watchLocks bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.New netio.Server.now
-	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
+	disks: server.Server.beginShortStart server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas shutdown.Coordinator.awaitIndexes shutdown.Coordinator.prepare shutdown.Coordinator.keepRedirecting shutdown.Coordinator.leaveCluster bus.Bus.HandOver
 	the process's memory and log: observe.recent.get memlimit.Limiter.LimitOutput tlsconf.failureLog.add
 	how fast a bus link sends: bus.link.writeQueue bus.Bus.AwaitRoom bus.Bus.Flush bus.Bus.hasBacklog

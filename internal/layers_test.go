@@ -21,7 +21,7 @@ const layerFolders = `
 	types: types/*
 	search: search/*
 	durable: role insync changelog snapshot persist aof aside repl ack
-	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy proxy/lease unshard
+	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy proxy/lease proxy/link proxy/owner unshard
 	tools: dbrule terminal cmdline status health prompt saving balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset keywriter transfer backup restorer inspect
 	server: netio alarm uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testredis testseed testvalues fakepeer labtest
@@ -99,7 +99,8 @@ const layers = `
 	rdb: procs compress ds hashslot lzf mem resp store yield
 
 	# commands
-	command: compat glob hashslot rdb resp store
+	outage: stats
+	command: outage compat glob hashslot rdb resp store
 	# The packages below internal/types share one rule, and may import each other.
 	types/*: libm bitvec command compress ds glob hashslot mem rdb resp store lzf
 	types: types/* command store
@@ -112,7 +113,6 @@ const layers = `
 	hotkeys: command
 	clientinfo:
 	gate: command hashslot
-	outage: resp stats
 	upkeep: hashslot
 	engine: upkeep procs outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
 
@@ -153,8 +153,10 @@ const layers = `
 	unshard: definitions definitions/legacy clock command disk engine hashslot model stats store
 	courier: clock command engine glob model pubsub resp peers
 	proxy/lease:
-	proxy: procs outage rawio proxy/lease courier client clientinfo tracking acl clock command config engine gate hashslot model nodelogin peers pubsub resp store progress
-	commands: bus model command config engine gate insync journal peers nodesconf resp route stats store
+	proxy/link: outage rawio proxy/lease client acl command config engine model nodelogin peers resp progress
+	proxy/owner: outage proxy/link courier clientinfo tracking acl command engine model peers pubsub resp
+	proxy: procs outage proxy/link proxy/lease courier client clientinfo tracking acl clock command config engine gate hashslot model peers pubsub resp store progress
+	commands: glob pubsub bus model command config engine gate insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	definitions/kinds: acl command config definitions definitions/legacy engine gate function model search/* unshard
 	ondisk: ack aof bus changelog model config disk engine gate clock
@@ -196,7 +198,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine gate function persist repl stats store
 
 	# the composition root
-	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine gate expire evict peers fanout courier proxy unshard function journal logfmt mem memlimit migration/bykey clock procs rawio netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine gate expire evict peers fanout courier proxy proxy/owner unshard function journal logfmt mem memlimit migration/bykey clock procs rawio netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:

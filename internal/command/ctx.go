@@ -6,6 +6,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -158,7 +159,7 @@ type Ctx struct {
 
 	// What the run did; the engine reads and clears it.
 	Failed        bool   // an error was replied
-	Mismatched    bool   // that error came from Mismatch
+	Cause         Cause  // of that error
 	NoVerbatim    bool   // Effects, even if empty, replaces the command itself
 	ErrorCounted  bool   // the error was counted where it arose, in a script
 	TooLong       bool   // see Overrun
@@ -241,10 +242,35 @@ func (c *Ctx) LetGo() {
 // Arg returns argument i; 0 is the command's name.
 func (c *Ctx) Arg(i int) []byte { return c.Argv[i] }
 
+// Cause says why a command has failed.
+type Cause uint8
+
+const (
+	CauseCommand Cause = iota // see Error
+	CauseData                 // see Mismatch
+	CauseCluster              // see ClusterError
+)
+
 // Error replies with an error, text without the leading dash.
 func (c *Ctx) Error(text string) {
-	c.Failed, c.Mismatched, c.ErrorText = true, false, text
+	c.Failed, c.Cause, c.ErrorText = true, CauseCommand, text
 	c.Writer.Error(text)
+}
+
+// ClusterError is Error for a failure that the state of the cluster has caused, which hide-cluster-errors covers.
+func (c *Ctx) ClusterError(text string) {
+	c.Error(text)
+	c.Cause = CauseCluster
+}
+
+// PassError is Error or ClusterError for a text that may come from another node.
+func (c *Ctx) PassError(text string) outage.Code {
+	code := outage.Parse(text).Code
+	c.Error(text)
+	if code == outage.CodeClusterDown || code == outage.CodeTryAgain {
+		c.Cause = CauseCluster
+	}
+	return code
 }
 
 // Mismatch is Error for a command that was understood, and failed only because of the data that it found. Loading an
@@ -252,7 +278,7 @@ func (c *Ctx) Error(text string) {
 // for an ID or a number, and cause any error about arguments.
 func (c *Ctx) Mismatch(text string) {
 	c.Error(text)
-	c.Mismatched = true
+	c.Cause = CauseData
 }
 
 // TTLStart returns the time from which a TTL counts. That is Now, unless a script has waited for a

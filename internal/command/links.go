@@ -60,7 +60,7 @@ func (c *Ctx) ReachLinks(o *store.Obj) bool {
 	}
 	// Like a command with several keys, this one waits until all are on one node. A replica owns no slot, but serves reads.
 	if (c.Spec.Flags&Write != 0 || c.moving(o.Slot())) && c.lacksLink(c.DB, o) {
-		c.Error(errLinksMoving)
+		c.ClusterError(errLinksMoving)
 		return false
 	}
 	return true
@@ -87,6 +87,6 @@ func (c *Ctx) Reach(set store.StripeSet) bool {
 	if c.Client == nil || c.Client.LockMore(set) {
 		return true
 	}
-	c.Error(errLinksBusy)
+	c.ClusterError(errLinksBusy)
 	return false
 }

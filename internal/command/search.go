@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -175,7 +176,8 @@ func (c *Ctx) SearchHere(spec *Spec, argv [][]byte, db int, scope func() Scope) 
 
 // SearchError is Error for a command that has a Spec.Search. If a shard is missing, the proxy port repeats the command.
 func (c *Ctx) SearchError(text string) {
-	if c.Error(text); !c.Global && resp.ReplyError(text).Code() == "CLUSTERDOWN" {
+	code := c.PassError(text)
+	if !c.Global && code == outage.CodeClusterDown {
 		c.Client.Decline(text)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/cluster/proxy"
+	"github.com/skeindb/skein/internal/cluster/proxy/owner"
 	"github.com/skeindb/skein/internal/server/netio"
 )
 
@@ -28,13 +29,12 @@ func (s *Server) newCourier() {
 
 func (s *Server) hasProxyPort() bool { return s.Config.ProxyPort.Get()+s.Config.TLSProxyPort.Get() > 0 }
 
-// newProxy makes the part that forwards commands to other nodes, and runs those that they forward.
+// newProxy makes the part that forwards commands to other nodes.
 func (s *Server) newProxy() *proxy.Proxy {
-	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, ACL: s.acl, Peers: s.peers, Courier: s.courier, RunID: s.RunID,
+	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, Peers: s.peers, Courier: s.courier, RunID: s.RunID,
 		View:      s.bus.View,
 		SinceTick: s.bus.SinceTick,
 		Moving:    func() bool { return s.mover.Busy() != "" },
-		LogOffset: s.changes.LastWrite,
 		DialSelf:  func() (net.Conn, error) { return s.net.Dial(true) },
 		Tune: func(conn net.Conn) net.Conn {
 			if tcp, ok := conn.(*net.TCPConn); ok {
@@ -42,6 +42,15 @@ func (s *Server) newProxy() *proxy.Proxy {
 			}
 			return rawio.Wrap(conn)
 		}})
+}
+
+// newOwner makes the part that runs the commands which other nodes forward. It is nil in standalone mode.
+func (s *Server) newOwner() *owner.Node {
+	if s.proxy == nil {
+		return nil
+	}
+	return &owner.Node{Engine: s.engine, ACL: s.acl, Peers: s.peers, Courier: s.courier, Links: s.proxy.Links(), Port: s.proxy,
+		View: s.bus.View, LogOffset: s.changes.LastWrite}
 }
 
 // atProxyPort reports whether a client needs the proxy. On a standalone server the proxy port is an ordinary one.

@@ -17,7 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
-	"github.com/skeindb/skein/internal/cluster/proxy"
+	"github.com/skeindb/skein/internal/cluster/proxy/owner"
 	"github.com/skeindb/skein/internal/cluster/unshard"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/durable/aof"
@@ -128,7 +128,7 @@ func (s *Server) clusterSpecs() []*command.Spec {
 	i := slices.IndexFunc(specs, func(c *command.Spec) bool { return c.Name == "cluster" })
 	specs[i].Subs = append(specs[i].Subs, s.catalogCommands().Specs()...)
 	specs[i].Subs = append(specs[i].Subs, byslot.Specs(s.mover)...)
-	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), peers.Spec(s.acl), proxy.Spec(s.proxy), courier.Spec(s.courier), unshard.Spec(s.unsharded))
+	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), peers.Spec(s.acl), owner.Spec(s.newOwner()), courier.Spec(s.courier), unshard.Spec(s.unsharded))
 	if s.bus != nil {
 		specs = append(specs, sentinel.Spec(s.cluster, s.Config))
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"math"
-	"net"
 	"slices"
 	"strconv"
 	"sync"
@@ -12,8 +11,10 @@ import (
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/cluster/proxy/lease"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/outage"
 )
 
 // blocked is a command that may wait for long. Meanwhile the connection
@@ -51,7 +52,7 @@ func (c *Client) newBlocked(r request, limit timeLimit, place waitPlace) *blocke
 // block starts a blocking command. If that has to wait, Feed gives its reply.
 func (c *Client) block(batch engine.Batch, i int) {
 	spec, argv := batch.Command(i)
-	r := request{spec, cloneArgs(argv)}
+	r := request{Spec: spec, Argv: cloneArgs(argv)}
 	limit := c.p.timeLimit(r)
 	if c.waitsHere(r) && !batch.Quiet() {
 		// With safe writes, the client may leave while the reply waits for the replicas.
@@ -66,10 +67,10 @@ func (c *Client) block(batch engine.Batch, i int) {
 		_, why := batch.Try(i, i+1, false)
 		if batch.Parked() {
 			c.newBlocked(r, limit, inSession)
-		} else if undoable && why == "" && batch.HasUnsent() {
+		} else if undoable && why.Code == outage.CodeNone && batch.HasUnsent() {
 			c.deliverPop(r)
 		}
-		if why == "" {
+		if why.Code == outage.CodeNone {
 			return
 		}
 	}
@@ -84,24 +85,24 @@ func (c *Client) deliverPop(r request) {
 	switch {
 	case len(got) == 0:
 		c.CloseAfterReply()
-	case time.Since(began) > checkEvery && c.conn.Gone():
+	case time.Since(began) > link.CheckEvery && c.conn.Gone():
 		c.putBack(r, got)
 		c.CloseAfterReply()
 	default:
-		c.answer(r.spec, got)
+		c.answer(r.Spec, got)
 	}
 }
 
 // waitsHere reports whether a blocking command can do without a link. XREAD needs one for resolveLastIDs.
 func (c *Client) waitsHere(r request) bool {
 	v, slot := c.p.o.View(), c.slotOf(r)
-	return !r.repeatable() && c.caching == nil && (slot >= 0 || slot == manySlot && c.OneShard()) && v.Owner(max(slot, 0)) == v.Myself()
+	return !r.Repeatable() && c.caching == nil && (slot >= 0 || (slot == manySlot && c.OneShard())) && v.Owner(max(slot, 0)) == v.Myself()
 }
 
 // collect takes the outcome of a command that has waited in the session. If that was declined and is still wanted, it goes on over links.
 func (c *Client) collect(b *blocked) {
 	if b.ctx.Err() != nil {
-		c.Session.Unblock("CLUSTERDOWN The command was withdrawn", false)
+		c.DeclineBlocked("CLUSTERDOWN The command was withdrawn")
 	}
 	if b.reply != nil || c.Session.Parked() {
 		return
@@ -110,14 +111,14 @@ func (c *Client) collect(b *blocked) {
 	case len(got) > 0 && got[0] != engine.Declined:
 		b.reply = got
 	case len(got) == 0 || b.ctx.Err() != nil:
-		b.reply = noReply()
+		b.reply = link.NoReply()
 	default:
 		b.cancel()
 		if !b.limit.end.IsZero() {
-			b.argv[b.limit.arg] = b.limit.left(c.p.o.Clock)
+			b.Argv[b.limit.arg] = b.limit.left(c.p.o.Clock)
 		}
 		c.Session.Feed(nil) // releases the messages that were to follow the reply
-		c.pin = c.p.pinOf(c.db)
+		c.pin = c.p.pinOf(c.identity.DB)
 		c.blockOverLinks(b.request, b.limit)
 		return
 	}
@@ -135,9 +136,9 @@ func (c *Client) blockOverLinks(r request, limit timeLimit) {
 		close(b.done)
 		c.conn.Kick()
 	}
-	c.p.spawn(func() {
+	c.p.links.Go(func() {
 		switch slot := c.slotOf(r); {
-		case c.p.policies[r.spec.ID].run != nil || slot == noSlot || limit.arg == 0 && limit.optional:
+		case c.p.policies[r.Spec.ID].run != nil || slot == noSlot || (limit.arg == 0 && limit.optional):
 			end(c.execute(r))
 		case slot == manySlot && !c.OneShard():
 			end(c.acrossSlots(b))
@@ -149,32 +150,32 @@ func (c *Client) blockOverLinks(r request, limit timeLimit) {
 }
 
 // blockingCall returns the call for a command whose keys have one owner.
-func (c *Client) blockingCall(b *blocked) *call {
+func (c *Client) blockingCall(b *blocked) *link.Call {
 	slot := max(c.slotOf(b.request), 0)
 	c.resolveLastIDs(b, slot)
-	one := newCall(request{b.spec, slices.Clone(b.argv)}, slot)
-	one.private = true
-	if !one.repeatable {
-		one.treatment = withdrawable
+	one := link.NewCall(request{Spec: b.Spec, Argv: slices.Clone(b.Argv)}, slot)
+	one.Private = true
+	if !one.Repeatable() {
+		one.Treat(link.Withdrawable)
 	}
 	return one
 }
 
-func (c *Client) finishBlocking(b *blocked, one *call) reply {
+func (c *Client) finishBlocking(b *blocked, one *link.Call) reply {
 	got := c.do(one)
 	switch {
-	case one.state == answered:
-		c.p.release(one.link)
-	case one.state == failed && b.ctx.Err() != nil:
+	case one.State() == link.Answered:
+		c.p.links.Release(one.Link())
+	case one.State() == link.Failed && b.ctx.Err() != nil:
 		return c.nullArray()
-	case one.crossed():
+	case crossed(one):
 		return c.acrossSlots(b)
 	}
 	return got
 }
 
 func (c *Client) acrossSlots(b *blocked) reply {
-	if pop := c.p.policies[b.spec.ID].pop; pop != nil {
+	if pop := c.p.policies[b.Spec.ID].pop; pop != nil {
 		return c.popAny(b, pop)
 	}
 	return errorReply(errCrossSlot)
@@ -183,20 +184,20 @@ func (c *Client) acrossSlots(b *blocked) reply {
 // resolveLastIDs replaces $ in XREAD with each stream's last ID, so that no entry is missed if the command
 // has to be sent again. If the last entry cannot be read, the owner resolves $ itself.
 func (c *Client) resolveLastIDs(b *blocked, slot int) {
-	if !b.limit.optional || !b.repeatable() {
+	if !b.limit.optional || !b.Repeatable() {
 		return
 	}
 	var keys []int
-	b.spec.EachKey(b.argv, func(arg int, _ command.KeyFlags) { keys = append(keys, arg) })
+	b.Spec.EachKey(b.Argv, func(arg int, _ command.KeyFlags) { keys = append(keys, arg) })
 	for _, key := range keys {
-		if id := key + len(keys); id < len(b.argv) && string(b.argv[id]) == "$" {
-			last, err := c.ask(slot, c.p.request("xrevrange", string(b.argv[key]), "+", "-", "COUNT", "1"))
+		if id := key + len(keys); id < len(b.Argv) && string(b.Argv[id]) == "$" {
+			last, err := c.ask(slot, c.p.links.Request("xrevrange", string(b.Argv[key]), "+", "-", "COUNT", "1"))
 			if err != nil {
 				continue
 			}
-			b.argv[id] = []byte("0-0")
-			if entries := last.elems(); len(entries) > 0 && len(entries[0].elems()) > 0 {
-				b.argv[id] = bytes.Clone(entries[0].elems()[0].text())
+			b.Argv[id] = []byte("0-0")
+			if entries := last.Elems(); len(entries) > 0 && len(entries[0].Elems()) > 0 {
+				b.Argv[id] = bytes.Clone(entries[0].Elems()[0].Text())
 			}
 		}
 	}
@@ -229,21 +230,21 @@ func (c *Client) Feed(in []byte) (used int) {
 		default:
 			return 0
 		}
-		if c.p.policies[b.spec.ID].pop != nil && c.conn.Gone() && b.took() {
+		if c.p.policies[b.Spec.ID].pop != nil && c.conn.Gone() && b.took() {
 			c.CloseAfterReply() // and Close puts the elements back
 			return 0
 		}
-		if c.leaving() && b.ctx.Err() != nil && b.reply.null() {
-			b.reply = noReply() // it was withdrawn, and has not timed out
+		if c.leaving() && b.ctx.Err() != nil && b.reply.Null() {
+			b.reply = link.NoReply() // it was withdrawn, and has not timed out
 		}
 		c.blocked.Store(nil)
 		b.cancel()
 		b.mu.Lock()
-		if b.errText != "" && !b.reply.missing() && (b.reply.null() || !b.spec.HasKeys()) {
+		if b.errText != "" && !b.reply.Missing() && (b.reply.Null() || !b.Spec.HasKeys()) {
 			b.reply = errorReply(b.errText)
 		}
 		b.mu.Unlock()
-		c.answer(b.spec, b.reply)
+		c.answer(b.Spec, b.reply)
 	}
 	if ((len(in) == 0 && c.outdated()) || (c.leaving() && !c.finishesWatch())) && !c.Session.Parked() {
 		c.leave()
@@ -256,9 +257,9 @@ func (c *Client) Feed(in []byte) (used int) {
 }
 
 // undoes reports whether b only stands in during putBack.
-func (b *blocked) undoes() bool { return b.spec == nil }
+func (b *blocked) undoes() bool { return b.Spec == nil }
 
-func (b *blocked) took() bool { return len(b.reply.elems()) >= 2 }
+func (b *blocked) took() bool { return len(b.reply.Elems()) >= 2 }
 
 // Interrupt implements engine.Dispatcher.
 func (c *Client) Interrupt(errText string) bool {
@@ -292,55 +293,25 @@ func (c *Client) abandonBlocked() {
 
 // putBack undoes a pop whose client has left. It does nothing for other commands.
 func (c *Client) putBack(r request, got reply) {
-	pop := c.p.policies[r.spec.ID].pop
-	if pop == nil || len(got.elems()) < 2 {
+	pop := c.p.policies[r.Spec.ID].pop
+	if pop == nil || len(got.Elems()) < 2 {
 		return
 	}
 
 	old := c.blocked.Swap(&blocked{ctx: c.p.ctx, cancel: func() {}}) // so that backOff does not ask for the client
 	defer c.blocked.Store(old)
 	c.troubled, c.gaveUp = time.Time{}, time.Time{}
-	undo := c.p.request(pop.undo(r.argv, got.elems())...)
+	undo := c.p.links.Request(pop.undo(r.Argv, got.Elems())...)
 	for again := true; again; { // no reads wait behind it, so it waits for a replica as long as the pop would
-		one := newCall(undo, c.slotOf(undo))
-		c.do(one)
-		again = one.lackedReplica() && c.backOff()
+		result := c.execute(undo)
+		again = result.Failed() && outage.Parse(string(result.Text())).Cause().Code == outage.CodeNoReplicas && c.backOff()
 	}
-}
-
-// enter notes that the command is about to wait on a link. To end the wait, the owner is asked to unblock
-// it: closing the link could lose an element that is on its way.
-func (b *blocked) enter(l *link) {
-	if b == nil {
-		return
-	}
-	l.unwatch = context.AfterFunc(b.ctx, func() {
-		defer l.close(net.ErrClosed)
-		end := time.Now().Add(b.p.timeout())
-		for delay := time.Millisecond; l.open() && time.Now().Before(end); delay = min(2*delay, checkEvery) {
-			if peer := l.peer.Load(); peer != nil {
-				b.p.link(linkKey{l.key.node, l.key.identity, 0}).do("", newCall(b.p.request("cluster", "forward", "unblock", peer.session), noSlot))
-			}
-			time.Sleep(delay)
-		}
-	})
-}
-
-// leave notes the end of that wait.
-func (b *blocked) leave(l *link) {
-	if b == nil {
-		return
-	}
-	if !l.unwatch() {
-		l.close(net.ErrClosed) // a late UNBLOCK must not hit the link's next user
-	}
-	l.unwatch = nil
 }
 
 // resume shortens the timeout of a call that is sent again, and reports whether it is still wanted.
-func (b *blocked) resume(one *call) bool {
-	if b != nil && one.private && one.state != fresh && !b.limit.end.IsZero() {
-		one.argv[b.limit.arg] = b.limit.left(b.p.o.Clock)
+func (b *blocked) resume(one *link.Call) bool {
+	if b != nil && one.Private && one.State() != link.Fresh && !b.limit.end.IsZero() {
+		one.Argv[b.limit.arg] = b.limit.left(b.p.o.Clock)
 	}
 	return b == nil || b.ctx.Err() == nil
 }
@@ -353,8 +324,8 @@ type timeLimit struct {
 }
 
 func (p *Proxy) timeLimit(r request) (t timeLimit) {
-	t.arg, t.optional = r.spec.TimeoutAt(r.argv), r.spec.TimeoutArg == command.AfterBlock
-	n, ok := command.ParseFloat(r.argv[t.arg])
+	t.arg, t.optional = r.Spec.TimeoutAt(r.Argv), r.Spec.TimeoutArg == command.AfterBlock
+	n, ok := command.ParseFloat(r.Argv[t.arg])
 	if !t.optional {
 		n *= 1000
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -23,7 +24,7 @@ type cacheOrder struct {
 
 // releaseBefore puts the held invalidations before the next reply, except those that may be about the replies to
 // the given calls, which the client does not have yet.
-func (o *cacheOrder) releaseBefore(b engine.Batch, unanswered ...*call) {
+func (o *cacheOrder) releaseBefore(b engine.Batch, unanswered ...*link.Call) {
 	o.followView()
 	o.pushMu.Lock()
 	defer o.pushMu.Unlock()
@@ -53,15 +54,15 @@ func (o *cacheOrder) releaseBefore(b engine.Batch, unanswered ...*call) {
 }
 
 // index notes which keys the calls use.
-func (o *cacheOrder) index(calls []*call) {
+func (o *cacheOrder) index(calls []*link.Call) {
 	o.lastUse, o.after = map[string]int{}, make([][][][]byte, len(calls)+1)
 	for i, one := range calls {
 		number := len(calls) - i
-		for _, r := range append(slices.Clip(one.before), one.request) {
-			if r.spec.Program != nil {
+		for _, r := range append(slices.Clip(one.Before), one.Request) {
+			if r.Spec.Program != nil {
 				o.lastScript = number
 			}
-			r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) { o.lastUse[string(r.argv[arg])] = number })
+			r.Spec.EachKey(r.Argv, func(arg int, _ command.KeyFlags) { o.lastUse[string(r.Argv[arg])] = number })
 		}
 	}
 }
@@ -124,15 +125,16 @@ func (k *caching) catchUp() {
 	k.mu.Lock()
 	answers, asked := make(chan bool, len(k.at)), 0
 	for _, r := range k.at {
-		if r.link.stalledFor() >= patience {
+		if r.link.StalledFor() >= patience {
 			complete = false
 			continue
 		}
-		g := r.link.start("", newCall(p.request("cluster", "forward", "find", "0"), noSlot))
+		one := link.NewCall(p.links.Request("cluster", "forward", "find", "0"), noSlot)
+		replied := r.link.Start("", one)
 		asked++
-		p.spawn(func() {
-			g.done.Wait()
-			answers <- g.calls[0].state == answered
+		p.links.Go(func() {
+			replied.Wait()
+			answers <- one.State() == link.Answered
 		})
 	}
 	k.mu.Unlock()
@@ -155,7 +157,7 @@ func (c *Client) invalidationsFirst(b engine.Batch, r request, queue []request) 
 	if k := c.caching; k != nil && !c.tx.open {
 		c.BeforeWait()
 		k.catchUp()
-		k.order.releaseBefore(b, &call{request: r, before: queue})
+		k.order.releaseBefore(b, &link.Call{Request: r, Before: queue})
 	}
 	c.caching.endOrder()
 }
@@ -165,7 +167,7 @@ func (c *Client) executeInOrder(b engine.Batch, r request, queue []request) repl
 	if c.caching == nil {
 		return c.execute(r)
 	}
-	c.caching.expect(b, []*call{{request: r, before: queue}})
+	c.caching.expect(b, []*link.Call{{Request: r, Before: queue}})
 	got := c.execute(r)
 	c.caching.expect(b, nil)
 	c.invalidationsFirst(b, r, queue)
@@ -183,7 +185,7 @@ func (k *caching) endOrder() {
 }
 
 // expect names the calls whose replies the client is about to wait for, or nil after that wait.
-func (k *caching) expect(b engine.Batch, unanswered []*call) {
+func (k *caching) expect(b engine.Batch, unanswered []*link.Call) {
 	if k != nil {
 		k.batch, k.expected = b, unanswered
 	}

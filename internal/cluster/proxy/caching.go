@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -19,7 +20,7 @@ type caching struct {
 	c *Client
 
 	mu       sync.Mutex // taken before Proxy.mu
-	identity identity
+	identity link.Identity
 	at       map[model.NodeID]*registration // nil once tracking is off
 
 	// An invalidation must not overtake the reply that it is about, so it waits while the client runs commands (cacheorder.go).
@@ -30,13 +31,13 @@ type caching struct {
 	// These belong to the client's goroutine.
 	order    cacheOrder
 	batch    engine.Batch
-	expected []*call // see expect
+	expected []*link.Call // see expect
 	loan     loan
 }
 
 // registration is a stand-in that has been asked for.
 type registration struct {
-	link      *link
+	link      *link.Link
 	confirmed bool
 	seamless  bool // the client has missed nothing if it is confirmed now
 }
@@ -65,8 +66,8 @@ func (c *Client) track(b engine.Batch, i int) {
 
 // refuseTracking returns an error if a primary is known to have no stand-ins, or "".
 func (c *Client) refuseTracking() string {
-	for _, one := range c.askSome(c.p.request("cluster", "forward", "find", "0"), patience, hasSlots) {
-		if one.failed() {
+	for _, one := range c.askSome(c.p.links.Request("cluster", "forward", "find", "0"), patience, hasSlots) {
+		if one.Failed() {
 			return errNotHere + "client-side caching while a primary runs Skein 0.4.0"
 		}
 	}
@@ -79,9 +80,9 @@ func (c *Client) findRedirect(id int64) bool {
 		c.redirectNode.Store(nil)
 		return true
 	}
-	for _, one := range c.askSome(c.p.request("cluster", "forward", "find", strconv.FormatInt(id, 10)), clientsPatience, peers.Reachable) {
-		if node, ok := model.ParseID(string(one.text())); ok {
-			c.redirectNode.Store(&linkKey{node, c.identity, c.lane})
+	for _, one := range c.askSome(c.p.links.Request("cluster", "forward", "find", strconv.FormatInt(id, 10)), clientsPatience, peers.Reachable) {
+		if node, ok := model.ParseID(string(one.Text())); ok {
+			c.redirectNode.Store(&link.Key{Node: node, Identity: c.identity, Lane: c.lane})
 			return true
 		}
 	}
@@ -118,7 +119,7 @@ func (k *caching) update(newOptions, cacheEmpty bool) (confirmations []chan stru
 		return peers.Reachable(n) && n.Flags.Has(model.FlagPrimary) && !n.Witness
 	}
 	for node, r := range k.at {
-		if !r.link.usable() || !needed(v.Node(node)) {
+		if !r.link.Usable() || !needed(v.Node(node)) {
 			if k.withdraw(node); r.confirmed {
 				k.invalidate(nil)
 			}
@@ -126,43 +127,45 @@ func (k *caching) update(newOptions, cacheEmpty bool) (confirmations []chan stru
 	}
 	for _, n := range v.Nodes {
 		old := k.at[n.ID]
-		if k.at == nil || !needed(n) || old != nil && old.link.key.identity == k.identity && !newOptions {
+		if k.at == nil || !needed(n) || (old != nil && old.link.Key().Identity == k.identity && !newOptions) {
 			continue
 		}
-		r := &registration{link: p.link(linkKey{n.ID, k.identity, k.c.lane}), seamless: cacheEmpty || old != nil && old.confirmed}
+		r := &registration{link: p.links.Link(link.Key{Node: n.ID, Identity: k.identity, Lane: k.c.lane}), seamless: cacheEmpty || (old != nil && old.confirmed)}
 		mode := "on"
 		noloop, prefixes := k.c.Cache().Options()
 		if noloop {
 			mode = "noloop"
 		}
-		g, done := r.link.start("", k.trackCall(mode, prefixes...)), make(chan struct{})
+		one := k.trackCall(mode, prefixes...)
+		replied, done := r.link.Start("", one), make(chan struct{})
 		k.at[n.ID] = r
-		if r.link.stalledFor() < patience {
+		if r.link.StalledFor() < patience {
 			confirmations = append(confirmations, done)
 		}
-		p.spawn(func() {
+		p.links.Go(func() {
 			defer close(done)
-			g.done.Wait()
-			k.confirm(n, r, old, g.calls[0])
+			replied.Wait()
+			k.confirm(n, r, old, one)
 		})
 	}
 	return confirmations
 }
 
-func (k *caching) confirm(n *model.NodeView, r, old *registration, one *call) {
+func (k *caching) confirm(n *model.NodeView, r, old *registration, one *link.Call) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.at[n.ID] != r {
 		return
 	}
-	r.confirmed = one.state == answered && !one.reply.failed()
-	if r.confirmed && !r.seamless || old != nil && !(r.confirmed && old.link.usable()) {
+	r.confirmed = one.Succeeded()
+	if (r.confirmed && !r.seamless) || (old != nil && !(r.confirmed && old.link.Usable())) {
 		k.invalidate(nil)
 	}
 	if r.confirmed {
 		return
 	}
-	if delete(k.at, n.ID); one.state != answered {
+	delete(k.at, n.ID)
+	if one.State() != link.Answered {
 		k.c.p.cachesDue.Store(true)
 	} else if hasSlots(n) { // it serves reads, and tracks none
 		k.c.Cache().Disconnect()
@@ -170,12 +173,12 @@ func (k *caching) confirm(n *model.NodeView, r, old *registration, one *call) {
 	}
 }
 
-func (k *caching) trackCall(mode string, prefixes ...string) *call {
-	return newCall(k.c.p.request(append([]string{"cluster", "forward", "track", strconv.FormatInt(k.c.ID, 10), mode}, prefixes...)...), noSlot)
+func (k *caching) trackCall(mode string, prefixes ...string) *link.Call {
+	return link.NewCall(k.c.p.links.Request(append([]string{"cluster", "forward", "track", strconv.FormatInt(k.c.ID, 10), mode}, prefixes...)...), noSlot)
 }
 
 func (k *caching) withdraw(node model.NodeID) {
-	k.at[node].link.start("", k.trackCall("off"))
+	k.at[node].link.Start("", k.trackCall("off"))
 	delete(k.at, node)
 }
 
@@ -217,16 +220,19 @@ func (p *Proxy) checkCaches() {
 	}
 }
 
-// passInvalidation gives a client the message from its stand-in.
-func (p *Proxy) passInvalidation(id int64, message []reply) {
+// LinkEnded implements link.Events.
+func (p *Proxy) LinkEnded() { p.cachesDue.Store(true) }
+
+// Invalidate gives a client the message from its stand-in.
+func (p *Proxy) Invalidate(id int64, message []reply) {
 	k, ok := p.caches.Load(id)
 	if !ok {
 		return
 	}
 	var keys [][]byte
 	if len(message) == 2 { // otherwise see standIn.Kill
-		for _, key := range message[1].elems() {
-			keys = append(keys, key.text())
+		for _, key := range message[1].Elems() {
+			keys = append(keys, key.Text())
 		}
 	}
 	k.(*caching).invalidate(keys)
@@ -263,13 +269,14 @@ func (k *caching) deliver(keys [][]byte) {
 		c.Cache().Invalidate(keys...)
 		return
 	}
-	tell := newCall(c.p.request("cluster", "forward", "tell", strconv.FormatInt(id, 10)), noSlot)
-	tell.argv = append(tell.argv, keys...)
-	g := c.p.link(*to).start("", tell)
-	c.p.spawn(func() {
-		if g.done.Wait(); tell.state != answered {
+	tell := link.NewCall(c.p.links.Request("cluster", "forward", "tell", strconv.FormatInt(id, 10)), noSlot)
+	tell.Argv = append(tell.Argv, keys...)
+	replied := c.p.links.Link(*to).Start("", tell)
+	c.p.links.Go(func() {
+		replied.Wait()
+		if tell.State() != link.Answered {
 			c.Kill()
-		} else if tell.reply.null() {
+		} else if tell.Result().Null() {
 			c.Cache().Invalidate(keys...) // which reports that the other client has gone
 		}
 	})

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -9,9 +8,11 @@ import (
 	"github.com/skeindb/skein/internal/base/progress"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/proxy/lease"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/command/pubsub"
 	"github.com/skeindb/skein/internal/command/tracking"
 	"github.com/skeindb/skein/internal/data/store"
@@ -26,8 +27,6 @@ type Conn interface {
 	Resumed()
 	// OutputMark returns a value that changes while the client takes its replies, and whether it still can.
 	OutputMark() (mark progress.Mark, open bool)
-	// Exempt takes a link out of the count for maxclients.
-	Exempt()
 	// Connected returns when the client connected or, unless exact is set, when it was accepted.
 	Connected() (at time.Time, exact bool)
 }
@@ -35,19 +34,18 @@ type Conn interface {
 // Client is a session at the proxy port. The connection calls it in place of the session.
 type Client struct {
 	*engine.Session
-	p    *Proxy
-	conn Conn
-	lane int
-	identity
-	pin int // the slot of the selected database, or noSlot if that is sharded
+	p        *Proxy
+	conn     Conn
+	lane     int
+	identity link.Identity
+	pin      int // the slot of the selected database, or noSlot if that is sharded
 
 	connected, checked lease.Reading // see outdated
 
 	// For the pipeline that is under way.
 	forwarded []forwarded
-	remote    []*call
-	groups    []group
-	replied   sync.WaitGroup
+	remote    []*link.Call
+	round     link.Attempt
 	troubled  time.Time // when it first had to wait for a shard
 	paused    time.Time // when it last did
 	quiet     bool      // CLIENT REPLY has turned the replies off
@@ -59,11 +57,11 @@ type Client struct {
 	gaveUp time.Time    // when one of them did
 	silent model.NodeID // the last node that one could not be sent to
 
-	signature    signature               // nil after the name may have changed
-	caching      *caching                // nil without CLIENT TRACKING
-	redirectNode atomic.Pointer[linkKey] // set if its REDIRECT names a client of another node
+	signature    link.Signature           // nil after the name may have changed
+	caching      *caching                 // nil without CLIENT TRACKING
+	redirectNode atomic.Pointer[link.Key] // set if its REDIRECT names a client of another node
 	dismissed    atomic.Bool
-	withdrawal   withdrawal
+	withdrawal   link.Withdrawal
 	heldBack     atomic.Bool // by CLIENT PAUSE
 	watchedKeys  atomic.Int32
 
@@ -75,7 +73,7 @@ type Client struct {
 	relay      atomic.Pointer[relay] // nil until needed
 	relayed    bool                  // this is the primary's end of a relay
 	forward    *command.Spec         // CLUSTER FORWARD, at that end
-	relayedFor signature             // likewise; nil if the other end is an older node
+	relayedFor link.Signature        // likewise; nil if the other end is an older node
 }
 
 // Open returns a session whose ID is unique in the cluster.
@@ -83,18 +81,19 @@ func (p *Proxy) Open(conn engine.Conn) *engine.Session { return p.o.Engine.OpenA
 
 // Serve makes a session from Open a client of the proxy port.
 func (p *Proxy) Serve(s *engine.Session, conn Conn) *Client {
-	p.start()
+	p.Start()
 	c := &Client{Session: s, p: p, conn: conn, lane: int(s.ID) % p.lanes, connected: p.connectedAt(conn)}
 	s.SetDispatcher(c, engine.DispatchOptions{Caching: tracking.Remote{Exists: c.findRedirect}})
 	s.Subscriber().SetRole(pubsub.Proxied)
 	return c
 }
 
-func (p *Proxy) start() {
+// Start begins the periodic work, unless that has begun.
+func (p *Proxy) Start() {
 	p.started.Do(func() {
 		p.policies = newPolicies(p.o.Engine.Table)
 		p.cachesView.Store(p.o.View())
-		p.spawn(p.supervise)
+		p.links.Go(p.supervise)
 	})
 }
 
@@ -107,18 +106,18 @@ func (c *Client) Close() {
 	c.stopCaching()
 	c.endTransaction()
 	c.closeFeeds()
-	c.endWithdrawal()
+	c.withdrawal.End(c.p.links, c.ClientID())
 	c.Session.Close()
 }
 
 // OneShard implements engine.Dispatcher.
-func (c *Client) OneShard() bool { return c.p.oneShard() }
+func (c *Client) OneShard() bool { return c.p.OneShard() }
 
 // RefuseSwap implements engine.Dispatcher.
-func (c *Client) RefuseSwap() string { return c.p.refuseSwap() }
+func (c *Client) RefuseSwap() string { return c.p.RefuseSwap() }
 
 // OnDatabase implements engine.Dispatcher.
-func (c *Client) OnDatabase(spec *command.Spec) bool { return c.p.policies[spec.ID].onDB }
+func (c *Client) OnDatabase(spec *command.Spec) bool { return c.p.OnDatabase(spec) }
 
 // Dispatch implements engine.Dispatcher.
 func (c *Client) Dispatch(b engine.Batch) (i int) {
@@ -134,8 +133,8 @@ func (c *Client) Dispatch(b engine.Batch) (i int) {
 		if i > 0 && b.Full() && is(b, i, command.BeginsMulti) && endOfTransaction(b, i) == b.Len() {
 			break // the next batch may have the whole transaction
 		}
-		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch(), acl.StandingOf(c.Session)}, time.Time{}
-		c.pin, c.quiet = c.p.pinOf(c.db), b.Quiet()
+		c.identity, c.troubled = link.Identity{User: c.User(), DB: c.DBIndex(), RESP3: c.RESP3(), NoTouch: b.NoTouch(), Standing: acl.StandingOf(c.Session)}, time.Time{}
+		c.pin, c.quiet = c.p.pinOf(c.identity.DB), b.Quiet()
 		if c.caching != nil && c.caching.identity != c.identity {
 			c.caching.register(false)
 		}
@@ -175,11 +174,11 @@ func (p *Proxy) pinOf(db int) int {
 
 // slotIn is slotOf for a database with the given pin.
 func (c *Client) slotIn(pin int, r request) int {
-	if pin != noSlot && (r.spec.NamesKeys() || c.OnDatabase(r.spec)) {
+	if pin != noSlot && (r.Spec.NamesKeys() || c.OnDatabase(r.Spec)) {
 		return pin
 	}
 	slot := noSlot
-	r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) { slot = join(slot, int(hashslot.Slot(r.argv[arg]))) })
+	r.Spec.EachKey(r.Argv, func(arg int, _ command.KeyFlags) { slot = join(slot, int(hashslot.Slot(r.Argv[arg]))) })
 	return slot
 }
 
@@ -203,13 +202,13 @@ func (c *Client) single(b engine.Batch, i int) {
 	spec, argv := b.Command(i)
 	if spec.Flags&command.ChangesUsers != 0 || spec.Proxy == command.ChangesSettings || spec.Proxy == command.ChangesFunctions {
 		c.BeforeWait()
-		if failure := c.refusedElsewhere(request{spec, argv}); failure != nil {
+		if failure := c.refusedElsewhere(request{Spec: spec, Argv: argv}); failure != nil {
 			c.tx.spoiled = c.tx.open
 			c.answer(spec, failure)
 			return
 		}
 	}
-	r, p := request{spec, argv}, &c.p.policies[spec.ID]
+	r, p := request{Spec: spec, Argv: argv}, &c.p.policies[spec.ID]
 	c.marked = c.Cache().Marked()
 	c.signed() // now, because several goroutines may sign the calls
 	if p.local && !c.tx.open {
@@ -268,7 +267,7 @@ func (c *Client) single(b engine.Batch, i int) {
 			queue := c.tx.queue
 			got := c.executeInOrder(b, r, queue)
 			if c.outdated() {
-				got = noReply() // it may lack the nodes whose time ran out during this node's stall
+				got = link.NoReply() // it may lack the nodes whose time ran out during this node's stall
 			}
 			c.answer(spec, got)
 		}
@@ -277,21 +276,21 @@ func (c *Client) single(b engine.Batch, i int) {
 
 // execute runs any command that does not change the connection's session, over links. It does not block.
 func (c *Client) execute(r request) reply {
-	p := &c.p.policies[r.spec.ID]
-	if p.run != nil && !c.p.knowsSubscribers(r.spec) && (!p.onDB || c.pin == noSlot) {
+	p := &c.p.policies[r.Spec.ID]
+	if p.run != nil && !c.p.knowsSubscribers(r.Spec) && (!p.onDB || c.pin == noSlot) {
 		return p.run(c, r)
 	}
 	switch slot := c.slotOf(r); {
 	case p.fansOut:
-		return atHomeAlone(c, r)
+		return c.atHomeAlone(r)
 	case slot == noSlot:
 		return c.atHome(r)
 	case slot != manySlot:
-		return c.do(newCall(r, slot))
+		return c.do(link.NewCall(r, slot))
 	case c.p.o.View().SoleOwner() != nil:
-		whole := newCall(r, 0)
+		whole := link.NewCall(r, 0)
 		got := c.do(whole)
-		if !whole.crossed() {
+		if !crossed(whole) {
 			return got
 		}
 	}
@@ -302,7 +301,9 @@ func (c *Client) execute(r request) reply {
 }
 
 // crossed reports whether a call has failed because its keys are in several slots.
-func (c *call) crossed() bool { return c.state == failed && string(c.reply.text()) == errCrossSlot }
+func crossed(one *link.Call) bool {
+	return one.State() == link.Failed && one.Refusal().Code == outage.CodeCrossSlot
+}
 
 // home returns a slot for commands without keys: that of an unsharded database, or one of this node's shard.
 func (c *Client) home() int {
@@ -312,15 +313,15 @@ func (c *Client) home() int {
 	return homeSlot(c.p.o.View())
 }
 
-func (c *Client) atHome(r request) reply { return c.do(newCall(r, c.home())) }
+func (c *Client) atHome(r request) reply { return c.do(link.NewCall(r, c.home())) }
 
 // answer gives the client a reply. If that is missing, it closes the connection after the earlier ones.
 // So it does for an error after a stall of this node: the stall may be the cause, and another node may serve the client.
 func (c *Client) answer(spec *command.Spec, r reply) {
-	if c.withdrawal.begun.Load() {
+	if c.withdrawal.Begun() {
 		c.NoteGaveUp()
 	}
-	if r.missing() || r.failed() && c.outdated() {
+	if r.Missing() || (r.Failed() && c.outdated()) {
 		c.closeInstead(r)
 	} else {
 		c.Answer(spec, r)
@@ -328,6 +329,38 @@ func (c *Client) answer(spec *command.Spec, r reply) {
 	}
 }
 
-func (c *Client) sharedLink(node model.NodeID) *link {
-	return c.p.link(linkKey{node, c.identity, c.lane})
+func (c *Client) sharedLink(node model.NodeID) *link.Link {
+	return c.p.links.Link(link.Key{Node: node, Identity: c.identity, Lane: c.lane})
+}
+
+// sign makes a call the client's, unless it is already. marked says that CLIENT CACHING applies to it.
+func (c *Client) sign(one *link.Call, marked bool) *link.Call {
+	if one.Signed() {
+		return one
+	}
+	one.Sign(c.signed())
+	if !c.quiet && c.blocked.Load() == nil {
+		one.Treat(link.Droppable)
+	}
+	if c.caching != nil {
+		one.Treat(link.Tracked)
+		if c.Cache().Remembers(marked) {
+			one.Treat(link.Remembered)
+		}
+	}
+	return one
+}
+
+func (c *Client) signed() link.Signature {
+	if c.signature == nil {
+		addr, name := c.Session.Origin()
+		c.signature = link.NewSignature(c.ClientID(), addr, name)
+	}
+	return c.signature
+}
+
+// Origin implements engine.Dispatcher, for the primary's end of a relay.
+func (c *Client) Origin() (id int64, addr, name string) {
+	id, addr, _ = c.relayedFor.Origin()
+	return id, addr, c.Name()
 }

@@ -14,39 +14,39 @@ import (
 
 func (p *Proxy) lacksTrust() bool { return !p.o.Peers.Credentials(p.ctx).GiveTrust() }
 
-func configSet(c *Client, r request) reply {
-	untrusted := c.p.lacksTrust()
-	toAll := untrusted || c.p.o.View().HasOlderSkein()
-	for i := 2; i < len(r.argv) && toAll; i += 2 {
-		d := c.p.o.Config.Directive(string(r.argv[i]))
+func (p *Proxy) configSet(c asker, r request) reply {
+	untrusted := p.lacksTrust()
+	toAll := untrusted || p.o.View().HasOlderSkein()
+	for i := 2; i < len(r.Argv) && toAll; i += 2 {
+		d := p.o.Config.Directive(string(r.Argv[i]))
 		toAll = d != nil && (d.Has(config.Uniform) || (untrusted && d.Shared() && !d.Has(config.Sensitive)))
 	}
 	if toAll {
-		return onAllNodes(c, r)
+		return p.onAllNodes(c, r)
 	}
-	return atHomeAlone(c, r)
+	return c.atHomeAlone(r)
 }
 
-func changeFunctions(c *Client, r request) reply {
-	if r.spec.Flags&command.RestoresFunctions != 0 && command.Word(r.argv[len(r.argv)-1], "flush") {
-		return onAllShards(c, r) // each may have libraries that the catalog does not know
+func (p *Proxy) changeFunctions(c asker, r request) reply {
+	if r.Spec.Flags&command.RestoresFunctions != 0 && command.Word(r.Argv[len(r.Argv)-1], "flush") {
+		return p.onAllShards(c, r) // each may have libraries that the catalog does not know
 	}
-	toAll := c.p.lacksTrust() || c.p.o.View().HasOlderSkein()
+	toAll := p.lacksTrust() || p.o.View().HasOlderSkein()
 	if !toAll {
-		for shardIsPaused(c) { // it would put the change off
+		for p.shardIsPaused(c) { // it would put the change off
 			if !c.sitOutPause() {
-				return c.unserved("CLUSTERDOWN The command was not run, because a shard is paused")
+				return c.refused("CLUSTERDOWN The command was not run, because a shard is paused", p.servesOtherShards())
 			}
 		}
-		if home := atHomeAlone(c, r); !home.failed() || !client.Is(resp.ReplyError(home.text()), client.NoSuchLibrary) { // another shard may have it
+		if home := c.atHomeAlone(r); !home.Failed() || !client.Is(resp.ReplyError(home.Text()), client.NoSuchLibrary) { // another shard may have it
 			return home
 		}
 	}
 	replies, failure := c.changeAll(r)
-	return pick(replies, toAll && !c.p.o.Config.ClusterACLSync.Get(), failure) // with that, a shard may have the change already
+	return pick(replies, toAll && !p.o.Config.ClusterACLSync.Get(), failure) // with that, a shard may have the change already
 }
 
-func shardIsPaused(c *Client) bool {
-	replies := c.askSome(c.p.request("cluster", "forward", "paused"), patience, hasSlots)
-	return slices.ContainsFunc(replies, func(r reply) bool { return !r.failed() && r.int() == 1 })
+func (p *Proxy) shardIsPaused(c asker) bool {
+	replies := c.askSome(p.links.Request("cluster", "forward", "paused"), patience, hasSlots)
+	return slices.ContainsFunc(replies, func(r reply) bool { return !r.Failed() && r.Int() == 1 })
 }

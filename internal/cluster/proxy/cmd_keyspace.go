@@ -12,9 +12,9 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-func dbSize(c *Client, r request) reply {
-	if !c.OneShard() { // on one shard, DBSIZE sees a transaction whole or not at all
-		r = c.p.request("cluster", "forward", "count")
+func (p *Proxy) dbSize(c asker, r request) reply {
+	if !p.OneShard() { // on one shard, DBSIZE sees a transaction whole or not at all
+		r = p.links.Request("cluster", "forward", "count")
 	}
 	shares, _, failure := c.readAll(r)
 	if shares == nil {
@@ -22,23 +22,23 @@ func dbSize(c *Client, r request) reply {
 	}
 	var sum int64
 	for _, s := range shares {
-		sum += s.reply.int()
+		sum += s.Result().Int()
 	}
 	return intReply(sum)
 }
 
-func randomKey(c *Client, r request) reply {
+func (p *Proxy) randomKey(c asker, r request) reply {
 	shares, _, key := c.readAll(r)
 	for _, i := range rand.Perm(len(shares)) {
-		key = shares[i].reply
-		if !key.null() {
+		key = shares[i].Result()
+		if !key.Null() {
 			break
 		}
 	}
 	return key
 }
 
-func listKeys(c *Client, r request) reply {
+func (p *Proxy) listKeys(c asker, r request) reply {
 	shares, moving, failure := c.readAll(r)
 	if moving { // a key that was missed on both of its nodes has arrived by now
 		var again []*share
@@ -53,31 +53,29 @@ func listKeys(c *Client, r request) reply {
 	}
 	var lists []reply
 	for _, s := range shares {
-		lists = append(lists, s.reply)
+		lists = append(lists, s.Result())
 	}
 	return arrayReply(union(lists)...)
 }
 
 // scanKeys asks the owner of the slot in the cursor. That node goes on to its next slots, also past those of
 // other shards, so its reply is cut at the end of its run of slots.
-func scanKeys(c *Client, r request) reply {
-	cursor, err := strconv.ParseUint("0"+strings.TrimPrefix(string(r.argv[1]), "+"), 10, 64) // as in Redis, an empty one is 0
+func (p *Proxy) scanKeys(c asker, r request) reply {
+	cursor, err := strconv.ParseUint("0"+strings.TrimPrefix(string(r.Argv[1]), "+"), 10, 64) // as in Redis, an empty one is 0
 	if err != nil {
 		return errorReply("ERR invalid cursor")
 	}
 	for {
 		at, _ := store.SplitCursor(cursor)
-		slot, s := int(at), &share{call: new(call)}
-		if n := c.p.o.View().Owner(slot); c.reaches(n) {
-			s = c.askShard(n.ID, withCursor(r, cursor))
-		}
-		if failure, ends := c.failure(s.call); ends {
+		slot := int(at)
+		s, failure := c.askOwner(slot, withCursor(r, cursor))
+		if failure != nil {
 			return failure
 		}
 		var keys []reply
 		ok, end := s.served.Has(slot), slot+1
 		if ok && s.open.Has(slot) {
-			keys, ok = scanMoving(c, r, slot, s.node)
+			keys, ok = p.scanMoving(c, r, slot, s.node)
 			if ok {
 				cursor = uint64(end % model.SlotCount)
 			}
@@ -85,10 +83,12 @@ func scanKeys(c *Client, r request) reply {
 			for end < model.SlotCount && s.served.Has(end) && !s.open.Has(end) {
 				end++
 			}
-			keys, cursor = cutScan(s.reply, slot, end)
+			keys, cursor = cutScan(s.Result(), slot, end)
 		}
-		if !ok && !c.awaitSlot(slot) {
-			return c.notServed(slot)
+		if !ok {
+			if failure := c.awaitShard(slot); failure != nil {
+				return failure
+			}
 		}
 		if ok && (len(keys) > 0 || cursor != uint64(end)) {
 			return arrayReply(resp.AppendBulkInt(nil, int64(cursor)), arrayReply(keys...))
@@ -97,15 +97,15 @@ func scanKeys(c *Client, r request) reply {
 }
 
 func withCursor(r request, cursor uint64) request {
-	return request{r.spec, append([][]byte{r.argv[0], strconv.AppendUint(nil, cursor, 10)}, r.argv[2:]...)}
+	return request{Spec: r.Spec, Argv: append([][]byte{r.Argv[0], strconv.AppendUint(nil, cursor, 10)}, r.Argv[2:]...)}
 }
 
 // cutScan returns the keys of a reply to SCAN that are in the slots from first up to end, and the next cursor.
 func cutScan(r reply, first, end int) (keys []reply, cursor uint64) {
-	if parts := r.elems(); len(parts) == 2 {
-		cursor = uint64(parts[0].int())
-		for _, key := range parts[1].elems() {
-			if slot := int(hashslot.Slot(key.text())); first <= slot && slot < end {
+	if parts := r.Elems(); len(parts) == 2 {
+		cursor = uint64(parts[0].Int())
+		for _, key := range parts[1].Elems() {
+			if slot := int(hashslot.Slot(key.Text())); first <= slot && slot < end {
 				keys = append(keys, key)
 			}
 		}
@@ -118,9 +118,9 @@ func cutScan(r reply, first, end int) (keys []reply, cursor uint64) {
 
 // scanMoving returns all keys of a slot that moves key by key. A key reaches its new node before it leaves
 // the old one, so it is found at the owner, at the other primaries, or at the owner again.
-func scanMoving(c *Client, r request, slot int, owner model.NodeID) (keys []reply, ok bool) {
+func (p *Proxy) scanMoving(c asker, r request, slot int, owner model.NodeID) (keys []reply, ok bool) {
 	nodes := []model.NodeID{owner}
-	for _, n := range c.p.o.View().Nodes {
+	for _, n := range p.o.View().Nodes {
 		if n.ID != owner && n.Flags.Has(model.FlagPrimary) && !n.Witness && peers.Reachable(n) {
 			nodes = append(nodes, n.ID)
 		}
@@ -128,11 +128,11 @@ func scanMoving(c *Client, r request, slot int, owner model.NodeID) (keys []repl
 	for _, node := range append(nodes, owner) {
 		for cursor := uint64(slot); cursor%model.SlotCount == uint64(slot); {
 			s := c.askShard(node, withCursor(r, cursor))
-			if s.state != answered || s.reply.failed() {
+			if !s.Succeeded() {
 				return nil, false
 			}
 			var part []reply
-			part, cursor = cutScan(s.reply, slot, slot+1)
+			part, cursor = cutScan(s.Result(), slot, slot+1)
 			keys = append(keys, part...)
 		}
 	}

@@ -14,29 +14,29 @@ const savePatience = 2 * time.Second
 
 // saveFiles runs CONFIG REWRITE or ACL SAVE on every node. The reply is that of the node which answers the other
 // subcommands of CONFIG or ACL, so the command succeeds while another node is down.
-func saveFiles(c *Client, r request) reply {
-	r.argv = cloneArgs(r.argv) // a call may outlast the command
+func (p *Proxy) saveFiles(c asker, r request) reply {
+	r.Argv = cloneArgs(r.Argv) // a call may outlast the command
 	var result reply
-	first := c.p.o.View().Myself()
-	if r.spec.Parent.Proxy == command.AtClient {
-		result = c.askNode(first.ID, r, max(c.p.timeout(), savePatience))
+	first := p.o.View().Myself()
+	if r.Spec.Parent.Proxy == command.AtClient {
+		result = c.askNode(first.ID, r, max(p.timeout(), savePatience))
 		if result == nil {
 			return errorReply("ERR This node has not confirmed that it has saved its file. Run the command at its ordinary port")
 		}
 	} else {
-		first = c.p.o.View().Owner(c.home())
+		first = p.o.View().Owner(c.home())
 		result = c.atHome(r)
 	}
-	if !result.failed() {
-		saveOnOthers(c, r, first)
+	if !result.Failed() {
+		p.saveOnOthers(c, r, first)
 	}
 	return result
 }
 
 // saveOnOthers runs r on all nodes but first, which may be nil. It logs each node that may have kept its old file,
 // because ACL LOAD at that node would bring the old users back.
-func saveOnOthers(c *Client, r request, first *model.NodeView) {
-	nodes := slices.DeleteFunc(slices.Clone(c.p.o.View().Nodes), func(n *model.NodeView) bool {
+func (p *Proxy) saveOnOthers(c asker, r request, first *model.NodeView) {
+	nodes := slices.DeleteFunc(slices.Clone(p.o.View().Nodes), func(n *model.NodeView) bool {
 		return n.Flags.Has(model.FlagHandshake) || first != nil && n.ID == first.ID
 	})
 	problems := peers.Each(nodes, func(n *model.NodeView) string {
@@ -46,15 +46,15 @@ func saveOnOthers(c *Client, r request, first *model.NodeView) {
 		switch one := c.askNode(n.ID, r, savePatience); {
 		case one == nil:
 			return "the node is down or slow, refuses the client's login, or is a replica of an older release"
-		case one.failed():
-			return string(one.text())
+		case one.Failed():
+			return string(one.Text())
 		}
 		return ""
 	})
 	for i, problem := range problems {
 		if problem != "" && !nodes[i].Witness { // a witness need not have the files of the others
-			c.p.o.Engine.Log.Warn("Another node may not have saved its file. Run the command at that node's ordinary port",
-				"command", r.spec.String(), "node", c.p.o.Peers.Name(nodes[i]), "reason", problem)
+			p.o.Engine.Log.Warn("Another node may not have saved its file. Run the command at that node's ordinary port",
+				"command", r.Spec.String(), "node", p.o.Peers.Name(nodes[i]), "reason", problem)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/cluster/proxy/lease"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -42,12 +43,12 @@ func (p *Proxy) doubt(slot int) lease.Reading {
 	return r.at[n.ID]
 }
 
-func (p *Proxy) doubtful(part *call) bool { return part.mayWrite() && p.doubt(part.slot) != 0 }
+func (p *Proxy) doubtful(part *link.Call) bool { return part.MayWrite() && p.doubt(part.Slot) != 0 }
 
 // noteRefusal records that a part has failed.
-func (p *Proxy) noteRefusal(part *call) {
-	n, r := p.o.View().Owner(part.slot), &p.refusers
-	if n == nil || !part.mayWrite() {
+func (p *Proxy) noteRefusal(part *link.Call) {
+	n, r := p.o.View().Owner(part.Slot), &p.refusers
+	if n == nil || !part.MayWrite() {
 		return
 	}
 	r.mu.Lock()
@@ -55,31 +56,31 @@ func (p *Proxy) noteRefusal(part *call) {
 	if r.at == nil {
 		r.at = map[model.NodeID]lease.Reading{}
 	}
-	r.at[n.ID] = p.now()
+	r.at[n.ID] = p.links.Now()
 	r.any.Store(true)
 }
 
 // noteSuccess records that a doubtful part has been written.
-func (p *Proxy) noteSuccess(part *call) {
+func (p *Proxy) noteSuccess(part *link.Call) {
 	v, r := p.o.View(), &p.refusers
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.at, func(id model.NodeID, at lease.Reading) bool {
 		n := v.Node(id)
-		return n == nil || !hasSlots(n) || (id == part.link.key.node && p.now()-at > doubtTime)
+		return n == nil || !hasSlots(n) || (id == part.Link().Key().Node && p.links.Now()-at > doubtTime)
 	})
 	r.any.Store(len(r.at) > 0)
 }
 
 // doubtfulFirst settles the most doubtful part of a command that has not been sent. It returns the parts that
 // decide the reply: that one if it has failed, and otherwise all.
-func (c *Client) doubtfulFirst(parts []*call) []*call {
-	var first *call
+func (c *Client) doubtfulFirst(parts []*link.Call) []*link.Call {
+	var first *link.Call
 	for _, part := range parts {
-		if part.state != fresh {
+		if part.State() != link.Fresh {
 			return parts
 		}
-		if c.p.doubtful(part) && (first == nil || c.p.doubt(part.slot) > c.p.doubt(first.slot)) {
+		if c.p.doubtful(part) && (first == nil || c.p.doubt(part.Slot) > c.p.doubt(first.Slot)) {
 			first = part
 		}
 	}
@@ -88,8 +89,8 @@ func (c *Client) doubtfulFirst(parts []*call) []*call {
 	}
 
 	got := c.do(first)
-	if got.failed() {
-		return []*call{first}
+	if got.Failed() {
+		return []*link.Call{first}
 	}
 	c.p.noteSuccess(first)
 	return parts
@@ -101,15 +102,15 @@ func (c *Client) probeDoubtful(queue []request) (failure reply) {
 	v := c.p.o.View()
 	var asked []*model.NodeView
 	for _, r := range queue {
-		r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) {
-			slot := int(hashslot.Slot(r.argv[arg]))
-			if failure != nil || r.spec.Flags&command.Write == 0 || c.p.doubt(slot) == 0 || slices.Contains(asked, v.Owner(slot)) {
+		r.Spec.EachKey(r.Argv, func(arg int, _ command.KeyFlags) {
+			slot := int(hashslot.Slot(r.Argv[arg]))
+			if failure != nil || r.Spec.Flags&command.Write == 0 || c.p.doubt(slot) == 0 || slices.Contains(asked, v.Owner(slot)) {
 				return
 			}
-			probe := c.p.request("pexpireat", string(r.argv[arg]), "0", "GT")
-			if c.Permits(probe.spec, probe.argv) {
+			probe := c.p.links.Request("pexpireat", string(r.Argv[arg]), "0", "GT")
+			if c.Permits(probe.Spec, probe.Argv) {
 				asked = append(asked, v.Owner(slot))
-				failure, _ = c.settleAll([]*call{c.newTransaction(slot, probe)})
+				failure, _ = c.settleAll([]*link.Call{c.newTransaction(slot, probe)})
 			}
 		})
 	}

@@ -15,7 +15,6 @@ const (
 	drainTime  = 5 * time.Second        // after which the remaining clients are cut off
 	pausedTime = time.Second            // the same if a shutdown has paused writes, because those will never end
 	lingerTime = 100 * time.Millisecond // for a client to read its last replies
-	endedTime  = time.Second            // for which a link stays open after its login has ended
 )
 
 // Drain closes the clients of the proxy port, and new ones until resume is called. Each first gets the replies to
@@ -101,15 +100,4 @@ func (c *Client) Dismiss() {
 		time.AfterFunc(lingerTime, c.Kill)
 	}
 	c.conn.Kick()
-}
-
-// Dismiss implements engine.Dispatcher. The link declines all commands for a while, so that the other node
-// learns exactly which have run.
-func (o *owner) Dismiss() {
-	if o.ended.Store(true); !o.current {
-		o.s.Kill()
-		return
-	}
-	go o.s.Unblock(command.ErrUnblockedRole, false)
-	time.AfterFunc(endedTime, o.s.Kill)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/pubsub"
 )
@@ -55,7 +56,7 @@ func (p *Proxy) lacksCourier(n *model.NodeView) bool {
 
 // namesEvents reports whether a command subscribes to keyspace events, or may end such a subscription.
 func namesEvents(r request) bool {
-	return slices.ContainsFunc(r.argv[1:], func(name []byte) bool { return pubsub.MayBeEvent(string(name), true) })
+	return slices.ContainsFunc(r.Argv[1:], func(name []byte) bool { return pubsub.MayBeEvent(string(name), true) })
 }
 
 // Listens reports whether the client is exempt from the idle timeout.
@@ -71,7 +72,7 @@ func (c *Client) monitor(r request) reply {
 // updateFeeds makes the feeds match the subscriptions, after a command that may have changed these. The
 // client gets that command's reply afterwards, and so misses nothing that happens later.
 func (c *Client) updateFeeds(r request) {
-	if c.feeds == nil && !c.monitors.Load() && !((r.spec.HasKeys() || namesEvents(r)) && slices.ContainsFunc(c.p.o.View().Nodes, c.p.lacksCourier)) {
+	if c.feeds == nil && !c.monitors.Load() && !((r.Spec.HasKeys() || namesEvents(r)) && slices.ContainsFunc(c.p.o.View().Nodes, c.p.lacksCourier)) {
 		return
 	}
 	var wanted []subscription
@@ -146,14 +147,16 @@ func (f *feeds) connect(node model.NodeID) bool {
 		return true
 	}
 	ctx, cancel := context.WithCancel(f.ctx)
-	conn, _, err := f.c.p.connect(ctx, linkKey{node, identity{user: f.c.user, db: f.c.db, resp3: true, standing: f.c.standing}, feedLane}, linkName, nil)
+	as := f.c.identity
+	as.RESP3, as.NoTouch = true, false
+	conn, _, err := f.c.p.links.Connect(ctx, link.Key{Node: node, Identity: as, Lane: link.FeedLane}, link.Name, nil)
 	if err != nil {
 		cancel()
 		return false
 	}
 	one := &feed{conn: conn, close: cancel, has: map[subscription]bool{}, confirmed: make(chan struct{}, 1)}
 	f.conns[node] = one
-	f.c.p.spawn(func() {
+	f.c.p.links.Go(func() {
 		if f.relay(ctx, one); ctx.Err() == nil {
 			f.c.Kill()
 			f.cancel()
@@ -167,14 +170,14 @@ func (f *feeds) change(one *feed, want map[subscription]bool) bool {
 	var n int32
 	for s := range one.has {
 		if !want[s] {
-			requests, n = f.c.p.appendRequest(requests, words([]string{"unsubscribe", "punsubscribe", "sunsubscribe"}[s.kind], s.name)), n+1
+			requests, n = f.c.p.appendRequest(requests, link.Words([]string{"unsubscribe", "punsubscribe", "sunsubscribe"}[s.kind], s.name)), n+1
 		}
 	}
 	for s := range want {
 		if !one.has[s] && s == monitoring {
-			requests, n = f.c.p.appendRequest(requests, words("monitor")), n+1
+			requests, n = f.c.p.appendRequest(requests, link.Words("monitor")), n+1
 		} else if !one.has[s] {
-			requests, n = f.c.p.appendRequest(requests, words([]string{"subscribe", "psubscribe", "ssubscribe"}[s.kind], s.name)), n+1
+			requests, n = f.c.p.appendRequest(requests, link.Words([]string{"subscribe", "psubscribe", "ssubscribe"}[s.kind], s.name)), n+1
 		}
 	}
 	one.has = want
@@ -204,17 +207,17 @@ func (f *feeds) exchange(one *feed, requests []byte, n int32) bool {
 // relay passes on what a feed brings, until it fails or loses a subscription.
 func (f *feeds) relay(ctx context.Context, one *feed) {
 	for in := bufio.NewReader(one.conn); ; {
-		r, err := appendReply(nil, in)
-		if err != nil || r.failed() || r[0] == engine.Declined || ctx.Err() != nil {
+		r, err := link.AppendReply(nil, in)
+		if err != nil || r.Failed() || r[0] == engine.Declined || ctx.Err() != nil {
 			return
 		}
-		e, kind := r.elems(), -1
+		e, kind := r.Elems(), -1
 		if len(e) >= 3 {
-			kind = slices.Index([]string{"message", "pmessage", "smessage"}, string(e[0].text()))
+			kind = slices.Index([]string{"message", "pmessage", "smessage"}, string(e[0].Text()))
 		}
 		if kind >= 0 {
-			f.c.Subscriber().Relay(pubsub.Kind(kind), e[1].text(), e[len(e)-2].text(), e[len(e)-1].text())
-		} else if r[0] == byte(resp.SimpleString) && string(r.text()) != "OK" {
+			f.c.Subscriber().Relay(pubsub.Kind(kind), e[1].Text(), e[len(e)-2].Text(), e[len(e)-1].Text())
+		} else if r[0] == byte(resp.SimpleString) && string(r.Text()) != "OK" {
 			f.c.Push(r)
 		} else if left := one.asked.Add(-1); left < 0 {
 			return
@@ -238,4 +241,8 @@ func (f *feeds) check(v *model.View) {
 			f.c.Kill()
 		}
 	}
+}
+
+func (p *Proxy) appendRequest(dst []byte, argv [][]byte) []byte {
+	return resp.AppendCommand(dst, p.links.Renamed(argv)...)
 }

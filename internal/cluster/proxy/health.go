@@ -1,13 +1,17 @@
 package proxy
 
 import (
+	"bytes"
 	"fmt"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/cluster/proxy/lease"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
+	"github.com/skeindb/skein/internal/command"
 )
 
 // INFO proxy-health tells a load balancer whether to use this port. It waits for no other node and takes no slot lock.
@@ -27,13 +31,10 @@ func (c *Client) health() reply {
 	v := c.p.o.View()
 	for _, n := range v.Nodes {
 		if n != v.Myself() && hasSlots(n) && peers.Reachable(n) {
-			far := c.sharedLink(n.ID).peer.Load() // a new link tests the path for the next check
-			if far != nil && !far.leased {
-				c.p.contact(n.ID).note(nil)
-			}
+			c.p.links.Probe(link.Key{Node: n.ID, Identity: c.identity, Lane: c.lane}) // for the next check
 		}
 	}
-	state := judge(v, c.p.o.Config.NodeTimeout(), func(n *model.NodeView) time.Duration { return c.p.contact(n.ID).unreached() })
+	state := judge(v, c.p.o.Config.NodeTimeout(), c.p.links.Unreached)
 	if len(v.Nodes) > 1 && c.p.o.SinceTick() > max(c.p.o.Config.NodeTimeout(), lease.Lapse) {
 		state = clusterDown // the others count this node as failed, and its view cannot show that
 	}
@@ -86,57 +87,21 @@ func anyFailed(v *model.View) bool {
 	return false
 }
 
-// note records the outcome of an attempt to reach the node's client port.
-func (k *contact) note(err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	keepStart(&k.failing, err != nil)
+// serverInfo returns the INFO of the primary of this node's shard, with the keys of all shards.
+func (c *Client) serverInfo(r request) reply {
+	switch {
+	case len(r.Argv) == 2 && command.Word(r.Argv[1], "proxy"):
+		c.KeepErrors()
+		return c.proxyInfo()
+	case len(r.Argv) == 2 && bytes.EqualFold(r.Argv[1], []byte("proxy-health")):
+		return c.health()
+	}
+	return c.p.standaloneInfo(c, c.atAnyPrimary(r))
 }
 
-// keepStart keeps in since the time from which something has been true, or zero.
-func keepStart(since *time.Time, holds bool) {
-	if !holds {
-		*since = time.Time{}
-	} else if since.IsZero() {
-		*since = time.Now()
-	}
-}
-
-func (k *contact) unreached() (longest time.Duration) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for _, since := range []time.Time{k.failing, k.suspected} {
-		if !since.IsZero() {
-			longest = max(longest, time.Since(since))
-		}
-	}
-	return longest
-}
-
-func (k *contact) unansweredFor() time.Duration {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.unanswered.IsZero() {
-		return 0
-	}
-	return time.Since(k.unanswered)
-}
-
-// checkContacts brings the contacts up to date with the view.
-func (p *Proxy) checkContacts(v *model.View) {
-	for _, n := range v.Nodes {
-		k := p.contact(n.ID)
-		k.mu.Lock()
-		keepStart(&k.suspected, hasSlots(n) && !peers.Reachable(n))
-		keepStart(&k.unanswered, hasSlots(n) && n != v.Myself() && !(n.Answers && peers.Reachable(n)))
-		if !hasSlots(n) {
-			k.failing = time.Time{}
-		}
-		k.mu.Unlock()
-	}
-	for id := range p.contacts.Range {
-		if v.Node(id.(model.NodeID)) == nil {
-			p.contacts.Delete(id)
-		}
-	}
+// proxyInfo answers INFO proxy, which leads tools to this node's ordinary port. It asks no other node,
+// because the tools are needed most while a primary is down.
+func (c *Client) proxyInfo() reply {
+	me := c.p.o.View().Myself()
+	return resp.AppendBulk(nil, fmt.Appendf(nil, "# Proxy\r\nproxy_node:id=%s,ip=%s,port=%d,tls_port=%d\r\n", me.ID, me.Addr.IP, me.Addr.Port, me.Addr.TLSPort))
 }

@@ -1,6 +1,9 @@
 package proxy
 
-import "github.com/skeindb/skein/internal/cluster/model"
+import (
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
+)
 
 // access is a user in a database.
 type access struct {
@@ -22,14 +25,11 @@ func (p *Proxy) keepClientsLinks(v *model.View) {
 	for _, value := range p.caches.Range { // after SELECT or AUTH, stand-ins move only with the next command
 		k := value.(*caching)
 		k.mu.Lock()
-		used[access{k.identity.user, k.identity.db}] = true
+		used[access{k.identity.User, k.identity.DB}] = true
 		k.mu.Unlock()
 	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for key, l := range p.shared {
-		if n := v.Node(key.node); n != nil && n.Flags.Has(model.FlagPrimary) && used[access{key.user, key.db}] && l.usable() && l.waiting.Load() == 0 {
-			l.silent = 0
-		}
-	}
+	p.links.Keep(func(key link.Key) bool {
+		n := v.Node(key.Node)
+		return n != nil && n.Flags.Has(model.FlagPrimary) && used[access{key.User, key.DB}]
+	})
 }

@@ -2,14 +2,13 @@ package proxy
 
 import (
 	"bytes"
-	"net"
 	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // step is what a command does to a transaction.
@@ -30,8 +29,8 @@ type transaction struct {
 	queue   []request
 	bytes   int64
 
-	watcher   *link // private; nil without WATCH
-	watched   int   // the slot
+	watcher   *link.Link // private; nil without WATCH
+	watched   int        // the slot
 	watchedAt time.Time
 	changed   bool // the watches were lost, so EXEC fails as if a key had changed
 }
@@ -63,12 +62,13 @@ func (c *Client) unwatch(request) reply {
 // endTransaction drops the queue and the watches.
 func (c *Client) endTransaction() {
 	if l := c.tx.watcher; l != nil {
-		c.p.spawn(func() {
-			unwatch := newCall(c.p.request("unwatch"), noSlot)
-			if l.do("", unwatch); unwatch.state != answered || unwatch.reply.failed() {
-				l.close(net.ErrClosed)
+		c.p.links.Go(func() {
+			unwatch := link.NewCall(c.p.links.Request("unwatch"), noSlot)
+			l.Do("", unwatch)
+			if !unwatch.Succeeded() {
+				l.Close()
 			}
-			c.p.release(l)
+			c.p.links.Release(l)
 		})
 	}
 	c.tx = transaction{}
@@ -77,21 +77,21 @@ func (c *Client) endTransaction() {
 }
 
 func (c *Client) enqueue(r request) reply {
-	if p := &c.p.policies[r.spec.ID]; r.spec.Flags&command.NoMulti != 0 || (r.spec.Flags&command.NoMultiInValkey != 0 && c.p.o.Engine.Env.Valkey) {
+	if p := &c.p.policies[r.Spec.ID]; r.Spec.Flags&command.NoMulti != 0 || (r.Spec.Flags&command.NoMultiInValkey != 0 && c.p.o.Engine.Env.Valkey) {
 		c.tx.spoiled = true
 		return errorReply("ERR Command not allowed inside a transaction")
-	} else if p.local && !p.stateless && !p.afterExec && r.spec.Proxy != command.MarksCaching {
+	} else if p.local && !p.stateless && !p.afterExec && r.Spec.Proxy != command.MarksCaching {
 		c.tx.spoiled = true
-		return errorReply(errNotHere + r.spec.String() + " inside a transaction")
+		return errorReply(errNotHere + r.Spec.String() + " inside a transaction")
 	}
 	const perArgument = 48
-	for _, arg := range r.argv {
+	for _, arg := range r.Argv {
 		c.tx.bytes += int64(len(arg) + perArgument)
 	}
 	if c.tx.bytes > c.p.o.Config.ClientQueryBufferLimit.Get() {
-		return noReply()
+		return link.NoReply()
 	}
-	c.tx.queue = append(c.tx.queue, request{r.spec, cloneArgs(r.argv)})
+	c.tx.queue = append(c.tx.queue, request{Spec: r.Spec, Argv: cloneArgs(r.Argv)})
 	c.ShowQueue(len(c.tx.queue), c.tx.bytes)
 	return reply("+QUEUED\r\n")
 }
@@ -101,38 +101,40 @@ func (c *Client) watch(r request) reply {
 	if t.watcher != nil {
 		slot = join(slot, t.watched)
 	}
-	one := newCall(r, max(slot, 0))
+	one := link.NewCall(r, max(slot, 0))
 	switch {
 	case t.open:
 		return errorReply("ERR WATCH inside MULTI is not allowed")
 	case slot == manySlot && !c.OneShard():
 		return errorReply(errCrossSlot)
 	case t.watcher == nil:
-		one.private = true
-		if c.do(one); one.state == answered {
-			t.watcher, t.watched, t.watchedAt = one.link, slot, time.Now()
-			c.watchedKeys.Store(int32(len(r.argv) - 1))
+		one.Private = true
+		c.do(one)
+		if one.State() == link.Answered {
+			t.watcher, t.watched, t.watchedAt = one.Link(), slot, time.Now()
+			c.watchedKeys.Store(int32(len(r.Argv) - 1))
 		}
-		return one.result()
+		return one.Result()
 	}
-	c.watchedKeys.Add(int32(len(r.argv) - 1))
-	if t.watched = slot; !c.onWatcher(one) || one.state != answered {
+	c.watchedKeys.Add(int32(len(r.Argv) - 1))
+	t.watched = slot
+	if !c.onWatcher(one) || one.State() != link.Answered {
 		t.changed = true
 		return okReply()
 	}
-	return one.reply
+	return one.Result()
 }
 
 // onWatcher sends a call on the link that has the watches, unless they have lost their meaning.
-func (c *Client) onWatcher(one *call) (sent bool) {
+func (c *Client) onWatcher(one *link.Call) (sent bool) {
 	l := c.tx.watcher
-	owner := c.p.o.View().Owner(one.slot)
-	if c.tx.changed || owner == nil || l.key != (linkKey{owner.ID, c.identity, privateLane}) || c.outdated() || c.givenUp(one) {
+	owner := c.p.o.View().Owner(one.Slot)
+	if c.tx.changed || owner == nil || l.Key() != (link.Key{Node: owner.ID, Identity: c.identity, Lane: link.PrivateLane}) || c.outdated() || c.givenUp(one) {
 		return false
 	}
-	one.treatment |= fenced
-	one.keepScripts()
-	c.await(l.start("", c.sign(one, c.marked)).done)
+	one.Treat(link.Fenced)
+	keepScripts(one)
+	c.await(l.Start("", c.sign(one, c.marked)))
 	return true
 }
 
@@ -146,8 +148,8 @@ func (c *Client) exec(request) reply {
 		return errorReply(errExecAbort)
 	}
 	for _, r := range t.queue {
-		if !c.Permits(r.spec, r.argv) {
-			return errorReply("EXECABORT Transaction discarded because of: NOPERM The user may no longer run the queued command " + r.spec.String())
+		if !c.Permits(r.Spec, r.Argv) {
+			return errorReply("EXECABORT Transaction discarded because of: NOPERM The user may no longer run the queued command " + r.Spec.String())
 		}
 	}
 	slot, selects := noSlot, false
@@ -156,8 +158,9 @@ func (c *Client) exec(request) reply {
 	}
 	pin := c.pin
 	for _, r := range t.queue {
-		if slot = join(slot, c.needs(pin, r)); c.p.policies[r.spec.ID].selects {
-			db, ok := command.ParseInt(r.argv[1])
+		slot = join(slot, c.needs(pin, r))
+		if c.p.policies[r.Spec.ID].selects {
+			db, ok := command.ParseInt(r.Argv[1])
 			if selects = true; ok && db >= 0 && db < int64(c.p.o.Engine.Store.MaxDBs()) {
 				pin = c.p.pinOf(int(db))
 			}
@@ -165,8 +168,8 @@ func (c *Client) exec(request) reply {
 	}
 	c.inlineScripts(t.queue, slot)
 	if slot != manySlot || c.OneShard() {
-		if whole := c.execWhole(slot, selects); !whole.crossed() {
-			return asStandalone(c, t.queue, whole.result())
+		if whole := c.execWhole(slot, selects); !crossed(whole) {
+			return c.p.asStandalone(c, t.queue, whole.Result())
 		}
 	}
 	switch split := c.p.o.Config.ProxySplitMulti.Get(); {
@@ -187,7 +190,7 @@ func (c *Client) exec(request) reply {
 
 // indivisible reports whether a command has keys in several slots and cannot be split.
 func (c *Client) indivisible(r request) bool {
-	return c.slotOf(r) == manySlot && c.p.policies[r.spec.ID].split == nil
+	return c.slotOf(r) == manySlot && c.p.policies[r.Spec.ID].split == nil
 }
 
 // execWatchedFirst runs the commands on the watched slot as one transaction. Only if that succeeds do
@@ -201,8 +204,8 @@ func (c *Client) execWatchedFirst() reply {
 	var places []int // of first in the queue
 	for i, r := range t.queue {
 		slot := c.needs(c.pin, r)
-		touches := c.p.policies[r.spec.ID].wide
-		r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) { touches = touches || int(hashslot.Slot(r.argv[arg])) == t.watched })
+		touches := c.p.policies[r.Spec.ID].wide
+		r.Spec.EachKey(r.Argv, func(arg int, _ command.KeyFlags) { touches = touches || int(hashslot.Slot(r.Argv[arg])) == t.watched })
 		switch {
 		case slot == t.watched:
 			first, places = append(first, r), append(places, i)
@@ -217,18 +220,18 @@ func (c *Client) execWatchedFirst() reply {
 	}
 	t.queue = first
 	guarded := c.execWhole(t.watched, false)
-	if guarded.state != answered || guarded.reply.failed() || bytes.Equal(guarded.reply, c.nullArray()) {
-		return guarded.result()
+	if !guarded.Succeeded() || bytes.Equal(guarded.Result(), c.nullArray()) {
+		return guarded.Result()
 	}
 	others := c.execSplit(rest)
 	if len(first) == 0 {
 		return others
 	}
-	if others.failed() {
-		return noReply() // it has run in part
+	if others.Failed() {
+		return link.NoReply() // it has run in part
 	}
-	results := others.elems()
-	for i, e := range guarded.reply.elems() {
+	results := others.Elems()
+	for i, e := range guarded.Result().Elems() {
 		results = slices.Insert(results, places[i], e)
 	}
 	return arrayReply(results...)
@@ -237,51 +240,44 @@ func (c *Client) execWatchedFirst() reply {
 // needs returns the slot that a queued command needs.
 func (c *Client) needs(pin int, r request) int {
 	slot := c.slotIn(pin, r)
-	if slot == noSlot && c.p.policies[r.spec.ID].wide {
+	if slot == noSlot && c.p.policies[r.Spec.ID].wide {
 		return manySlot
 	}
 	return slot
 }
 
-func (c *Client) newTransaction(slot int, queue ...request) *call {
-	return &call{request: c.p.request("exec"), before: append([]request{c.p.request("multi")}, queue...), slot: slot}
+func (c *Client) newTransaction(slot int, queue ...request) *link.Call {
+	return &link.Call{Request: c.p.links.Request("exec"), Before: append([]request{c.p.links.Request("multi")}, queue...), Slot: slot}
 }
 
 // execWhole runs the transaction on one node, and returns the settled call.
-func (c *Client) execWhole(slot int, selects bool) *call {
+func (c *Client) execWhole(slot int, selects bool) *link.Call {
 	t := &c.tx
 	if slot < 0 {
 		slot = c.home()
 	}
 	whole := c.newTransaction(slot, t.queue...)
-	whole.private = selects || t.watcher != nil
-	if t.watcher == nil && slices.ContainsFunc(t.queue, request.byHash) {
-		whole.treatment = needsScripts // the owner may change while it waits
+	whole.Private = selects || t.watcher != nil
+	if t.watcher == nil && slices.ContainsFunc(t.queue, byHash) {
+		whole.Treat(link.NeedsScripts) // the owner may change while it waits
 	}
-	if t.watcher != nil && (!c.onWatcher(whole) || !whole.settled()) {
-		switch code, rest := whole.refusal(); {
-		case c.givenUp(whole):
-			c.drop(whole)
-		case code == "CROSSSLOT":
-			whole.fail(errCrossSlot)
-		case code == engine.CodeHidden:
-			c.settleHidden(whole, rest)
-		default:
-			whole.state, whole.reply = failed, c.nullArray()
+	if t.watcher != nil && (!c.onWatcher(whole) || !whole.Settled()) {
+		if whole.Sendable() && !c.givenUp(whole) { // without its watches, it must not be sent again
+			whole.Fail(c.nullArray())
 		}
 	}
 	c.do(whole)
-	if whole.state == answered {
+	if whole.State() == link.Answered {
 		c.repeatOnOtherNodes(whole)
 	}
-	if whole.state != answered || !whole.private {
+	if whole.State() != link.Answered || !whole.Private {
 		return whole
 	}
-	if selects || whole.reply.failed() {
-		whole.link.close(net.ErrClosed)
-		for i, e := range whole.reply.elems() {
-			if i < len(t.queue) && c.p.policies[t.queue[i].spec.ID].selects && !e.failed() {
-				db, _ := command.ParseInt(t.queue[i].argv[1])
+	if selects || !whole.Succeeded() {
+		whole.Link().Close()
+		for i, e := range whole.Result().Elems() {
+			if i < len(t.queue) && c.p.policies[t.queue[i].Spec.ID].selects && !e.Failed() {
+				db, _ := command.ParseInt(t.queue[i].Argv[1])
 				if db >= int64(c.p.o.Engine.Store.MaxDBs()) {
 					c.CloseAfterReply()
 					break
@@ -291,7 +287,7 @@ func (c *Client) execWhole(slot int, selects bool) *call {
 			}
 		}
 	}
-	c.p.release(whole.link)
+	c.p.links.Release(whole.Link())
 	t.watcher = nil
 	return whole
 }
@@ -301,12 +297,12 @@ func (c *Client) execWhole(slot int, selects bool) *call {
 func (c *Client) execSplit(queue []request) reply {
 	var results []reply
 	for len(results) < len(queue) {
-		var parts []*call
+		var parts []*link.Call
 		var order []place
 		partOf := map[int]int{}
 		for _, r := range queue[len(results):] {
 			slot := c.needs(c.pin, r)
-			if slot < 0 || len(parts) > 0 && r.spec.Flags&command.MayReplicate != 0 {
+			if slot < 0 || (len(parts) > 0 && r.Spec.Flags&command.MayReplicate != 0) {
 				break
 			}
 			n, ok := partOf[slot]
@@ -314,15 +310,15 @@ func (c *Client) execSplit(queue []request) reply {
 				n, partOf[slot] = len(parts), len(parts)
 				parts = append(parts, c.newTransaction(slot))
 			}
-			order = append(order, place{n, len(parts[n].before) - 1})
-			parts[n].before = append(parts[n].before, r)
-			if r.byHash() {
-				parts[n].treatment = needsScripts
+			order = append(order, place{n, len(parts[n].Before) - 1})
+			parts[n].Queue(r)
+			if byHash(r) {
+				parts[n].Treat(link.NeedsScripts)
 			}
 		}
 		var piece reply
 		if len(parts) == 0 {
-			if one := c.execute(queue[len(results)]); !one.missing() {
+			if one := c.execute(queue[len(results)]); !one.Missing() {
 				piece = arrayReply(one)
 			}
 		} else if failure, ok := c.settleAll(parts); ok {
@@ -331,9 +327,48 @@ func (c *Client) execSplit(queue []request) reply {
 			return failure
 		}
 		if piece == nil || c.Closing() {
-			return noReply()
+			return link.NoReply()
 		}
-		results = append(results, piece.elems()...)
+		results = append(results, piece.Elems()...)
 	}
 	return arrayReply(results...)
+}
+
+// execWithClientCommands is EXEC. Queued commands that concern only the connection, such as CLIENT REPLY, run on
+// this node after the others, and their replies are put in their places.
+func execWithClientCommands(c *Client, exec request) reply {
+	queue := c.tx.queue
+	staysHere := func(r request) bool { return c.p.policies[r.Spec.ID].afterExec || r.Spec.Proxy == command.MarksCaching }
+	denied := func(r request) bool { return !c.Permits(r.Spec, r.Argv) }
+	if !slices.ContainsFunc(queue, staysHere) {
+		return c.exec(exec)
+	}
+
+	others := slices.DeleteFunc(slices.Clone(queue), staysHere)
+	if !slices.ContainsFunc(queue, denied) { // otherwise exec refuses the whole
+		c.tx.queue = others
+	}
+
+	// CLIENT CACHING comes here only if the connection cannot be relayed. Tracking too many of the reads does no harm.
+	optsIn := func(r request) bool {
+		return r.Spec.Proxy == command.MarksCaching && c.Cache().Marks(r.Argv[2]) && c.Cache().Remembers(true)
+	}
+	c.marked = c.marked || slices.ContainsFunc(queue, optsIn)
+
+	got := c.exec(exec)
+	results := got.Elems()
+	if got.Failed() || got.Null() || len(results) != len(others) {
+		return got
+	}
+
+	all := make([]reply, len(queue))
+	for i, r := range queue {
+		if staysHere(r) {
+			all[i] = c.RunQueued(r.Spec, r.Argv)
+		} else {
+			all[i], results = results[0], results[1:]
+		}
+	}
+	c.signature = nil
+	return arrayReply(all...)
 }

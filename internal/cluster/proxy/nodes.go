@@ -6,7 +6,9 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/outage"
 )
 
 // Scripts belong to nodes, replicas too, and not to slots.
@@ -15,7 +17,7 @@ import (
 const patience = time.Second
 
 // askNodes returns the replies of the nodes that do not hang.
-func (c *Client) askNodes(r request) []reply {
+func askNodes(c asker, r request) []reply {
 	return c.askSome(r, patience, func(*model.NodeView) bool { return true })
 }
 
@@ -24,7 +26,7 @@ func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeV
 	if c.outdated() {
 		return nil
 	}
-	r.argv = cloneArgs(r.argv) // a call may outlast the command
+	r.Argv = cloneArgs(r.Argv) // a call may outlast the command
 	c.signed()                 // now, because several goroutines sign the calls
 	nodes := slices.DeleteFunc(slices.Clone(c.p.o.View().Nodes), func(n *model.NodeView) bool { return !peers.Reachable(n) || !which(n) })
 	replies := peers.Each(nodes, func(n *model.NodeView) reply { return c.askNode(n.ID, r, limit) })
@@ -34,47 +36,33 @@ func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeV
 // askNode returns a node's reply, or nil. Several may run at a time.
 func (c *Client) askNode(node model.NodeID, r request, limit time.Duration) reply {
 	lane := c.lane
-	if r.spec.Group == command.Scripting && r.spec.Flags&command.AllowBusy != 0 || r.spec.Group == command.Connection {
-		lane = privateLane // the shared link may be waiting for the script, or for the client
+	if (r.Spec.Group == command.Scripting && r.Spec.Flags&command.AllowBusy != 0) || r.Spec.Group == command.Connection {
+		lane = link.PrivateLane // the shared link may be waiting for the script, or for the client
 	}
-	l, one, done := c.p.link(linkKey{node, c.identity, lane}), c.sign(newCall(r, noSlot), false), make(chan struct{})
-	if l.stalledFor() >= patience && limit == patience && lane >= 0 {
+	l, one, done := c.p.links.Link(link.Key{Node: node, Identity: c.identity, Lane: lane}), c.sign(link.NewCall(r, noSlot), false), make(chan struct{})
+	if l.StalledFor() >= patience && limit == patience && lane >= 0 {
 		return nil
 	}
-	c.p.spawn(func() {
+	c.p.links.Go(func() {
 		defer close(done)
-		if !c.p.policies[r.spec.ID].onClients || l.awaitCurrent() {
-			l.do("", one)
+		if !c.p.policies[r.Spec.ID].onClients || l.AwaitCurrent() {
+			l.Do("", one)
 		}
-		if lane == privateLane {
-			c.p.release(l)
+		if lane == link.PrivateLane {
+			c.p.links.Release(l)
 		}
 	})
 
-	if !l.await(done, limit) {
+	if !l.Await(done, limit) {
 		return nil
 	}
-	if one.state == answered {
-		return one.reply
+	if one.State() == link.Answered {
+		return one.Result()
 	}
-	if code, _ := one.refusal(); code == codeNoAuth && r.spec.Flags&command.Peers != 0 {
+	if one.Refusal().Code == outage.CodeNoAuth && r.Spec.Flags&command.Peers != 0 {
 		return errorReply(errNoAuth)
 	}
 	return nil
-}
-
-// await reports whether done is closed within limit, or later while the link works off a backlog. It waits in steps, so
-// that a stall of this node uses up only one.
-func (l *link) await(done <-chan struct{}, limit time.Duration) bool {
-	moves := func() bool { return l.open() && l.waiting.Load() > 0 && l.stalledFor()+2*checkEvery < limit }
-	for waited := time.Duration(0); waited < limit || moves(); waited += checkEvery {
-		select {
-		case <-done:
-			return true
-		case <-time.After(checkEvery):
-		}
-	}
-	return false
 }
 
 // refusedElsewhere returns the error reply if a primary would not let the client run a command that affects all nodes, or
@@ -82,9 +70,76 @@ func (l *link) await(done <-chan struct{}, limit time.Duration) bool {
 func (c *Client) refusedElsewhere(r request) reply {
 	switch got := pick(c.askSome(c.p.trial(r), patience, hasSlots), true, okReply()); {
 	case c.outdated():
-		return noReply()
-	case got.failed():
+		return link.NoReply()
+	case got.Failed():
 		return got
 	}
 	return nil
+}
+
+// atAnyPrimary is atHome for a read that libraries send when they connect, before they select a database. They may not
+// need this node's shard, so another primary answers while that one is down.
+func (c *Client) atAnyPrimary(r request) reply {
+	v := c.p.o.View()
+	home := v.Owner(c.home())
+	if c.pin != noSlot || v.SoleOwner() != nil || home == v.Myself() {
+		return c.atHome(r)
+	}
+	for i, n := range append([]*model.NodeView{home}, v.Nodes...) {
+		if (i > 0 && n == home) || !peers.Reachable(n) || !n.Answers || !hasSlots(n) {
+			continue
+		}
+		if got := c.askNode(n.ID, r, patience); got != nil {
+			return got
+		}
+		if far := c.sharedLink(n.ID).Peer(); n == home && far != nil && far.Silence() < patience {
+			break // it is only busy
+		}
+	}
+	return c.atHome(r)
+}
+
+// atHomeAlone is atHome on a link of its own, where it neither waits for a script nor holds up other clients.
+func (c *Client) atHomeAlone(r request) reply {
+	one := link.NewCall(r, c.home())
+	if r.Spec.Proxy == command.BesideScripts {
+		one = link.NewRead(r, one.Slot)
+	}
+	one.Private = true
+	c.do(one)
+	if one.State() == link.Answered {
+		c.p.links.Release(one.Link())
+	}
+	return one.Result()
+}
+
+// publish sends a message from this node, and counts the subscribers of all nodes. It counts first,
+// because a subscriber may leave as soon as it has the message.
+func (c *Client) publish(r request) reply {
+	var others int64
+	me := c.p.o.View().Myself().ID
+	for _, n := range c.askSome(c.p.links.Request("cluster", "forward", "listeners", string(r.Argv[1])), patience, func(n *model.NodeView) bool { return n.ID != me }) {
+		others += n.Int()
+	}
+	if c.outdated() {
+		return link.NoReply()
+	}
+	one := link.NewCall(r, noSlot)
+	switch c.sharedLink(me).Do("", one); {
+	case !one.Settled():
+		return errorReply("ERR The message was not published: " + one.Refusal().Reason())
+	case one.State() == link.Unknown || one.Result().Failed():
+		return one.Result()
+	}
+	return intReply(one.Result().Int() + others)
+}
+
+// knowsSubscribers reports whether a command counts subscribers, and this node can do so for the whole cluster. Beside a
+// node of 0.4.0, publish and cmd_pubsub.go ask each node instead.
+func (p *Proxy) knowsSubscribers(spec *command.Spec) bool {
+	if spec.Group != command.PubSub || p.policies[spec.ID].run == nil {
+		return false
+	}
+	p.o.Courier.Learn()
+	return p.o.Courier.Counts()
 }

@@ -1,19 +1,14 @@
 package proxy
 
 import (
-	"bytes"
 	"fmt"
-	"strings"
 
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/outage"
 )
-
-// hiddenMark precedes an error in place of which the client is disconnected. Such a reply is missing, like noReply.
-const hiddenMark = string(engine.Declined) + engine.CodeHidden + " "
 
 // refused returns the reply to a command for which the wait for the cluster is over. See outage.Request for othersRun.
 func (c *Client) refused(errText string, othersRun bool) reply {
@@ -23,7 +18,7 @@ func (c *Client) refused(errText string, othersRun bool) reply {
 	}
 	switch outage.Decide(outage.Down, r) {
 	case outage.Close:
-		return append(reply(hiddenMark), errorReply(errText)[1:]...)
+		return link.Decline(outage.CodeHidden.With(string(errorReply(errText).Text())))
 	case outage.ReplyLoading:
 		c.p.o.Engine.NoteHidden(errText)
 		return errorReply(outage.Loading(errText))
@@ -42,52 +37,49 @@ func (p *Proxy) servesOtherShards() bool {
 	return v.State == model.StateOK && v.SoleOwner() == nil
 }
 
-// giveUp settles a call that has had no effect.
-func (c *Client) giveUp(one *call, errText string) {
-	one.state, one.reply = failed, c.unserved(errText)
+// end settles a call that is not sent again, unless it is settled.
+func (c *Client) end(one *link.Call) {
+	if !one.Settled() {
+		one.Fail(c.lastReply(one))
+	}
 }
 
-const codeNoReplicas = "NOREPLICAS"
-
-// settleHidden settles a call that was declined with engine.CodeHidden. A shard that lacks replicas has written nothing,
-// and still serves reads. After any other error, the call may have had an effect.
-func (c *Client) settleHidden(one *call, errText string) {
-	one.state, one.reply = failed, c.refused(errText, resp.ReplyError(errText).Code() == codeNoReplicas)
-}
-
-// settleUnserved settles a call that was tried until the time was over.
-func (c *Client) settleUnserved(one *call) {
+// lastReply carries out the column End of a refusal's rule.
+func (c *Client) lastReply(one *link.Call) reply {
 	if c.givenUp(one) {
-		c.drop(one)
-		return
-	}
-	if code, rest := one.refusal(); code == codeNoReplicas {
-		errText := code + " " + rest
-		if len(one.before) > 0 {
-			errText = "EXECABORT Transaction discarded because of: " + errText
-		}
-		one.state, one.reply = failed, c.refused(errText, true)
-		return
+		c.p.o.Engine.Stats.GivenUp.Add(1)
+		return errorReply(engine.ErrGivenUp)
 	}
 
-	missing := fmt.Sprint("slot ", one.slot)
-	if one.spec.Search != nil { // its own slot only says where it is sent
+	why := one.Refusal()
+	switch why.Rule().End {
+	case outage.EndVerbatim:
+		return errorReply(why.Text)
+	case outage.EndCrossSlot:
+		return errorReply(errCrossSlot)
+	case outage.EndPaused:
+		return c.unserved("CLUSTERDOWN The command was not run, because its shard is paused")
+	case outage.EndHidden: // a shard that lacks replicas has written nothing, and still serves reads
+		return c.refused(why.Detail(), why.Cause().Code == outage.CodeNoReplicas)
+	case outage.EndReadOnly:
+		if len(one.Before) > 0 {
+			why.Text = "EXECABORT Transaction discarded because of: " + why.Text
+		}
+		return c.refused(why.Text, true)
+	}
+
+	missing := fmt.Sprint("slot ", one.Slot)
+	if one.Spec.Search != nil { // its own slot only says where it is sent
 		missing = "a slot"
 	}
-	c.giveUp(one, fmt.Sprintf("CLUSTERDOWN The command was not run, because %s was not served %s: %s", missing, c.inTime(), one.why()))
-}
-
-// lackedReplica reports whether a settled call of a blocking command was refused for lack of a replica.
-func (c *call) lackedReplica() bool {
-	got := c.result()
-	return got.failed() && resp.ReplyError(strings.TrimPrefix(string(got.text()), hiddenMark[1:])).Code() == codeNoReplicas
+	return c.unserved(fmt.Sprintf("CLUSTERDOWN The command was not run, because %s was not served %s: %s", missing, c.inTime(), why.Reason()))
 }
 
 // awaitSlot is backOff for a command that needs a slot. While other shards serve, the wait counts from the start of
 // the outage. Otherwise each new command would hold up its connection again.
 func (c *Client) awaitSlot(slot int) bool {
 	n := c.p.o.View().Owner(slot)
-	longDown := n != nil && !peers.Reachable(n) && c.p.contact(n.ID).unansweredFor() > c.p.timeout()
+	longDown := n != nil && !peers.Reachable(n) && c.p.links.Unanswered(n) > c.p.timeout()
 	if longDown && c.p.servesOtherShards() {
 		return false
 	}
@@ -96,8 +88,16 @@ func (c *Client) awaitSlot(slot int) bool {
 
 // closeInstead disconnects the client in place of a reply, after the earlier ones.
 func (c *Client) closeInstead(r reply) {
-	if errText, hidden := bytes.CutPrefix(r, []byte(hiddenMark)); hidden && !c.Closing() {
-		c.p.o.Engine.NoteHidden(string(bytes.TrimSpace(errText)))
+	if why := outage.Parse(string(r.Text())); r.Missing() && why.Code == outage.CodeHidden && !c.Closing() {
+		c.p.o.Engine.NoteHidden(why.Detail())
 	}
 	c.CloseAfterReply()
+}
+
+// Withdraw is called, on any goroutine, when the client has given up.
+func (c *Client) Withdraw() { c.withdrawal.Begin(c.p.links, c.ClientID()) }
+
+// givenUp reports whether a call is a write that must not be sent any more.
+func (c *Client) givenUp(one *link.Call) bool {
+	return c.withdrawal.Begun() && c.sign(one, c.marked).Droppable()
 }

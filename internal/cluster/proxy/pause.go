@@ -16,13 +16,13 @@ func (c *Client) pausedHere(r request) bool {
 	}
 
 	stopped := func(r request) bool {
-		flags := r.spec.Flags
-		if r.spec.Program != nil {
-			flags = r.spec.CallFlags(r.spec.Program(r.argv))
+		flags := r.Spec.Flags
+		if r.Spec.Program != nil {
+			flags = r.Spec.CallFlags(r.Spec.Program(r.Argv))
 		}
 		return g.Stops(gate.AccessOf(flags))
 	}
-	return stopped(r) || (r.spec.Proxy == command.CommitsMulti && slices.ContainsFunc(c.tx.queue, stopped))
+	return stopped(r) || (r.Spec.Proxy == command.CommitsMulti && slices.ContainsFunc(c.tx.queue, stopped))
 }
 
 // sitOutPause is backOff without a limit, because proxy-timeout does not apply to CLIENT PAUSE.

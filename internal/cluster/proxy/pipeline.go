@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/outage"
 )
 
 // A pipeline is a run of commands and whole transactions that only need to reach the owners of their keys. Those for
@@ -38,15 +40,12 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 			c.caching.endOrder()
 			return i
 		}
-		if !calls[0].settled() {
+		if !calls[0].Settled() {
 			c.BeforeWait()
 		}
 		c.finish(b, f, calls)
 		for _, one := range calls[:f.calls] {
-			if clear(one.before); cap(one.reply)+cap(one.queued) > keepBuffer/len(c.remote) {
-				one.reply, one.queued = nil, nil
-			}
-			one.argv = nil
+			one.Release(link.KeepBuffer / len(c.remote))
 		}
 		i, calls = f.to, calls[f.calls:]
 	}
@@ -88,7 +87,7 @@ func (c *Client) plan(b engine.Batch, i int) (end int) {
 		case !b.Valid(i) || c.p.policies[spec.ID].fansOut || split && (local || c.p.policies[spec.ID].split == nil):
 			return i
 		case split:
-			parts, order := splitBySlot(request{spec, argv})
+			parts, order := splitBySlot(request{Spec: spec, Argv: argv})
 			if parts == nil || slices.ContainsFunc(parts, c.p.doubtful) {
 				return i
 			}
@@ -98,7 +97,7 @@ func (c *Client) plan(b engine.Batch, i int) (end int) {
 			c.forwarded, overLinks = append(c.forwarded, forwarded{i, next, len(parts), order}), true
 		default:
 			one := c.plannedCall(b, i, next, slot)
-			if local && one.mayPublish() { // it waits for the earlier writes
+			if local && one.Any(mayPublish) { // it waits for the earlier writes
 				return i
 			}
 			c.remote, c.forwarded = append(c.remote, c.sign(one, marked)), append(c.forwarded, forwarded{i, next, 1, nil})
@@ -109,22 +108,21 @@ func (c *Client) plan(b engine.Batch, i int) (end int) {
 }
 
 // plannedCall returns the call for some commands of a batch. It reuses one of an earlier pipeline.
-func (c *Client) plannedCall(b engine.Batch, from, to, slot int) (one *call) {
+func (c *Client) plannedCall(b engine.Batch, from, to, slot int) (one *link.Call) {
 	if n := len(c.remote); n < cap(c.remote) {
 		one = c.remote[:n+1][n]
 	}
 	if one == nil {
-		one = new(call)
+		one = new(link.Call)
 	}
-	one.spec, one.argv = b.Command(to - 1)
-	one.slot, one.manySlots, one.state, one.from, one.treatment = max(slot, 0), slot == manySlot, fresh, nil, 0
-	one.repeatable, one.before = one.request.repeatable(), one.before[:0]
+	one.Reuse(requestAt(b, to-1), max(slot, 0))
+	one.ManySlots = slot == manySlot
 	for i := from; i < to-1; i++ {
-		spec, argv := b.Command(i)
-		if one.before = append(one.before, request{spec, argv}); spec.Proxy == command.ScriptByHash {
-			one.treatment = needsScripts
+		r := requestAt(b, i)
+		one.Queue(r)
+		if byHash(r) {
+			one.Treat(link.NeedsScripts)
 		}
-		one.repeatable = one.repeatable && request{spec, argv}.repeatable()
 	}
 	return one
 }
@@ -138,7 +136,7 @@ func (c *Client) plainSlot(b engine.Batch, i int) int {
 	if p := &c.p.policies[spec.ID]; p.local || p.run != nil || p.refuse != "" {
 		return noSlot
 	}
-	if spec.Flags&command.Blocking != 0 && (spec.TimeoutArg != command.AfterBlock || c.p.timeLimit(request{spec, argv}).arg != 0) {
+	if spec.Flags&command.Blocking != 0 && (spec.TimeoutArg != command.AfterBlock || c.p.timeLimit(request{Spec: spec, Argv: argv}).arg != 0) {
 		return noSlot
 	}
 	if slot, ok := b.OnlyKey(i); ok && c.pin == noSlot {
@@ -147,7 +145,7 @@ func (c *Client) plainSlot(b engine.Batch, i int) int {
 	if !spec.ArityOK(len(argv)) {
 		return noSlot
 	}
-	slot := c.slotOf(request{spec, argv})
+	slot := c.slotOf(request{Spec: spec, Argv: argv})
 	if slot == noSlot && spec.Program != nil {
 		return c.home()
 	}
@@ -172,7 +170,7 @@ func (c *Client) plainTransaction(b engine.Batch, from int, v *model.View) (slot
 			byHash, knownHere = true, knownHere && spec.Program(argv) != nil
 		}
 	}
-	if n := v.Owner(max(slot, 0)); byHash && (n == nil || n == v.Myself() && !knownHere || n != v.Myself() && !c.sharedLink(n.ID).current()) {
+	if n := v.Owner(max(slot, 0)); byHash && (n == nil || (n == v.Myself() && !knownHere) || (n != v.Myself() && !c.sharedLink(n.ID).Current())) {
 		return noSlot, 0 // exec looks for the scripts first
 	}
 	return slot, exec + 1
@@ -186,21 +184,27 @@ func endOfTransaction(b engine.Batch, i int) int {
 	return i
 }
 
+func requestAt(b engine.Batch, i int) (r request) {
+	r.Spec, r.Argv = b.Command(i)
+	return r
+}
+
 func is(b engine.Batch, i int, rule command.ProxyRule) bool {
 	spec, _ := b.Command(i)
 	return spec != nil && spec.Proxy == rule
 }
 
 // finish answers a forwarded command. calls begins with its own, and has all later ones.
-func (c *Client) finish(b engine.Batch, f forwarded, calls []*call) {
-	waited := !calls[0].settled()
+func (c *Client) finish(b engine.Batch, f forwarded, calls []*link.Call) {
+	waited := !calls[0].Settled()
 	c.caching.expect(b, calls)
 	for n := range f.calls {
-		if c.settle(calls[n:]); calls[n].state != answered || calls[n].reply.failed() {
+		c.settle(calls[n:])
+		if !calls[n].Succeeded() {
 			break
 		}
 	}
-	if waited && calls[f.calls-1].state == answered {
+	if waited && calls[f.calls-1].State() == link.Answered {
 		c.troubled = time.Time{} // the rest of the pipeline has its own proxy-timeout
 	}
 	c.conn.Resumed()
@@ -208,26 +212,29 @@ func (c *Client) finish(b engine.Batch, f forwarded, calls []*call) {
 		k.expect(b, nil)
 		k.order.releaseBefore(b, calls...)
 	}
-	switch one := calls[0]; {
+	one := calls[0]
+	switch queued, last := one.Replies(); {
 	case f.order != nil:
-		c.answer(one.spec, c.merge(calls[:f.calls], f.order))
-	case one.manySlots && one.crossed(): // the cluster has just got a second shard
+		c.answer(one.Spec, c.merge(calls[:f.calls], f.order))
+	case one.ManySlots && crossed(one): // the cluster has just got a second shard
 		c.runAlone(b, f.from, f.from, f.to)
-	case len(one.before) == 0:
-		c.answer(one.spec, one.result())
-	case one.state == answered && !one.queued.failed():
-		c.answer(nil, one.queued)
-		c.answer(one.spec, one.reply)
+	case len(one.Before) == 0:
+		c.answer(one.Spec, one.Result())
+	case one.State() == link.Answered && !queued.Failed():
+		c.answer(nil, queued)
+		c.answer(one.Spec, last)
 	default:
 		c.answerQueued(b, f.from, f.to-1)
-		c.answer(one.spec, one.result())
+		c.answer(one.Spec, one.Result())
 	}
 }
 
 // runHere runs a part of a pipeline on this node, and forwards what it declines.
 func (c *Client) runHere(b engine.Batch, i, end int) int {
-	for why, start := "", i; i < end && !b.Stopped(); c.awaitReader() {
-		if i, why = b.Try(i, end, false); why == "" {
+	for start := i; i < end && !b.Stopped(); c.awaitReader() {
+		next, why := b.Try(i, end, false)
+		i = next
+		if why.Code == outage.CodeNone {
 			continue
 		}
 		from, to := i, i+1
@@ -252,12 +259,12 @@ func (c *Client) runAlone(b engine.Batch, from, unanswered, to int) {
 	c.tx.open, c.marked = to-from > 1, c.Cache().Marked()
 	for i := from + 1; i < to-1; i++ {
 		spec, argv := b.Command(i)
-		c.tx.queue = append(c.tx.queue, request{spec, argv})
+		c.tx.queue = append(c.tx.queue, request{Spec: spec, Argv: argv})
 	}
 	c.answerQueued(b, unanswered, to-1)
 	spec, argv := b.Command(to - 1)
 	c.BeforeWait()
-	c.answer(spec, c.execute(request{spec, argv}))
+	c.answer(spec, c.execute(request{Spec: spec, Argv: argv}))
 }
 
 func (c *Client) answerQueued(b engine.Batch, from, to int) {
@@ -270,15 +277,11 @@ func (c *Client) answerQueued(b engine.Batch, from, to int) {
 	}
 }
 
-// mayPublish reports whether a call may send a message, which must not overtake the client's writes on other nodes.
-func (c *call) mayPublish() bool {
-	return c.request.mayPublish() || slices.ContainsFunc(c.before, request.mayPublish)
-}
-
-func (r request) mayPublish() bool {
-	if r.spec.Flags&command.MayReplicate == 0 || r.spec.Program == nil {
-		return r.spec.Flags&command.MayReplicate != 0
+// mayPublish reports whether a command may send a message, which must not overtake the client's writes on other nodes.
+func mayPublish(r request) bool {
+	if r.Spec.Flags&command.MayReplicate == 0 || r.Spec.Program == nil {
+		return r.Spec.Flags&command.MayReplicate != 0
 	}
-	program := r.spec.Program(r.argv)
-	return program == nil || program.Publishes || slices.ContainsFunc(r.argv[2:], command.MentionsPublish)
+	program := r.Spec.Program(r.Argv)
+	return program == nil || program.Publishes || slices.ContainsFunc(r.Argv[2:], command.MentionsPublish)
 }

@@ -1,14 +1,17 @@
 package proxy
 
-import "github.com/skeindb/skein/internal/command"
+import (
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
+	"github.com/skeindb/skein/internal/command"
+)
 
 // policy says how the proxy treats a command. By the zero value, it runs at the owner of its keys or, if it
 // has none, at the primary of this node's shard.
 type policy struct {
-	local     bool                                     // it is about the connection, and runs on this node
-	refuse    string                                   // the error reply
-	run       func(*Client, request) reply             // runs it in another way; noReply closes the connection
-	split     func(parts []*call, order []place) reply // merges the replies, if it may be split by slot
+	local     bool                                          // it is about the connection, and runs on this node
+	refuse    string                                        // the error reply
+	run       func(*Client, request) reply                  // runs it in another way; noReply closes the connection
+	split     func(parts []*link.Call, order []place) reply // merges the replies, if it may be split by slot
 	pop       *pop
 	step      step   // in a transaction
 	inline    string // the command that takes the script itself, not its hash
@@ -52,10 +55,10 @@ func newPolicies(t *command.Table) []policy {
 		command.Tracks:       {local: true, clientOption: "redirect"},
 		command.MarksCaching: {local: true},
 
-		command.ListsClients:  {local: true, anyNode: true, onClients: true, run: listClients},
-		command.EndsClients:   {local: true, anyNode: true, onClients: true, run: endClients},
-		command.PausesClients: {local: true, anyNode: true, run: pauseClients},
-		command.UsesCursor:    {run: findCursor},
+		command.ListsClients:  {local: true, anyNode: true, onClients: true, run: on((*Proxy).listClients)},
+		command.EndsClients:   {local: true, anyNode: true, onClients: true, run: on((*Proxy).endClients)},
+		command.PausesClients: {local: true, anyNode: true, run: on((*Proxy).pauseClients)},
+		command.UsesCursor:    {run: on((*Proxy).findCursor)},
 
 		command.BeginsMulti:   {step: begins, run: (*Client).multi},
 		command.CommitsMulti:  {step: commits, run: execWithClientCommands},
@@ -72,29 +75,29 @@ func newPolicies(t *command.Table) []policy {
 		command.PopsMember:   {pop: &pop{push: "zadd"}},
 		command.ScriptByHash: {inline: "eval"},
 
-		command.ListsKeys:        {wide: true, onDB: true, run: listKeys},
-		command.ScansKeys:        {wide: true, onDB: true, run: scanKeys},
-		command.SumsKeys:         {wide: true, onDB: true, run: dbSize},
-		command.PicksKey:         {wide: true, onDB: true, run: randomKey},
-		command.OnAllShards:      {wide: true, run: onAllShards},
-		command.OnAllNodes:       {anyNode: true, run: onAllNodes},
-		command.ClearsAllNodes:   {wide: true, anyNode: true, run: onAllNodes},
-		command.OnAnyNode:        {anyNode: true, run: onAnyNode},
-		command.FindsScripts:     {anyNode: true, run: scriptExists},
-		command.AtAnyPrimary:     {run: atAnyPrimary},
-		command.BesideScripts:    {run: atHomeAlone},
-		command.WaitsForNodes:    {run: atHomeAlone},
-		command.ChangesFunctions: {wide: true, run: changeFunctions},
-		command.ChangesSettings:  {anyNode: true, run: configSet},
-		command.SavesFiles:       {anyNode: true, run: saveFiles},
-		command.DescribesServer:  {standalone: true, run: serverInfo},
-		command.DescribesRole:    {standalone: true, run: serverRole},
+		command.ListsKeys:        {wide: true, onDB: true, run: on((*Proxy).listKeys)},
+		command.ScansKeys:        {wide: true, onDB: true, run: on((*Proxy).scanKeys)},
+		command.SumsKeys:         {wide: true, onDB: true, run: on((*Proxy).dbSize)},
+		command.PicksKey:         {wide: true, onDB: true, run: on((*Proxy).randomKey)},
+		command.OnAllShards:      {wide: true, run: on((*Proxy).onAllShards)},
+		command.OnAllNodes:       {anyNode: true, run: on((*Proxy).onAllNodes)},
+		command.ClearsAllNodes:   {wide: true, anyNode: true, run: on((*Proxy).onAllNodes)},
+		command.OnAnyNode:        {anyNode: true, run: on((*Proxy).onAnyNode)},
+		command.FindsScripts:     {anyNode: true, run: on((*Proxy).scriptExists)},
+		command.AtAnyPrimary:     {run: (*Client).atAnyPrimary},
+		command.BesideScripts:    {run: (*Client).atHomeAlone},
+		command.WaitsForNodes:    {run: (*Client).atHomeAlone},
+		command.ChangesFunctions: {wide: true, run: on((*Proxy).changeFunctions)},
+		command.ChangesSettings:  {anyNode: true, run: on((*Proxy).configSet)},
+		command.SavesFiles:       {anyNode: true, run: on((*Proxy).saveFiles)},
+		command.DescribesServer:  {standalone: true, run: (*Client).serverInfo},
+		command.DescribesRole:    {standalone: true, run: on((*Proxy).serverRole)},
 		command.AwaitsWrites:     {run: (*Client).wait},
 
-		command.Publishes:         {anyNode: true, run: publish},
-		command.ListsChannels:     {anyNode: true, run: listChannels},
-		command.CountsSubscribers: {anyNode: true, run: numSub},
-		command.CountsPatterns:    {standalone: true, run: numPat},
+		command.Publishes:         {anyNode: true, run: (*Client).publish},
+		command.ListsChannels:     {anyNode: true, run: on((*Proxy).listChannels)},
+		command.CountsSubscribers: {anyNode: true, run: on((*Proxy).numSub)},
+		command.CountsPatterns:    {standalone: true, run: on((*Proxy).numPat)},
 	}
 	policies := make([]policy, len(t.All()))
 	for _, spec := range t.All() {
@@ -120,4 +123,15 @@ func newPolicies(t *command.Table) []policy {
 		policies[spec.ID] = p
 	}
 	return policies
+}
+
+// OnDatabase implements owner.Port, as do OnAnyNode and PopOf.
+func (p *Proxy) OnDatabase(spec *command.Spec) bool { return p.policies[spec.ID].onDB }
+func (p *Proxy) OnAnyNode(spec *command.Spec) bool  { return p.policies[spec.ID].anyNode }
+
+func (p *Proxy) PopOf(spec *command.Spec, key []byte) [][]byte {
+	if pop := p.policies[spec.ID].pop; pop != nil {
+		return pop.single([]byte(spec.Name), key, link.Words("left"))
+	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -36,7 +37,7 @@ func (p *pop) operands(argv [][]byte) (keys, options [][]byte) {
 
 // undo returns the command that puts back the elements of a reply.
 func (p *pop) undo(argv [][]byte, got []reply) []string {
-	args := []string{p.push, string(got[0].text())}
+	args := []string{p.push, string(got[0].Text())}
 	if _, options := p.operands(argv); p.push == "zadd" {
 		args = append(args, "NX")
 	} else if p.counted && command.Word(options[0], "left") {
@@ -48,10 +49,10 @@ func (p *pop) undo(argv [][]byte, got []reply) []string {
 	var add func([]reply)
 	add = func(list []reply) {
 		for _, e := range slices.Backward(list) {
-			if inner := e.elems(); inner != nil {
+			if inner := e.Elems(); inner != nil {
 				add(inner)
 			} else {
-				args = append(args, string(e.text()))
+				args = append(args, string(e.Text()))
 			}
 		}
 	}
@@ -62,21 +63,23 @@ func (p *pop) undo(argv [][]byte, got []reply) []string {
 // popAny runs a pop on keys in several slots. Blocking at several owners could take an element at each. So
 // it tries one key after the other without blocking, and in between waits without taking anything.
 func (c *Client) popAny(b *blocked, p *pop) reply {
-	keys, options := p.operands(b.argv)
+	keys, options := p.operands(b.Argv)
 	if !b.limit.end.IsZero() {
 		defer c.p.o.Clock.AfterFunc(c.p.o.Clock.Until(b.limit.end), b.cancel).Stop()
 	}
 	for first := true; first || b.ctx.Err() == nil; first = false {
-		if c.troubled, c.pin = (time.Time{}), c.p.pinOf(c.db); c.pin != noSlot {
+		c.troubled, c.pin = (time.Time{}), c.p.pinOf(c.identity.DB)
+		if c.pin != noSlot {
 			return c.finishBlocking(b, c.blockingCall(b))
 		}
 		for _, key := range keys {
-			r := request{b.spec, p.single(b.argv[0], key, options)}
-			r.argv[c.p.timeLimit(r).arg] = b.argv[b.limit.arg] // the owner checks it
-			one := newCall(r, int(hashslot.Slot(key)))
-			if c.do(one); one.state == failed && b.ctx.Err() != nil {
+			r := request{Spec: b.Spec, Argv: p.single(b.Argv[0], key, options)}
+			r.Argv[c.p.timeLimit(r).arg] = b.Argv[b.limit.arg] // the owner checks it
+			one := link.NewCall(r, int(hashslot.Slot(key)))
+			c.do(one)
+			if one.State() == link.Failed && b.ctx.Err() != nil {
 				break
-			} else if got := one.result(); !got.null() {
+			} else if got := one.Result(); !got.Null() {
 				return got
 			}
 		}
@@ -94,10 +97,10 @@ func (c *Client) awaitAny(b *blocked, keys [][]byte) {
 			asks[n.ID] = append(asks[n.ID], string(key))
 		}
 	}
-	ctx, wake := context.WithTimeout(b.ctx, 2*awaitMillis*time.Millisecond)
+	ctx, wake := context.WithTimeout(b.ctx, 2*link.AwaitMillis*time.Millisecond)
 	defer wake()
 	for node, keys := range asks {
-		w := c.p.watch(linkKey{node, c.identity, privateLane}, append([]string{"cluster", "forward", "await", b.spec.Name}, keys...))
+		w := c.p.watch(link.Key{Node: node, Identity: c.identity, Lane: link.PrivateLane}, append([]string{"cluster", "forward", "await", b.Spec.Name}, keys...))
 		defer context.AfterFunc(w.ended, wake)()
 	}
 	<-ctx.Done()
@@ -107,11 +110,11 @@ func (c *Client) awaitAny(b *blocked, keys [][]byte) {
 type keyWatch struct{ ended context.Context }
 
 type watchKey struct {
-	linkKey
+	link.Key
 	request string
 }
 
-func (p *Proxy) watch(to linkKey, args []string) *keyWatch {
+func (p *Proxy) watch(to link.Key, args []string) *keyWatch {
 	key := watchKey{to, string(resp.AppendCommandStrings(nil, args...))}
 	p.mu.Lock()
 	if w := p.watches[key]; w != nil {
@@ -122,13 +125,14 @@ func (p *Proxy) watch(to linkKey, args []string) *keyWatch {
 	w := &keyWatch{ended}
 	p.watches[key] = w
 	p.mu.Unlock()
-	p.spawn(func() {
-		l, await := p.link(to), newCall(p.request(args...), noSlot)
-		if l.do("", await); await.state != answered || await.reply.failed() {
-			l.close(errFailed)
-			time.Sleep(checkEvery)
+	p.links.Go(func() {
+		l, await := p.links.Link(to), link.NewCall(p.links.Request(args...), noSlot)
+		l.Do("", await)
+		if !await.Succeeded() {
+			l.Close()
+			time.Sleep(link.CheckEvery)
 		}
-		p.release(l)
+		p.links.Release(l)
 		p.mu.Lock()
 		delete(p.watches, key)
 		p.mu.Unlock()

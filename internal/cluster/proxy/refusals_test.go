@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 )
 
 // A node that missed a SWAPDB would have its keys in the wrong databases after a failover.
@@ -21,10 +22,11 @@ func TestSwapNeedsEveryNodeToFollow(t *testing.T) {
 		v := &model.View{State: model.StateOK, Open: new(model.SlotSet), Nodes: []*model.NodeView{{}, {SwapsDBs: true}, {Witness: true}}}
 		v.Sole, moving = v.Myself(), false
 		p := &Proxy{o: Options{View: func() *model.View { return v }, Moving: func() bool { return moving }}}
-		if got := p.refuseSwap(); got != "" {
+		if got := p.RefuseSwap(); got != "" {
 			t.Fatalf("a healthy shard gets %q", got)
 		}
-		if doubt(v); p.refuseSwap() == "" {
+		doubt(v)
+		if p.RefuseSwap() == "" {
 			t.Errorf("SWAPDB runs although %s", name)
 		}
 	}
@@ -33,7 +35,7 @@ func TestSwapNeedsEveryNodeToFollow(t *testing.T) {
 func TestTooManyHeldInvalidationsFlushTheCache(t *testing.T) {
 	k := &caching{holding: true}
 	for range maxHeldInvalidations + 1 {
-		k.invalidate(words("key"))
+		k.invalidate(link.Words("key"))
 	}
 	if len(k.held) != 1 || k.held[0] != nil {
 		t.Errorf("%d invalidations are held, want one for all keys", len(k.held))

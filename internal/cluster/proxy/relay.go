@@ -7,15 +7,17 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/progress"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/outage"
+	"github.com/skeindb/skein/internal/command/pubsub"
 )
 
 // Some commands need one session that has both the connection's state and the keys, such as SCRIPT DEBUG.
@@ -27,22 +29,22 @@ import (
 type relay struct {
 	process
 	p       *Proxy
-	far     *peer
+	far     *link.Peer
 	conn    *progress.Conn
 	ctx     context.Context
 	cancel  context.CancelFunc
-	out     requests
+	out     link.Requests
 	streams atomic.Bool // the client is a replica
 	ended   atomic.Bool // the last reply has been passed on
 }
 
 // needsSession reports whether a command works only through a relay.
 func (c *Client) needsSession(r request) bool {
-	p := &c.p.policies[r.spec.ID]
-	if n := c.p.o.View().SoleOwner(); r.spec.Proxy == command.Tracks && n != nil && c.p.lacksCourier(n) {
+	p := &c.p.policies[r.Spec.ID]
+	if n := c.p.o.View().SoleOwner(); r.Spec.Proxy == command.Tracks && n != nil && c.p.lacksCourier(n) {
 		return true // such a release has no stand-ins either
 	}
-	return p.session || (c.tx.open && p.step == queues && p.local && !p.stateless && !p.afterExec && r.spec.Flags&command.NoMulti == 0)
+	return p.session || (c.tx.open && p.step == queues && p.local && !p.stateless && !p.afterExec && r.Spec.Flags&command.NoMulti == 0)
 }
 
 // mayRelay reports whether the client has only state that a new session can be given.
@@ -53,8 +55,8 @@ func (c *Client) mayRelay(b engine.Batch, r request) bool {
 
 // namesClient reports whether a command has a client ID, which would mean another client at the primary.
 func (c *Client) namesClient(r request) bool {
-	option := c.p.policies[r.spec.ID].clientOption
-	return option != "" && slices.ContainsFunc(r.argv, func(arg []byte) bool { return command.Word(arg, option) })
+	option := c.p.policies[r.Spec.ID].clientOption
+	return option != "" && slices.ContainsFunc(r.Argv, func(arg []byte) bool { return command.Word(arg, option) })
 }
 
 // startRelay connects to the primary, and repeats CLIENT TRACKING and an open transaction there.
@@ -72,7 +74,7 @@ func (c *Client) startRelay() bool {
 	}
 	repeated := 0
 	if k := c.caching; k != nil {
-		r.out.add(c.p.renamed(words(c.Cache().Command()...)))
+		r.out.Add(c.p.links.Renamed(link.Words(c.Cache().Command()...)))
 		repeated++
 		k.hold(false)
 		k.invalidate(nil) // the new session does not know what the client has read
@@ -80,21 +82,21 @@ func (c *Client) startRelay() bool {
 		c.Cache().Stop()
 	}
 	if c.tx.open {
-		for _, queued := range c.newTransaction(noSlot, c.tx.queue...).before {
-			r.out.add(c.p.renamed(queued.argv))
+		for _, queued := range c.newTransaction(noSlot, c.tx.queue...).Before {
+			r.out.Add(c.p.links.Renamed(queued.Argv))
 			repeated++
 		}
 		c.endTransaction()
 	}
 	c.relay.Store(r)
 	c.p.watchView(r)
-	c.p.spawn(func() {
+	c.p.links.Go(func() {
 		err := c.passReplies(r, repeated)
 		if errors.Is(err, os.ErrDeadlineExceeded) { // see endRelay
 			r.cancel()
 		}
-		if r.ctx.Err() != nil && r.far.leased { // the primary has not closed it
-			c.p.contact(r.node).outlast(r.far, r.expired)
+		if r.ctx.Err() != nil { // the primary has not closed it
+			c.p.links.Outlast(r.node, r.far)
 		}
 		r.cancel()
 		c.p.unwatchView(r)
@@ -110,12 +112,12 @@ func (c *Client) connectRelay() *relay {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(c.p.ctx)
-	conn, peer, err := c.p.connect(ctx, linkKey{n.ID, c.identity, relayLane}, c.Name(), c.signed())
+	conn, peer, err := c.p.links.Connect(ctx, link.Key{Node: n.ID, Identity: c.identity, Lane: link.RelayLane}, c.Name(), c.signed())
 	if err != nil {
 		cancel()
 		return nil
 	}
-	return &relay{process: process{node: n.ID, runID: peer.runID}, p: c.p, far: peer, conn: progress.New(conn, 0), ctx: ctx, cancel: cancel}
+	return &relay{process: process{node: n.ID, runID: peer.RunID()}, p: c.p, far: peer, conn: progress.New(conn, 0), ctx: ctx, cancel: cancel}
 }
 
 // passCommands sends the rest of a batch to the primary. It returns the index after the last.
@@ -123,12 +125,12 @@ func (c *Client) passCommands(r *relay, b engine.Batch, i int) int {
 	for ; i < b.Len(); i++ {
 		switch spec, argv := b.Command(i); {
 		case spec == nil:
-			r.out.add(argv)
+			r.out.Add(argv)
 		case spec.Flags&command.NoAuth == 0 && spec.ArityOK(len(argv)) && !c.Permits(spec, argv):
 			// The primary gives the reply, so that it keeps its place and fails an open transaction.
-			r.out.add(words("CLUSTER", "FORWARD", "DENIED"))
+			r.out.Add(link.Words("CLUSTER", "FORWARD", "DENIED"))
 		default:
-			r.out.add(c.p.renamed(argv))
+			r.out.Add(c.p.links.Renamed(argv))
 			if p := &c.p.policies[spec.ID]; p.logsIn || p.selects { // the rights on this node depend on both
 				b.RunSilently(i)
 			} else if p.streams {
@@ -136,7 +138,7 @@ func (c *Client) passCommands(r *relay, b engine.Batch, i int) int {
 			}
 		}
 	}
-	r.out.flush(r.conn, nil) // if it fails, so does passReplies
+	r.out.Flush(r.conn, nil) // if it fails, so does passReplies
 	return i
 }
 
@@ -148,14 +150,14 @@ func (c *Client) passReplies(r *relay, skip int) error {
 		if _, err = in.Peek(1); err == nil && skip <= 0 && r.streams.Load() {
 			return c.passStream(in)
 		}
-		if one, err = appendReply(one[:0], in); err != nil || one[0] == engine.Declined || skip > 0 && one.failed() {
+		if one, err = link.AppendReply(one[:0], in); err != nil || one[0] == engine.Declined || (skip > 0 && one.Failed()) {
 			return err
 		}
 		if skip <= 0 {
 			c.Push(one)
 			c.awaitOutput(c.farBehind)
 		}
-		if cap(one) > keepBuffer {
+		if cap(one) > link.KeepBuffer {
 			one = nil
 		}
 	}
@@ -184,7 +186,7 @@ func (c *Client) KeepAlive() {
 // when a client closes its sending side.
 func (c *Client) endRelay(r *relay) {
 	defer r.cancel()
-	if half, ok := r.far.raw.(interface{ CloseWrite() error }); !ok || c.Closing() || half.CloseWrite() != nil {
+	if c.Closing() || !r.far.CloseWrite() {
 		return
 	}
 
@@ -196,11 +198,9 @@ func (c *Client) endRelay(r *relay) {
 	c.awaitOutput(func() bool { return c.conn.OutputPending() > 0 })
 }
 
-func (r *relay) expired() bool { return r.far.silence() > r.p.leaseTerm() }
-
 // check ends the relay once its node no longer has all slots, or the lease has ended.
 func (r *relay) check(v *model.View) {
-	if n := v.SoleOwner(); !peers.Reachable(n) || n.ID != r.node || r.expired() {
+	if n := v.SoleOwner(); !peers.Reachable(n) || n.ID != r.node || r.p.links.Expired(r.far) {
 		r.cancel()
 	}
 }
@@ -229,6 +229,12 @@ func (p *Proxy) CloseReplicas() {
 	}
 }
 
+// ServeRelay implements owner.Port.
+func (p *Proxy) ServeRelay(s *engine.Session, from link.Signature) engine.Dispatcher {
+	s.Subscriber().SetRole(pubsub.Proxied)
+	return &Client{Session: s, p: p, conn: s.Conn().(Conn), relayed: true, relayedFor: from, forward: p.links.Request("cluster", "forward").Spec}
+}
+
 // runRelayed runs a command at the primary's end of a relay. Whatever uses keys or a transaction runs in the
 // session itself. The rest, such as INFO and PUBLISH, is treated as for any client of the proxy port.
 func (c *Client) runRelayed(b engine.Batch, i int) {
@@ -240,7 +246,8 @@ func (c *Client) runRelayed(b engine.Batch, i int) {
 	p := &c.p.policies[spec.ID]
 	c.gaveUp = time.Time{}
 	refusal := p.refuse
-	if c.signature = nil; c.namesClient(request{spec, argv}) {
+	c.signature = nil
+	if c.namesClient(request{Spec: spec, Argv: argv}) {
 		refusal = errNotHere + "REDIRECT on a connection that is relayed to the primary"
 	} else if p.session && (!p.streams || c.mayReplicate()) {
 		refusal = ""
@@ -258,9 +265,9 @@ func (c *Client) runRelayed(b engine.Batch, i int) {
 		c.single(b, i)
 	default:
 		_, why := b.Try(i, i+1, false)
-		if code, _, _ := strings.Cut(why, " "); code == "NOSCRIPT" || code == "CROSSSLOT" {
-			c.answer(spec, errorReply(why))
-		} else if why != "" {
+		if why.Code == outage.CodeNoScript || why.Code == outage.CodeCrossSlot {
+			c.answer(spec, errorReply(why.Text))
+		} else if why.Code != outage.CodeNone {
 			c.CloseAfterReply()
 		}
 	}

@@ -78,14 +78,14 @@ func withUsableReplicas(v *model.View, info []byte) []byte {
 
 // standaloneRole rewrites a primary's reply to ROLE.
 func standaloneRole(v *model.View, home reply) reply {
-	parts := home.elems()
+	parts := home.Elems()
 	if len(parts) != 3 {
 		return home
 	}
 	var listed []listedReplica
-	for _, entry := range parts[2].elems() {
-		if fields := entry.elems(); len(fields) >= 2 {
-			listed = append(listed, listedReplica{host: string(fields[0].text()), port: string(fields[1].text()), entry: entry})
+	for _, entry := range parts[2].Elems() {
+		if fields := entry.Elems(); len(fields) >= 2 {
+			listed = append(listed, listedReplica{host: string(fields[0].Text()), port: string(fields[1].Text()), entry: entry})
 		}
 	}
 	var entries []reply

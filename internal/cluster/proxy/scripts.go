@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -11,36 +12,36 @@ import (
 // owner, so the forwarding node keeps the scripts too, in its own cache.
 
 // keepScripts puts the scripts of a call into that cache, or notes that they are still in use.
-func (c *call) keepScripts() {
-	for _, r := range c.before {
-		r.program()
+func keepScripts(one *link.Call) {
+	for _, r := range one.Before {
+		program(r)
 	}
-	c.program()
+	program(one.Request)
 }
 
 // program returns the script or function of a command if this node has it, and otherwise nil.
-func (r request) program() *command.Program {
-	if r.spec.Program == nil {
+func program(r request) *command.Program {
+	if r.Spec.Program == nil {
 		return nil
 	}
-	return r.spec.Program(r.argv)
+	return r.Spec.Program(r.Argv)
 }
 
-func (r request) byHash() bool { return r.spec.Proxy == command.ScriptByHash }
+func byHash(r request) bool { return r.Spec.Proxy == command.ScriptByHash }
 
 // inlineScript turns EVALSHA into EVAL, if any node has the script. A client expects a script to be known
 // once it has run it, whichever shard that was on.
 func (c *Client) inlineScript(r *request) bool {
-	if !r.byHash() {
+	if !byHash(*r) {
 		return false
 	}
 	inlined := c.inlineKept(r)
 	if inlined {
 		return true
 	}
-	for _, found := range c.askNodes(c.p.request("script", "show", string(bytes.ToLower(r.argv[1])))) {
-		if !found.failed() {
-			*r = c.p.withText(*r, found.text())
+	for _, found := range askNodes(c, c.p.links.Request("script", "show", string(bytes.ToLower(r.Argv[1])))) {
+		if !found.Failed() {
+			*r = c.p.withText(*r, found.Text())
 			return true
 		}
 	}
@@ -49,12 +50,12 @@ func (c *Client) inlineScript(r *request) bool {
 
 // inlineKept is inlineScript for a script that this node has.
 func (c *Client) inlineKept(r *request) bool {
-	kept := r.program()
-	if !r.byHash() || kept == nil {
+	kept := program(*r)
+	if !byHash(*r) || kept == nil {
 		return false
 	}
 	eval := c.p.withText(*r, kept.Text)
-	if !c.Permits(eval.spec, eval.argv) {
+	if !c.Permits(eval.Spec, eval.Argv) {
 		return false
 	}
 	*r = eval
@@ -62,8 +63,8 @@ func (c *Client) inlineKept(r *request) bool {
 }
 
 func (p *Proxy) withText(r request, text []byte) request {
-	eval := p.request(p.policies[r.spec.ID].inline, string(text))
-	return request{eval.spec, append(eval.argv, r.argv[2:]...)}
+	eval := p.links.Request(p.policies[r.Spec.ID].inline, string(text))
+	return request{Spec: eval.Spec, Argv: append(eval.Argv, r.Argv[2:]...)}
 }
 
 // inlineScripts replaces the hashes of the scripts that their shard lacks. Within a transaction, the owner
@@ -78,10 +79,10 @@ func (c *Client) inlineScripts(queue []request, slot int) {
 	}
 	present := map[script]bool{}
 	for i, r := range queue {
-		if c.p.policies[r.spec.ID].inline == "" {
+		if c.p.policies[r.Spec.ID].inline == "" {
 			continue
 		}
-		s := script{string(r.argv[1]), c.slotOf(r)}
+		s := script{string(r.Argv[1]), c.slotOf(r)}
 		if s.slot < 0 {
 			s.slot = slot
 		}
@@ -89,19 +90,19 @@ func (c *Client) inlineScripts(queue []request, slot int) {
 			continue
 		}
 		present[s] = true
-		exists, err := c.ask(s.slot, c.p.request("script", "exists", s.hash))
-		if err == nil && len(exists.elems()) == 1 && exists.elems()[0].int() == 0 {
+		exists, err := c.ask(s.slot, c.p.links.Request("script", "exists", s.hash))
+		if err == nil && len(exists.Elems()) == 1 && exists.Elems()[0].Int() == 0 {
 			c.inlineScript(&queue[i])
 		}
 	}
 }
 
 // repeatOnOtherNodes runs the SCRIPT LOAD and SCRIPT FLUSH of an answered transaction wherever that has not run.
-func (c *Client) repeatOnOtherNodes(whole *call) {
-	for _, r := range whole.before {
-		onAll := r.spec.Proxy == command.OnAllNodes || r.spec.Proxy == command.ClearsAllNodes
-		if onAll && !whole.reply.failed() && !whole.reply.null() {
-			c.askSome(r, patience, func(n *model.NodeView) bool { return n.ID != whole.link.key.node })
+func (c *Client) repeatOnOtherNodes(whole *link.Call) {
+	for _, r := range whole.Before {
+		onAll := r.Spec.Proxy == command.OnAllNodes || r.Spec.Proxy == command.ClearsAllNodes
+		if onAll && !whole.Result().Failed() && !whole.Result().Null() {
+			c.askSome(r, patience, func(n *model.NodeView) bool { return n.ID != whole.Link().Key().Node })
 		}
 	}
 }

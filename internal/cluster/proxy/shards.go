@@ -5,13 +5,15 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
+	"github.com/skeindb/skein/internal/command/outage"
 )
 
 // Commands without keys are not redirected, so the proxy checks that their replies cover every slot.
 
 // share is one primary's part in such a command.
 type share struct {
-	*call
+	*link.Call
 	node   model.NodeID
 	served model.SlotSet // the slots that it served both before and after the command
 	open   model.SlotSet // those that move key by key
@@ -20,23 +22,25 @@ type share struct {
 
 // askShard runs a command on a primary. Several may run at a time.
 func (c *Client) askShard(node model.NodeID, r request) *share {
-	s := &share{call: c.sign(newCall(r, noSlot), c.marked), node: node}
-	s.treatment |= fenced
-	slots := c.p.request("cluster", "forward", "slots")
-	before, after, l := newCall(slots, noSlot), newCall(slots, noSlot), c.sharedLink(node)
-	if l.do("", before, s.call, after); s.state == answered && after.state == declined { // after a long reply
-		l.do("", after)
+	s := &share{Call: c.sign(link.NewCall(r, noSlot), c.marked), node: node}
+	s.Treat(link.Fenced)
+	slots := c.p.links.Request("cluster", "forward", "slots")
+	before, after, l := link.NewCall(slots, noSlot), link.NewCall(slots, noSlot), c.sharedLink(node)
+	l.Do("", before, s.Call, after)
+	if s.State() == link.Answered && after.Sendable() && !after.Unsent() { // after a long reply
+		l.Do("", after)
 	}
-	if code, _ := before.refusal(); code == codeNoAuth {
-		s.call = before
+	if before.Refusal().Code == outage.CodeNoAuth {
+		s.Call = before
 	}
-	if s.state != answered || after.state != answered {
+	if s.State() != link.Answered || after.State() != link.Answered {
 		return s
 	}
-	sets := append(before.reply.elems(), after.reply.elems()...)
+	_, first := before.Replies()
+	sets := append(first.Elems(), after.Result().Elems()...)
 	var bits [4]model.SlotSet
 	for i := range min(len(sets), len(bits)) {
-		copy(bits[i][:], sets[i].text())
+		copy(bits[i][:], sets[i].Text())
 	}
 	for i := range s.served {
 		s.served[i], s.open[i] = bits[0][i]&bits[2][i], bits[1][i]|bits[3][i]
@@ -46,12 +50,12 @@ func (c *Client) askShard(node model.NodeID, r request) *share {
 }
 
 // failure returns the client's reply if one node's call ends the command.
-func (c *Client) failure(s *call) (r reply, ends bool) {
+func (c *Client) failure(s *link.Call) (r reply, ends bool) {
 	if c.noteSilence(s); c.lockedOut(s) {
-		return s.result(), true
+		return s.Result(), true
 	}
-	if s.settled() && s.result().failed() {
-		return s.result(), true
+	if s.Settled() && s.Result().Failed() {
+		return s.Result(), true
 	}
 	return nil, false
 }
@@ -72,7 +76,22 @@ func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) []*sh
 
 func hasSlots(n *model.NodeView) bool { return !n.Slots.Empty() }
 
-func (c *Client) notServed(slot int) reply {
+// askOwner is askShard for the owner of a slot, if that is reachable. A failure is the client's reply.
+func (c *Client) askOwner(slot int, r request) (s *share, failure reply) {
+	s = &share{Call: new(link.Call)}
+	if n := c.p.o.View().Owner(slot); c.reaches(n) {
+		s = c.askShard(n.ID, r)
+	}
+	failure, _ = c.failure(s.Call)
+	return s, failure
+}
+
+// awaitShard is awaitSlot for a command that needs all shards. It returns the client's reply once the wait is over.
+func (c *Client) awaitShard(slot int) (failure reply) {
+	again := c.awaitSlot(slot)
+	if again {
+		return nil
+	}
 	return c.unserved(fmt.Sprintf("CLUSTERDOWN The command needs all shards, but slot %d was not served %s", slot, c.inTime()))
 }
 
@@ -95,7 +114,7 @@ func (c *Client) readAll(r request) (shares []*share, moving bool, failure reply
 			shares = c.askPrimaries(r, func(*model.NodeView) bool { return true })
 		}
 		for _, s := range shares {
-			if failure, ends := c.failure(s.call); ends {
+			if failure, ends := c.failure(s.Call); ends {
 				return nil, false, failure
 			}
 			left, covered, steady = left.Without(&s.served), covered+s.served.Len(), steady && s.steady
@@ -104,8 +123,8 @@ func (c *Client) readAll(r request) (shares []*share, moving bool, failure reply
 			return shares, moving, nil
 		}
 		missing := max(left.Next(0), 0) % model.SlotCount
-		if !c.awaitSlot(missing) {
-			return nil, false, c.notServed(missing)
+		if failure := c.awaitShard(missing); failure != nil {
+			return nil, false, failure
 		}
 	}
 }
@@ -115,12 +134,12 @@ func (c *Client) readAll(r request) (shares []*share, moving bool, failure reply
 func (c *Client) writeAll(r request) (replies []reply, failure reply) {
 	for left, first := allSlots(), true; ; first = false {
 		for _, s := range c.askPrimaries(r, func(n *model.NodeView) bool { return first || n.Slots.Overlaps(left) }) {
-			if s.state == unknown {
-				return nil, noReply()
+			if s.State() == link.Unknown {
+				return nil, link.NoReply()
 			}
-			if s.state == answered {
-				left, replies = left.Without(&s.served), append(replies, s.reply)
-				c.wrote(s.node, s.link.peer.Load().runID)
+			if s.State() == link.Answered {
+				left, replies = left.Without(&s.served), append(replies, s.Result())
+				c.wrote(s.node, s.Link().Peer().RunID())
 			}
 		}
 		if left.Empty() {
@@ -143,7 +162,8 @@ func (c *Client) changeAll(r request) (replies []reply, failure reply) {
 // pick returns the first reply that has failed, or that has not, or else any. It returns none if there are no replies.
 func pick(replies []reply, failed bool, none reply) reply {
 	for _, r := range replies {
-		if none = r; r.failed() == failed {
+		none = r
+		if r.Failed() == failed {
 			break
 		}
 	}
@@ -154,7 +174,7 @@ func pick(replies []reply, failed bool, none reply) reply {
 func union(arrays []reply) (all []reply) {
 	seen := map[string]bool{}
 	for _, a := range arrays {
-		for _, e := range a.elems() {
+		for _, e := range a.Elems() {
 			if !seen[string(e)] {
 				seen[string(e)], all = true, append(all, e)
 			}

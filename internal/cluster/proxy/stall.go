@@ -15,9 +15,6 @@ const (
 	acceptTime = 250 * time.Millisecond // that it may take to accept the connections from that time
 )
 
-// now reads this node's clock for leases. A test that moves Options.Clock does not move it.
-func (p *Proxy) now() lease.Reading { return time.Since(p.born) }
-
 func (p *Proxy) watchStalls() {
 	tick := p.o.Clock.NewAlignedTicker(lease.TickEvery)
 	defer tick.Stop()
@@ -26,9 +23,14 @@ func (p *Proxy) watchStalls() {
 		case <-p.ctx.Done():
 			return
 		case <-tick.C:
-			p.afterStall(p.stalls.Tick(p.now(), p.o.Config.NodeTimeout()))
+			p.afterStall(p.stalls.Tick(p.links.Now(), p.o.Config.NodeTimeout()))
 		}
 	}
+}
+
+// Missed implements link.Events.
+func (p *Proxy) Missed(gap time.Duration) {
+	p.afterStall(p.stalls.Note(p.links.Now(), gap, p.o.Config.NodeTimeout()))
 }
 
 // afterStall makes idle clients notice a stall too. After a long one, their pools need not find out with a command. After
@@ -51,21 +53,21 @@ func (p *Proxy) afterStall(kind lease.Stall) {
 
 // connectedAt returns the time from which stalls concern a new client.
 func (p *Proxy) connectedAt(conn Conn) lease.Reading {
-	now := p.now()
+	now := p.links.Now()
 	if p.stalls.Since(now-time.Minute, now, p.o.Config.NodeTimeout()) == lease.NoStall {
 		return now
 	}
 	at, exact := conn.Connected()
 	if exact {
-		return at.Sub(p.born) + wakeTime
+		return now - time.Since(at) + wakeTime
 	}
-	return at.Sub(p.born) - acceptTime
+	return now - time.Since(at) - acceptTime
 }
 
 // outdated reports whether the client may have given up its unanswered commands during a stall of this node.
 // If so, it dismisses the client.
 func (c *Client) outdated() bool {
-	c.checked = c.p.now()
+	c.checked = c.p.links.Now()
 	c.p.stalls.Ran(c.checked)
 	kind := c.p.stalls.Since(c.connected, c.checked, c.p.o.Config.NodeTimeout())
 	if kind == lease.NoStall || c.relayed {
@@ -89,5 +91,5 @@ func (c *Client) outdated() bool {
 
 // stalledLong is outdated for a connection whose blocking command has the Client.
 func (c *Client) stalledLong(b *blocked) bool {
-	return c.p.stalls.Since(b.since, c.p.now(), c.p.o.Config.NodeTimeout()) == lease.LongStall && len(c.p.o.View().Nodes) > 1
+	return c.p.stalls.Since(b.since, c.p.links.Now(), c.p.o.Config.NodeTimeout()) == lease.LongStall && len(c.p.o.View().Nodes) > 1
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -47,43 +48,46 @@ func (c *Client) noteLocalWrites(b engine.Batch) bool {
 func (c *Client) wait(r request) reply {
 	b, w, v := c.blocked.Load(), &c.written, c.p.o.View()
 	if len(w.at) == 0 {
-		one := newCall(r, c.home())
-		one.private = b != nil
-		if c.do(one); one.private && one.state == answered {
-			c.p.release(one.link)
+		one := link.NewCall(r, c.home())
+		one.Private = b != nil
+		c.do(one)
+		if one.Private && one.State() == link.Answered {
+			c.p.links.Release(one.Link())
 		}
-		return one.result()
+		return one.Result()
 	}
-	calls := peers.Each(w.at, func(p process) *call {
-		one := newCall(r, noSlot)
-		if one.private = b != nil; peers.Reachable(v.Node(p.node)) {
-			c.linkFor(p.node, one).do(flagWait, one)
+	calls := peers.Each(w.at, func(p process) *link.Call {
+		one := link.NewCall(r, noSlot)
+		one.Private = b != nil
+		if peers.Reachable(v.Node(p.node)) {
+			c.linkFor(p.node, one).Do(link.FlagWait, one)
 		}
 		return one
 	})
 	var failure reply
-	counts := make([][]int64, len(r.argv)-2) // one for each number that the command asks for
+	counts := make([][]int64, len(r.Argv)-2) // one for each number that the command asks for
 	for i, one := range calls {
-		if one.link != nil {
-			if c.sent(one.link, one); one.private && one.state == answered {
-				c.p.release(one.link)
+		if one.Link() != nil {
+			c.sent(one.Link(), one)
+			if one.Private && one.State() == link.Answered {
+				c.p.links.Release(one.Link())
 			}
 		}
 		var got []reply
 		switch n := c.p.o.View().Node(w.at[i].node); {
-		case one.state == unsent && peers.Reachable(n), one.state == fresh && n != nil && !n.Slots.Empty(): // it may answer next time
-		case one.state != answered || one.link.peer.Load().runID != w.at[i].runID:
+		case one.Unsent() && peers.Reachable(n), one.State() == link.Fresh && n != nil && !n.Slots.Empty(): // it may answer next time
+		case one.State() != link.Answered || one.Link().Peer().RunID() != w.at[i].runID:
 			w.at[i].lost, w.counted = true, true
-		case one.reply.failed():
-			failure = one.reply
+		case one.Result().Failed():
+			failure = one.Result()
 		case len(counts) == 1:
-			got = []reply{one.reply}
+			got = []reply{one.Result()}
 		default:
-			got = one.reply.elems()
+			got = one.Result().Elems()
 		}
 		for j := range counts {
 			if counts[j] = append(counts[j], 0); j < len(got) {
-				counts[j][i] = got[j].int()
+				counts[j][i] = got[j].Int()
 			}
 		}
 	}

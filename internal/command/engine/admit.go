@@ -40,12 +40,18 @@ type admission struct {
 	settled *route.View // no script uses an older view than this
 	text    string
 	outage  outage.Kind // the cause of a refusal, if that is the state of the cluster
+	passing bool        // the refusal may not occur later, or on another node
 	wait    gate.Wait
 }
 
 func (a *admission) refuse(text string) verdict {
 	a.text = text
 	return refused
+}
+
+func (a *admission) refusePassing(text string) verdict {
+	a.passing = true
+	return a.refuse(text)
 }
 
 func (a *admission) refuseVerbatim(text string) verdict {
@@ -92,7 +98,7 @@ func (s *Session) admit(spec *command.Spec, queue, waited bool) bool {
 		if !again {
 			return false
 		}
-		a.waited, a.outage = true, outage.None
+		a.waited, a.outage, a.passing = true, outage.None, false
 	}
 }
 
@@ -140,6 +146,8 @@ func (s *Session) turnAway(v verdict, spec *command.Spec, a *admission) (again b
 	switch {
 	case action != outage.Reply:
 		return s.withhold(spec, action, a.text)
+	case v == refused && a.passing:
+		s.refusePassing(spec, a.text)
 	case v == refused:
 		s.refuse(spec, a.text)
 	default:
@@ -147,6 +155,9 @@ func (s *Session) turnAway(v verdict, spec *command.Spec, a *admission) (again b
 			s.discardMulti()
 		}
 		s.refuseVerbatim(spec, a.text)
+		if a.passing {
+			s.Decline(a.text)
+		}
 	}
 	return false
 }
@@ -161,7 +172,7 @@ func (s *Session) awaitOlderScripts(a *admission) bool {
 	a.settled = s.terms.view
 	ended := s.e.awaitUndeclared(s.e.busy)
 	if !ended {
-		a.text, a.outage = errBusy, outage.None
+		a.text, a.outage, a.passing = errBusy, outage.None, false
 	}
 	return ended
 }
@@ -272,7 +283,7 @@ func (s *Session) judge(spec *command.Spec, a *admission) verdict {
 		return a.refuse(ErrGivenUp)
 	}
 	if s.fence() != nil && !a.queue && s.isLate(spec) {
-		s.declineWith(errLate)
+		s.declineWith(outage.CodeLate.With("its node could not begin it in time").Text)
 		return dropped
 	}
 
@@ -290,7 +301,7 @@ func (s *Session) judge(spec *command.Spec, a *admission) verdict {
 		case text == route.Later:
 			return a.waitFor(s.e.Gates.WaitForOwner())
 		default:
-			a.outage = why
+			a.outage, a.passing = why, true
 			return a.refuseVerbatim(text)
 		}
 	}
@@ -318,6 +329,7 @@ func (s *Session) judgeParked(p *parked, a *admission) verdict {
 	}
 	if text == "" && s.terms.view.Cluster {
 		text, a.outage = s.route(p.spec, s.ctx.Keys)
+		a.passing = text != ""
 	}
 
 	switch {
@@ -357,13 +369,20 @@ func (s *Session) refuse(spec *command.Spec, text string) {
 	s.refuseVerbatim(spec, text)
 }
 
+// refusePassing is refuse for an error that a proxy port can outwait. EXECABORT and NOAUTH, which refuse may make of it, are final.
+func (s *Session) refusePassing(spec *command.Spec, text string) {
+	s.refuse(spec, text)
+	if spec != s.e.exec && s.special&specialAuth == 0 {
+		s.Decline(text)
+	}
+}
+
 // refuseVerbatim is like refuse, but never changes the error text.
 func (s *Session) refuseVerbatim(spec *command.Spec, text string) {
 	s.endAsking()
 	s.tally.notRun = true
 	s.ctx.Failed = true
 	s.out.Error(text)
-	s.Decline(text)
 	s.lane().reject(spec, text)
 	s.failed(spec, text, true)
 	if s.special&specialMulti != 0 {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/command/upkeep"
 )
 
@@ -70,7 +71,7 @@ func (s *Session) declineSlowed(spec *command.Spec) bool {
 	if !writes || s.share() == upkeep.Unlimited {
 		return false
 	}
-	s.declineWith(CodeSlow)
+	s.declineWith(outage.CodeSlow.With("").Text)
 	s.tally.notRun = true
 	return true
 }

@@ -66,6 +66,7 @@ type parked struct {
 // ending tells how a blocked command is ended from outside.
 type ending struct {
 	text    string // endError
+	passing bool   // see Session.Decline
 	how     uint8
 	closing bool // close the connection afterwards
 }
@@ -244,7 +245,9 @@ func (s *Session) endLocked(why ending) {
 			s.out.Buf = s.out.Buf[:mark]
 		}
 		s.out.Error(why.text)
-		s.Decline(why.text)
+		if why.passing {
+			s.Decline(why.text)
+		}
 		s.era = 0 // the reply shows no data
 		s.lane().countError(why.text)
 		if st := s.lane().command(p.spec); s.e.Env.Valkey {
@@ -284,6 +287,11 @@ func (s *Session) unpark() {
 	bs.cmd = nil
 	bs.parked.Store(false)
 	s.conn.Kick()
+}
+
+// DeclineBlocked ends a blocked command with an error after which the proxy port may send it again. Any goroutine may call it.
+func (s *Session) DeclineBlocked(errText string) {
+	s.end(ending{how: endError, text: errText, passing: true})
 }
 
 // Unblock ends a blocked command from another goroutine, either like a timeout or with an
@@ -458,7 +466,7 @@ func (s *Session) recheck() {
 		e.NoteHidden(text)
 		s.endLocked(ending{how: endGone, closing: true})
 	default:
-		s.endLocked(ending{how: endError, text: text})
+		s.endLocked(ending{how: endError, text: text, passing: true})
 	}
 }
 
@@ -480,5 +488,5 @@ func (s *Session) roleEnding() ending {
 	if to := s.e.redirect.Load(); to != nil && s.shown.state.Load()&FlagRedirect != 0 {
 		return ending{how: endError, text: *to}
 	}
-	return ending{how: endError, text: command.ErrUnblockedRole, closing: true}
+	return ending{how: endError, text: command.ErrUnblockedRole, closing: true, passing: true}
 }

@@ -59,6 +59,7 @@ func (s *Session) checkSafeWrites(spec *command.Spec, a *admission) verdict {
 			if !s.terms.view.Replica {
 				a.outage = s.terms.whyUnserved()
 			}
+			a.passing = true
 			return a.refuseVerbatim(text)
 		}
 	}

@@ -1,9 +1,9 @@
 package engine
 
 import (
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clientinfo"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/command/pubsub"
 	"github.com/skeindb/skein/internal/command/tracking"
 )
@@ -57,7 +57,7 @@ type DispatchOptions struct {
 	Forwarded bool // the commands are those of another connection
 	Link      bool // see forwarded.go
 	NoBlock   bool // blocking commands return at once
-	Diverts   bool // the link is shared, and the other node knows CodeSlow
+	Diverts   bool // the link is shared, and the other node knows outage.CodeSlow
 	NoTouch   bool // as CLIENT NO-TOUCH
 	RESP3     bool
 	Caching   tracking.Remote
@@ -100,18 +100,12 @@ func (s *Session) Permits(spec *command.Spec, argv [][]byte) bool {
 	return lack == LackNothing
 }
 
-// Decline says that the command has had no effect, and has just got text as its error reply.
+// Decline says that the command has had no effect, and may succeed later or on another node. It has just got text
+// as its error reply.
 func (s *Session) Decline(text string) {
 	d := s.dispatch.Load()
 	if d == nil || !d.trying || s.multi.inAtomicUnit {
 		return
-	}
-	switch resp.ReplyError(text).Code() {
-	case "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "CROSSSLOT", "LOADING", "READONLY", "MASTERDOWN", "NOSCRIPT":
-	default:
-		if text != command.ErrUnblockedRole {
-			return
-		}
 	}
 	n := len("-\r\n") + len(text)
 	if s.out.Buf[len(s.out.Buf)-n] = Declined; !s.Parked() {
@@ -196,17 +190,17 @@ func (b Batch) RunSilently(i int) {
 // Try runs the commands from one index up to another on this node, and returns the index of the first that
 // has not run. If that one was Declined, it has no reply yet, and why is the error. Try may also stop early
 // when the replies are long. A blocked command that is declined later replies with the mark.
-func (b Batch) Try(from, to int, asking bool) (next int, why string) {
+func (b Batch) Try(from, to int, asking bool) (next int, why outage.Refusal) {
 	s, d := b.s, b.d
 	if d.trying = true; asking {
 		s.flags |= flagAsking
 		to = from + 1
 	}
 	if next = s.runBatch(from, to); d.declined == 0 {
-		return next, ""
+		return next, outage.Refusal{}
 	}
 	at := len(s.out.Buf) - d.declined
-	why = string(s.out.Buf[at+1 : len(s.out.Buf)-2])
+	why = outage.Parse(string(s.out.Buf[at+1 : len(s.out.Buf)-2]))
 	s.out.Buf, d.declined = s.out.Buf[:at], 0
 	return next, why
 }

@@ -7,17 +7,12 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/command/tracking"
 )
 
 // A link is a session that runs the commands of many clients of another node. Nothing that concerns one of
-// them may close the link or make it wait, so such a command is Declined with one of these codes.
-const (
-	CodePaused  = "PAUSED"  // by CLIENT PAUSE
-	CodeSlow    = "SLOW"    // its slot stays paused for a move, or its writers are slowed; it should wait on a link of its own
-	CodeHidden  = "HIDDEN"  // precedes an error that hide-cluster-errors covers; the command must not be sent again
-	CodeTooLong = "TOOLONG" // the command has run, but its reply is over the output limit
-)
+// them may close the link or make it wait, so such a command is Declined (outage.Refusal).
 
 // NothingWritten is the last line on a link whose replies safe writes can no longer confirm, provided that none of
 // the commands without a reply has written or published anything. The other node may then send them again.
@@ -76,7 +71,7 @@ func (s *Session) declinePaused(action gate.LinkAction) bool {
 	case action == gate.LinkDeclinesDown:
 		s.declineWith(errShuttingDown)
 	case action == gate.LinkDeclinesPaused:
-		s.declineWith(CodePaused)
+		s.declineWith(outage.CodePaused.With("").Text)
 	default:
 		return false
 	}
@@ -90,7 +85,7 @@ const briefWait = 100 * time.Millisecond
 // waitBriefly is followPause for gate.LinkWaitsBriefly.
 func (s *Session) waitBriefly(d *dispatch, w gate.Wait) (again bool) {
 	if w.Changed == d.lasting {
-		s.declineWith(CodeSlow)
+		s.declineWith(outage.CodeSlow.With("").Text)
 		s.tally.notRun = true
 		return false
 	}
@@ -114,7 +109,7 @@ func (s *Session) declineTooLong(mark int64) bool {
 	earlier := bytes.Clone(s.out.Buf[:mark-s.flushed])
 	s.dropTooLong()
 	s.out.Buf, s.ctx.TooLong = earlier, false
-	s.declineWith(CodeTooLong)
+	s.declineWith(outage.CodeTooLong.With("").Text)
 	return true
 }
 
@@ -247,11 +242,6 @@ func (s *Session) fence() Fence {
 	}
 	return nil
 }
-
-// CodeLate declines a command for which Fence.Late is true.
-const CodeLate = "LATE"
-
-const errLate = CodeLate + " its node could not begin it in time"
 
 // isLate reports whether a command that may write has missed its time limit, or was given up. Ask after the command's last wait.
 func (s *Session) isLate(spec *command.Spec) bool {

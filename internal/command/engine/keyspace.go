@@ -125,7 +125,7 @@ func swapdbRun(c *command.Ctx) {
 			refusal = d.RefuseSwap()
 		}
 		if refusal != "" {
-			c.Error(refusal)
+			c.PassError(refusal)
 			return
 		}
 	}

@@ -3,7 +3,6 @@ package engine
 import (
 	"time"
 
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/outage"
@@ -74,11 +73,11 @@ func (s *Session) withhold(spec *command.Spec, action outage.Action, text string
 		s.e.Nodes.AfterFunc(min(time.Millisecond+s.e.since(s.began)/8, maxRetryDelay), func() { close(due) })
 		return s.sitOutPause(gate.Wait{Changed: due, Drops: true, Blocked: true})
 	case action == outage.ReplyReadOnly:
-		s.refuse(spec, errReadOnly)
+		s.refusePassing(spec, errReadOnly)
 	case action == outage.Decline:
 		s.declineWith(text)
 	case s.isLink():
-		s.declineWith(CodeHidden + " " + text)
+		s.declineWith(outage.CodeHidden.With(text).Text)
 	case action == outage.ReplyLoading:
 		s.replyLoading(spec, text)
 	default:
@@ -118,8 +117,8 @@ func (e *Engine) NoteHidden(errText string) { e.Stats.hidden.Add(e.Log, e.since(
 // noteFailure remembers whether the handler that has just failed has done so because of the cluster.
 func (s *Session) noteFailure(spec *command.Spec) {
 	usesData := spec.Flags&(command.ReadOnly|command.Write) != 0
-	if usesData && spec.Program == nil && s.hidesErrors(spec) && s.multi.outage == outage.None {
-		s.multi.outage = outage.KindOf(resp.ReplyError(s.ctx.ErrorText))
+	if s.ctx.Cause == command.CauseCluster && usesData && spec.Program == nil && s.hidesErrors(spec) && s.multi.outage == outage.None {
+		s.multi.outage = outage.Down
 	}
 }
 

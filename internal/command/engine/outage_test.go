@@ -21,7 +21,7 @@ func TestRepeatedCommandKeepsItsInvalidations(t *testing.T) {
 		Name: "search", Arity: 1, Flags: command.ReadOnly | command.Global, Run: func(c *command.Ctx) {
 			tries++
 			if tries == 1 {
-				c.Error(route.ErrClusterDown)
+				c.ClusterError(route.ErrClusterDown)
 			} else {
 				c.OK()
 			}
@@ -76,7 +76,7 @@ func TestLastingPauseOfASlotLeavesTheSharedLink(t *testing.T) {
 		for _, tt := range []struct {
 			pause    time.Duration
 			declined string
-		}{{25 * time.Millisecond, ""}, {time.Second, engine.CodeSlow}} {
+		}{{25 * time.Millisecond, ""}, {time.Second, "SLOW"}} {
 			l.PauseSlotWrites(slots)
 			c.send("SET a v")
 			time.Sleep(tt.pause)

@@ -79,7 +79,7 @@ func (e *Engine) setPin(db, pin int) bool {
 	}
 	for _, p := range e.waiters.takeDatabase(db) {
 		if pin == store.NoPin {
-			p.s.endIf(p, ending{how: endError, text: errPinChanged})
+			p.s.endIf(p, ending{how: endError, text: errPinChanged, passing: true})
 		} else {
 			p.moveTo(uint16(pin)) // RecheckBlocked redirects it if the slot is another node's
 		}

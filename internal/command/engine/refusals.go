@@ -94,17 +94,17 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 		if postponed {
 			return a.waitFor(s.e.Gates.WaitForRole())
 		}
-		return a.refuse(errReadOnly)
+		return a.refusePassing(errReadOnly)
 	case s.subscriber.Any() && s.out.Proto == 2 && spec.Flags&command.AllowSubscribed == 0:
 		return a.refuse(errSubContext1 + spec.Full + errSubContext2)
 	case g&gate.Stale != 0 && f&command.Stale == 0:
-		return a.refuse(errMasterDown)
+		return a.refusePassing(errMasterDown)
 	case g.PostponesLoading() && g&(gate.Loading|gate.Recovery) != 0 && f&command.Loading == 0:
 		return a.waitFor(s.e.Gates.WaitForStart())
 	case g&(gate.Loading|gate.OtherData) != 0 && f&command.Loading == 0, g&gate.AsyncLoading != 0 && f&command.NoAsyncLoading != 0:
-		return a.refuse(ErrLoading)
+		return a.refusePassing(ErrLoading)
 	case g&gate.Recovery != 0 && f&command.Loading == 0 && spec.Flags&command.AllowRecovery == 0:
-		return a.refuse(errRecovery)
+		return a.refusePassing(errRecovery)
 	case g.AnyPause() && !s.multi.inAtomicUnit:
 		return a.waitIf(s.checkPauses(spec, f))
 	}

@@ -195,7 +195,10 @@ func (s *Session) runSpecial(p *planned) (done bool) {
 		return true
 	}
 	if s.special&specialWatched != 0 {
-		if text := s.e.Interceptor.Intercept(p.spec, p.argv); text != "" {
+		if text := s.e.Interceptor.Intercept(p.spec, p.argv); text != "" && outage.Parse(text).Code.Passes() {
+			s.refusePassing(p.spec, text)
+			return true
+		} else if text != "" {
 			s.refuse(p.spec, text)
 			return true
 		}

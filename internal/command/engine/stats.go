@@ -156,7 +156,7 @@ func (s *Session) countCall(t *callTally, spec *command.Spec, argv [][]byte, d t
 		if !s.ctx.ErrorCounted {
 			s.lane().countError(s.ctx.ErrorText)
 		}
-		s.failed(spec, s.ctx.ErrorText, !s.ctx.Mismatched)
+		s.failed(spec, s.ctx.ErrorText, s.ctx.Cause != command.CauseData)
 	}
 	t.nanos += int64(d)
 	b := histBucket(int64(d))

@@ -340,6 +340,6 @@ func (d *sharedLink) Origin() (int64, string, string) { return 0, "", "" }
 func (d *sharedLink) Dispatch(b engine.Batch) int {
 	b.ActFor(nil, false, true)
 	_, why := b.Try(0, b.Len(), false)
-	d.declined, _, _ = strings.Cut(why, " ")
+	d.declined, _, _ = strings.Cut(why.Text, " ")
 	return b.Len()
 }

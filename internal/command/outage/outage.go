@@ -1,13 +1,12 @@
 // Package outage decides what a client sees when the state of the cluster keeps its command from running: an
 // error, a wait or a closed connection. It also records the errors that hide-cluster-errors has withheld.
 //
-// The engine (engine/outage.go) and the proxy port act on the decision. Nothing here waits.
+// Decide says whether the node that has the command declines it. The table in refusal.go says what the proxy port
+// then does. The engine (engine/outage.go) and the proxy port act on the decision. Nothing here waits.
 package outage
 
 import (
 	"strings"
-
-	"github.com/skeindb/skein/internal/base/resp"
 )
 
 // Kind says why a command cannot run.
@@ -27,16 +26,6 @@ const (
 
 // LacksReplica reports whether only writes are refused, for lack of a replica.
 func (k Kind) LacksReplica() bool { return k == NoReplica || k == ReadOnlyShard }
-
-// KindOf returns the kind of an error with which the handler of a command has replied. Do not use it for a
-// script, which can return any error.
-func KindOf(err resp.ReplyError) Kind {
-	switch err.Code() {
-	case "CLUSTERDOWN", "TRYAGAIN":
-		return Down
-	}
-	return None
-}
 
 // Request describes a refused command and its client.
 type Request struct {

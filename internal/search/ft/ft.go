@@ -67,7 +67,7 @@ func newSpec(name string, arity int, flags command.Flags, run func(*command.Ctx)
 			} else if err != nil && c.Spec.Search != nil {
 				c.SearchError(err.Error())
 			} else if err != nil {
-				c.Error(err.Error())
+				c.PassError(err.Error())
 			}
 		}}
 }

@@ -277,7 +277,7 @@ func mayCross(c *command.Ctx, to *store.DB) bool {
 	case to.Pin() != c.DB.Pin():
 		c.Error(command.ErrUnsharded)
 	case c.Client != nil && c.Client.DBRefusal(to) != "" && c.Expire != command.ExpireIgnore:
-		c.Error(c.Client.DBRefusal(to))
+		c.ClusterError(c.Client.DBRefusal(to))
 	default:
 		return true
 	}

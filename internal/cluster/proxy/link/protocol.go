@@ -1,10 +1,12 @@
-package proxy
+package link
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
 )
 
 // A link carries ordinary commands, and these forms of CLUSTER FORWARD:
@@ -17,7 +19,7 @@ import (
 //	CALLERS list [sent limit]
 //	                      the clients of the next commands (callers.go), and their time limits (fence.go). No reply.
 //	TRACK id <ON | NOLOOP | OFF> [prefix...]
-//	                      registers or removes a stand-in for a caching client (standins.go)
+//	                      registers or removes a stand-in for a caching client (owner/standins.go)
 //	FIND id               the node's ID if it has that client of the proxy port, otherwise null
 //	TELL id [key...]      likewise, and gives the client a redirected invalidation
 //	RENEW reading term [id...]
@@ -35,65 +37,84 @@ import (
 //
 // Flags are letters, and unknown ones are ignored. Those of HELLO include the acl.Standing.
 // A command that is declined gets a line that begins with
-// engine.Declined and an error code. MOVED and ASK are followed by a node ID, if one is known.
+// engine.Declined and an outage.Refusal.
 const (
-	flagShared    = "s" // HELLO: commands do not block
-	flagFeed      = "f" // HELLO: see pubsub.Feed
-	flagRelay     = "r" // HELLO: see relay.go
-	flagRESP3     = "3" // HELLO
-	flagNoTouch   = "t" // HELLO
-	flagCurrent   = "c" // HELLO: the node knows codeEnded and the codes of engine/forwarded.go
+	FlagShared    = "s" // HELLO: commands do not block
+	FlagFeed      = "f" // HELLO: see pubsub.Feed
+	FlagRelay     = "r" // HELLO: see proxy/relay.go
+	FlagRESP3     = "3" // HELLO
+	FlagNoTouch   = "t" // HELLO
+	FlagCurrent   = "c" // HELLO: the node knows the refusals ENDED, PAUSED and TOOLONG
 	flagRenewable = "l" // HELLO: renewals of the lease extend the time limits of writes
-	flagDiverts   = "d" // HELLO: see engine.CodeSlow
-	flagAsking    = "a" // GROUP: as after ASKING
-	flagWait      = "w" // GROUP: WAIT covers all writes of the node so far
-
-	codeSkipped = "SKIPPED" // an earlier command of the group was declined, or the replies are long
-	codeEnded   = "ENDED"   // the login of the link has ended
+	FlagDiverts   = "d" // HELLO: see outage.CodeSlow
+	FlagAsking    = "a" // GROUP: as after ASKING
+	FlagWait      = "w" // GROUP: WAIT covers all writes of the node so far
 
 	renewingVersion = 3 // the first version that knows flagRenewable
 
-	maxGroupReplies = 4 << 20
-	awaitMillis     = 1000
+	AwaitMillis = 1000 // the longest wait of AWAIT
 )
 
-func hello(key linkKey) []string {
-	flags := string(key.standing)
-	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch, key.lane >= privateLane} {
+func hello(key Key) []string {
+	flags := string(key.Standing)
+	for i, set := range []bool{key.Lane >= 0, key.Lane == FeedLane, key.Lane == RelayLane, key.RESP3, key.NoTouch, key.Lane >= PrivateLane} {
 		if set {
-			flags += []string{flagShared + flagRenewable + flagDiverts, flagFeed, flagRelay, flagRESP3, flagNoTouch, flagCurrent}[i]
+			flags += []string{FlagShared + flagRenewable + FlagDiverts, FlagFeed, FlagRelay, FlagRESP3, FlagNoTouch, FlagCurrent}[i]
 		}
 	}
-	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags}
+	return []string{"CLUSTER", "FORWARD", "HELLO", key.User, strconv.Itoa(key.DB), flags}
+}
+
+// Hello is the arguments of HELLO, at the owner. From and Holder are nil if an older node has left them out.
+type Hello struct {
+	User, DB, Name, From, Holder []byte
+	flags                        string
+}
+
+// ParseHello reports whether a CLUSTER FORWARD is HELLO, and returns its arguments.
+func ParseHello(argv [][]byte) (h Hello, ok bool) {
+	if len(argv) < 7 || !command.Word(argv[2], "hello") {
+		return h, false
+	}
+	argv = append(slices.Clip(argv), nil, nil)
+	return Hello{User: argv[3], DB: argv[4], flags: string(argv[5]), Name: argv[6], From: argv[7], Holder: argv[8]}, true
+}
+
+// Has reports whether HELLO has a flag.
+func (h Hello) Has(flag string) bool { return strings.Contains(h.flags, flag) }
+
+// Welcome replies to HELLO, for the session with a client ID.
+func (p *Pool) Welcome(w *resp.Writer, id int64) {
+	w.Array(4)
+	w.Int(id)
+	w.BulkString(p.o.RunID)
+	w.Int(renewingVersion)
+	w.Int(int64(p.Now()))
 }
 
 // addGroup encodes a group.
-func (p *Proxy) addGroup(q *requests, g *group) {
+func (p *Pool) addGroup(q *Requests, g *group) {
 	n := 0
 	for _, c := range g.calls {
-		n += len(c.before) + 1
+		n += len(c.Before) + 1
 	}
 	if n > 1 || g.flags != "" {
 		q.buf = append(q.buf, "*5\r\n$7\r\nCLUSTER\r\n$7\r\nFORWARD\r\n$5\r\nGROUP\r\n"...)
 		q.buf = resp.AppendBulkString(resp.AppendBulkInt(q.buf, int64(n)), g.flags)
 	}
 	for _, c := range g.calls {
-		for _, r := range c.before {
-			q.add(p.renamed(r.argv))
+		for _, r := range c.Before {
+			q.Add(p.Renamed(r.Argv))
 		}
-		q.add(p.renamed(c.argv))
+		q.Add(p.Renamed(c.Argv))
 	}
 }
 
-func (p *Proxy) appendRequest(dst []byte, argv [][]byte) []byte {
-	return resp.AppendCommand(dst, p.renamed(argv)...)
-}
-
-// renamed returns a command under the name that rename-command has given it.
-func (p *Proxy) renamed(argv [][]byte) [][]byte {
-	if t := p.o.Engine.Table; t.Renamed() {
+// Renamed returns a command under the name that rename-command has given it.
+func (p *Pool) Renamed(argv [][]byte) [][]byte {
+	if t := p.o.Table(); t.Renamed() {
 		if name, ok := t.NameFor(strings.ToLower(string(argv[0]))); ok {
-			argv = append(words(name), argv[1:]...)
+			argv = append(Words(name), argv[1:]...)
 		}
 	}
 	return argv

@@ -1,4 +1,4 @@
-package proxy
+package link
 
 import (
 	"io"
@@ -8,8 +8,8 @@ import (
 )
 
 // write sends what is queued. It runs during the phase writing.
-func (l *link) write() {
-	for shared := l.key.lane >= 0; ; {
+func (l *Link) write() {
+	for shared := l.key.Lane >= 0; ; {
 		if shared {
 			select {
 			case <-l.wake:
@@ -32,10 +32,10 @@ func (l *link) write() {
 }
 
 // flush writes the unsent groups. The caller holds flushing and mu, and flush releases both.
-func (l *link) flush(to io.Writer) {
+func (l *Link) flush(to io.Writer) {
 	defer l.flushing.Unlock()
 	if l.recode {
-		l.out, l.callers, l.recode = requests{}, l.callers[:0], false
+		l.out, l.callers, l.recode = Requests{}, l.callers[:0], false
 		for _, g := range l.unsent {
 			l.p.addGroup(&l.out, g)
 			l.callers = appendCallers(l.callers, g)
@@ -52,17 +52,17 @@ func (l *link) flush(to io.Writer) {
 	clear(l.unsent)
 	l.unsent = l.unsent[:0]
 	l.mu.Unlock()
-	if err := l.taken.flush(to, l.head); err != nil {
+	if err := l.taken.Flush(to, l.head); err != nil {
 		l.close(err)
 	}
-	if l.key.lane < 0 { // there may be thousands of these links
-		l.taken, l.head = requests{}, nil
+	if l.key.Lane < 0 { // there may be thousands of these links
+		l.taken, l.head = Requests{}, nil
 	}
 }
 
 // mayWriteAtOnce reports whether the unsent groups can be written without waiting, which costs less than waking
 // the writer. If so, it takes flushing. The caller holds mu.
-func (l *link) mayWriteAtOnce() bool {
+func (l *Link) mayWriteAtOnce() bool {
 	const head = 128 // without the callers
 	if l.out.long != nil || l.recode || !l.open() || !l.flushing.TryLock() {
 		return false
@@ -75,7 +75,7 @@ func (l *link) mayWriteAtOnce() bool {
 }
 
 // atOnce is a link as a writer that does not wait.
-type atOnce link
+type atOnce Link
 
 func (l *atOnce) Write(b []byte) (int, error) {
 	n, err := l.socket.TryWrite(l.conn, b)
@@ -84,7 +84,7 @@ func (l *atOnce) Write(b []byte) (int, error) {
 }
 
 // inParts is a link as a writer that waits, and shows its progress meanwhile.
-type inParts link
+type inParts Link
 
 func (l *inParts) Write(b []byte) (total int, err error) {
 	for total < len(b) && err == nil {
@@ -98,7 +98,7 @@ func (l *inParts) Write(b []byte) (total int, err error) {
 
 // requestMoved reports whether more of the oldest unanswered request has reached the other machine since the last call.
 // Later requests do not count, because the kernel of a node that does no work accepts them too. Only check calls it.
-func (l *link) requestMoved() bool {
+func (l *Link) requestMoved() bool {
 	l.mu.Lock()
 	end := l.awaited.Load()
 	if end == 0 && len(l.sent) > 0 {

@@ -1,4 +1,4 @@
-package proxy
+package link
 
 import (
 	"slices"
@@ -14,25 +14,13 @@ const (
 	pushDelivered = "delivered"
 )
 
+// AppendHeld and AppendDelivered add those pushes.
+func AppendHeld(dst []byte, n int64) []byte      { return appendReceipt(dst, pushHeld, n) }
+func AppendDelivered(dst []byte, n int64) []byte { return appendReceipt(dst, pushDelivered, n) }
+
 func appendReceipt(dst []byte, kind string, n int64) []byte {
 	dst = resp.AppendBulkString(resp.AppendHeader(dst, resp.Push, 2), kind)
 	return resp.AppendHeader(dst, resp.Integer, n)
-}
-
-// Mark implements engine.Receipts.
-func (o *owner) Mark() []byte {
-	o.mark = appendReceipt(o.mark[:0], pushHeld, o.receipts+1)
-	return o.mark
-}
-
-// Queued implements engine.Receipts.
-func (o *owner) Queued() {
-	o.receipts++
-	receipt := appendReceipt(nil, pushDelivered, o.receipts)
-	o.p.spawn(func() {
-		o.p.o.Courier.Await(false)
-		o.s.Conn().Push(receipt)
-	})
 }
 
 // publishers are the answered groups of a link whose messages are under way. They belong to its reader.

@@ -1,4 +1,4 @@
-package proxy
+package link
 
 import (
 	"context"
@@ -19,7 +19,7 @@ const leaseName = "skein-lease"
 
 // contact is what this node knows of another that it forwards to. It renews the lease there while it has links.
 type contact struct {
-	p       *Proxy
+	p       *Pool
 	node    model.NodeID
 	wake    chan struct{} // asks for a renewal now
 	logins  chan struct{} // see maxLogins
@@ -28,8 +28,8 @@ type contact struct {
 	mu         sync.Mutex // before the lock of a lease.Clock
 	runID      string
 	clock      *lease.Clock // of that process
-	open       map[*peer]struct{}
-	givenUp    []*peer  // closed here, but perhaps not there
+	open       map[*Peer]struct{}
+	givenUp    []*Peer  // closed here, but perhaps not there
 	news       []string // about clients, for the next renewal
 	renewing   bool
 	failing    time.Time // since when connections or renewals have failed; zero if the last one has worked
@@ -37,10 +37,10 @@ type contact struct {
 	unanswered time.Time // likewise, but without the node timeout
 }
 
-func (p *Proxy) contact(node model.NodeID) *contact {
+func (p *Pool) contact(node model.NodeID) *contact {
 	k, ok := p.contacts.Load(node)
 	if !ok {
-		k, _ = p.contacts.LoadOrStore(node, &contact{p: p, node: node, wake: make(chan struct{}, 1), logins: make(chan struct{}, maxLogins), open: map[*peer]struct{}{}})
+		k, _ = p.contacts.LoadOrStore(node, &contact{p: p, node: node, wake: make(chan struct{}, 1), logins: make(chan struct{}, maxLogins), open: map[*Peer]struct{}{}})
 	}
 	return k.(*contact)
 }
@@ -54,12 +54,12 @@ func (k *contact) observe(runID string, r lease.Reading, asked time.Time) *lease
 	clock := k.clock
 	k.mu.Unlock()
 	missed := clock.Observe(r, asked, time.Now())
-	k.p.afterStall(k.p.stalls.Note(k.p.now(), missed, k.p.o.Config.NodeTimeout()))
+	k.p.o.Events.Missed(missed)
 	return clock
 }
 
 // hold keeps the lease for a connection until ctx ends. The next renewal then names it, because its closing may not arrive.
-func (k *contact) hold(ctx context.Context, far *peer) {
+func (k *contact) hold(ctx context.Context, far *Peer) {
 	far.leased = true
 	k.mu.Lock()
 	k.open[far] = struct{}{}
@@ -67,7 +67,7 @@ func (k *contact) hold(ctx context.Context, far *peer) {
 	k.renewing = true
 	k.mu.Unlock()
 	if !running {
-		k.p.spawn(k.keepLease)
+		k.p.Go(k.keepLease)
 	}
 	context.AfterFunc(ctx, func() {
 		k.mu.Lock()
@@ -89,7 +89,7 @@ func (k *contact) keepLease() {
 		if far == nil {
 			return
 		}
-		if err := k.renewAs(far.identity); err != nil {
+		if err := k.renewAs(far.Identity); err != nil {
 			k.note(err)
 			select {
 			case <-k.p.ctx.Done():
@@ -100,21 +100,21 @@ func (k *contact) keepLease() {
 }
 
 // needing returns any connection that needs renewals, or nil. The caller holds mu.
-func (k *contact) needing() *peer {
+func (k *contact) needing() *Peer {
 	for far := range k.open {
 		return far
 	}
-	if n := len(k.givenUp); n > 0 && k.givenUp[n-1].silence() < k.p.leaseTerm() {
+	if n := len(k.givenUp); n > 0 && k.givenUp[n-1].Silence() < k.p.leaseTerm() {
 		return k.givenUp[n-1]
 	}
 	return nil
 }
 
 // renewAs renews the lease on one connection. That has the user of a link, so it needs no further rights.
-func (k *contact) renewAs(id identity) error {
+func (k *contact) renewAs(id Identity) error {
 	ctx, cancel := context.WithCancel(k.p.ctx)
 	defer cancel()
-	conn, far, err := k.p.greet(ctx, linkKey{k.node, identity{user: id.user, standing: id.standing}, privateLane}, leaseName, nil)
+	conn, far, err := k.p.greet(ctx, Key{k.node, Identity{User: id.User, Standing: id.Standing}, PrivateLane}, leaseName, nil)
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (k *contact) renewAs(id identity) error {
 }
 
 // renew sends one renewal. givenUp is the beginning of k.givenUp.
-func (k *contact) renew(conn net.Conn, in *resp.Reader, far *peer, last lease.Reading, givenUp []*peer) error {
+func (k *contact) renew(conn net.Conn, in *resp.Reader, far *Peer, last lease.Reading, givenUp []*Peer) error {
 	args := []string{"CLUSTER", "FORWARD", "RENEW", strconv.FormatInt(int64(last), 10), strconv.FormatInt(int64(k.p.leaseTerm()), 10)}
 	for _, old := range givenUp {
 		if old.runID == far.runID {
@@ -192,10 +192,10 @@ func (k *contact) renewNow() {
 	}
 }
 
-func (p *Proxy) leaseTerm() time.Duration { return lease.Term(p.o.Config.NodeTimeout()) }
+func (p *Pool) leaseTerm() time.Duration { return lease.Term(p.o.Config.NodeTimeout()) }
 
-// silence returns how long the other node has not answered about the lease. It is 0 without one, or if far is nil.
-func (far *peer) silence() time.Duration {
+// Silence returns how long the other node has not answered about the lease. It is 0 without one, or if far is nil.
+func (far *Peer) Silence() time.Duration {
 	if far == nil || !far.leased {
 		return 0
 	}
@@ -205,7 +205,7 @@ func (far *peer) silence() time.Duration {
 
 // sinceRenewal returns the age of the newest reading that can extend the lease of a closed connection. A renewal with
 // a later one also names the connection. It is 0 until hold has noticed the closing.
-func (far *peer) sinceRenewal() time.Duration {
+func (far *Peer) sinceRenewal() time.Duration {
 	if heard := far.lastRenewal.Load(); heard != nil {
 		return time.Since(*heard)
 	}
@@ -214,12 +214,22 @@ func (far *peer) sinceRenewal() time.Duration {
 
 // outlast waits until the writes on a closed connection can no longer begin: the owner has confirmed that it is closed,
 // has no slots any more, or expired is true. Only then may their client be disconnected, and repeat them elsewhere.
-func (k *contact) outlast(far *peer, expired func() bool) {
+func (k *contact) outlast(far *Peer, expired func() bool) {
 	for !far.revoked.Load() && !expired() && k.p.ctx.Err() == nil {
-		if n := k.p.o.View().Node(k.node); n == nil || !hasSlots(n) {
+		if n := k.p.o.View().Node(k.node); n == nil || n.Slots.Empty() {
 			return
 		}
 		k.renewNow()
 		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// Expired reports whether the lease for a connection from Connect has ended.
+func (p *Pool) Expired(far *Peer) bool { return far.Silence() > p.leaseTerm() }
+
+// Outlast is contact.outlast for a connection from Connect, whose commands can begin until then.
+func (p *Pool) Outlast(node model.NodeID, far *Peer) {
+	if far.leased {
+		p.contact(node).outlast(far, func() bool { return p.Expired(far) })
 	}
 }

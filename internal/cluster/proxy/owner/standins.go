@@ -1,10 +1,11 @@
-package proxy
+package owner
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/tracking"
@@ -29,14 +30,15 @@ const maxUnsent = 1 << 30
 
 func (s *standIn) Push(message []byte) {
 	conn := s.link.Load().Conn()
-	if conn.Push(slices.Concat([]byte(">2\r\n"), intReply(s.id), message)); conn.OutputPending() > maxUnsent {
+	conn.Push(append(resp.AppendHeader([]byte(">2\r\n"), resp.Integer, s.id), message...))
+	if conn.OutputPending() > maxUnsent {
 		s.link.Load().Kill()
 	}
 }
 
 // Kill is called if nobody knows whether a key has changed. After an empty message the client drops its whole cache.
 // It stays connected, because its next reads go to whichever node then owns the key.
-func (s *standIn) Kill()                    { s.Push(arrayReply()) }
+func (s *standIn) Kill()                    { s.Push([]byte("*0\r\n")) }
 func (s *standIn) RESP3() bool              { return true }
 func (s *standIn) Subscribed() bool         { return false }
 func (s *standIn) SetTracking(bool)         {}
@@ -55,6 +57,9 @@ func (t *standIns) find(id int64) *tracking.Client {
 func (t *standIns) track(link *engine.Session, id int64, mode []byte, args [][]byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.byID == nil {
+		t.byID = map[int64]*standIn{}
+	}
 	s := t.byID[id]
 	if command.Word(mode, "off") {
 		if s != nil && s.link.Load() == link {
@@ -74,6 +79,16 @@ func (t *standIns) track(link *engine.Session, id int64, mode []byte, args [][]b
 	}
 	s.link.Store(link)
 	s.cache.Mirror(command.Word(mode, "noloop"), prefixes)
+}
+
+func (p *Node) sweepStandIns() {
+	for tick := time.Tick(time.Second); ; p.standIns.sweep(p.Engine) {
+		select {
+		case <-p.Links.Context().Done():
+			return
+		case <-tick:
+		}
+	}
 }
 
 // sweep removes the stand-ins whose link has closed.

@@ -1,11 +1,9 @@
-package proxy
+package link
 
 import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // The writes of a client that has timed out (engine/giveup.go) may be in the queue of a link, or already at their
@@ -18,18 +16,20 @@ const (
 	markForget = "f"
 )
 
-// withdrawal is the state of that for one client.
-type withdrawal struct {
+// Withdrawal is the state of that for one client.
+type Withdrawal struct {
 	begun atomic.Bool
 
-	mu     sync.Mutex // taken before Proxy.mu
+	mu     sync.Mutex // taken before Pool.mu
 	told   []*contact
 	closed bool
 }
 
-// Withdraw keeps the writes of a client that has given up from beginning. Any goroutine may call it.
-func (c *Client) Withdraw() {
-	w := &c.withdrawal
+// Begun reports whether the client has given up.
+func (w *Withdrawal) Begun() bool { return w.begun.Load() }
+
+// Begin keeps the writes of a client that has given up from beginning. Any goroutine may call it.
+func (w *Withdrawal) Begin(p *Pool, id int64) {
 	w.begun.Store(true)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -37,11 +37,10 @@ func (c *Client) Withdraw() {
 		return
 	}
 
-	id := c.ClientID()
-	c.p.gaveUp.Add(id)
-	for _, l := range c.p.waitingLinks() {
+	p.gaveUp.Add(id)
+	for _, l := range p.waitingLinks() {
 		l.dropUnsent(id)
-		k, far := c.p.contact(l.key.node), l.peer.Load()
+		k, far := p.contact(l.key.Node), l.peer.Load()
 		if far != nil && far.leased && !slices.Contains(w.told, k) {
 			k.tell(markGaveUp, id)
 			k.renewNow()
@@ -50,34 +49,23 @@ func (c *Client) Withdraw() {
 	}
 }
 
-// endWithdrawal is called once all of the client's calls are settled.
-func (c *Client) endWithdrawal() {
-	w := &c.withdrawal
+// End is called once all of the client's calls are settled.
+func (w *Withdrawal) End(p *Pool, id int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.closed = true
 	if w.begun.Load() {
-		c.p.gaveUp.Remove(c.ClientID())
+		p.gaveUp.Remove(id)
 	}
 	for _, k := range w.told {
-		k.tell(markForget, c.ClientID())
+		k.tell(markForget, id)
 	}
 }
 
-// givenUp reports whether a call is a write that must not be sent any more.
-func (c *Client) givenUp(one *call) bool {
-	return c.withdrawal.begun.Load() && c.sign(one, c.marked).droppable()
-}
+// Droppable reports whether the call is a write that ends when its client gives up.
+func (c *Call) Droppable() bool { return c.treatment&Droppable != 0 && c.MayWrite() }
 
-// drop settles such a call.
-func (c *Client) drop(one *call) {
-	c.p.o.Engine.Stats.GivenUp.Add(1)
-	one.fail(engine.ErrGivenUp)
-}
-
-func (c *call) droppable() bool { return c.treatment&droppable != 0 && c.mayWrite() }
-
-func (p *Proxy) waitingLinks() (links []*link) {
+func (p *Pool) waitingLinks() (links []*Link) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	for l := range p.links {
@@ -89,10 +77,10 @@ func (p *Proxy) waitingLinks() (links []*link) {
 }
 
 // dropUnsent returns a client's group to it, if that has a droppable call and has not left.
-func (l *link) dropUnsent(client int64) {
+func (l *Link) dropUnsent(client int64) {
 	l.mu.Lock()
 	i := slices.IndexFunc(l.unsent, func(g *group) bool {
-		return g.calls[0].from.id() == client && slices.ContainsFunc(g.calls, (*call).droppable)
+		return g.calls[0].from.ID() == client && slices.ContainsFunc(g.calls, (*Call).Droppable)
 	})
 	if i < 0 {
 		l.mu.Unlock()
@@ -100,12 +88,12 @@ func (l *link) dropUnsent(client int64) {
 	}
 	g := l.unsent[i]
 	l.unsent = slices.Delete(l.unsent, i, i+1)
-	l.out, l.recode = requests{}, true
+	l.out, l.recode = Requests{}, true
 	l.mu.Unlock()
 
 	l.waiting.Add(-1)
 	for _, c := range g.calls {
-		c.state = fresh
+		c.state = Fresh
 	}
 	g.finish()
 }

@@ -1,4 +1,4 @@
-package proxy
+package link
 
 import (
 	"bufio"
@@ -10,11 +10,11 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
-// keepBuffer is the largest buffer that is kept for reuse.
-const keepBuffer = 64 << 10
+// KeepBuffer is the largest buffer that is kept for reuse.
+const KeepBuffer = 64 << 10
 
-// requests are encoded commands. Long arguments are not copied, so they must not change until they are written.
-type requests struct {
+// Requests are encoded commands. Long arguments are not copied, so they must not change until they are written.
+type Requests struct {
 	buf  []byte
 	long []longArgument
 }
@@ -24,10 +24,11 @@ type longArgument struct {
 	data []byte
 }
 
-func (q *requests) add(argv [][]byte) {
+// Add encodes a command.
+func (q *Requests) Add(argv [][]byte) {
 	q.buf = resp.AppendHeader(q.buf, resp.Array, int64(len(argv)))
 	for _, arg := range argv {
-		if len(arg) <= keepBuffer {
+		if len(arg) <= KeepBuffer {
 			q.buf = resp.AppendBulk(q.buf, arg)
 			continue
 		}
@@ -38,7 +39,7 @@ func (q *requests) add(argv [][]byte) {
 }
 
 // size returns the length of the encoded commands.
-func (q *requests) size() int {
+func (q *Requests) size() int {
 	n := len(q.buf)
 	for _, arg := range q.long {
 		n += len(arg.data)
@@ -46,11 +47,11 @@ func (q *requests) size() int {
 	return n
 }
 
-// flush writes head and the requests, and empties q.
-func (q *requests) flush(w io.Writer, head []byte) error {
+// Flush writes head and the requests, and empties q.
+func (q *Requests) Flush(w io.Writer, head []byte) error {
 	buf, long, from := slices.Insert(q.buf, 0, head...), q.long, 0
-	*q = requests{}
-	if cap(buf) <= keepBuffer {
+	*q = Requests{}
+	if cap(buf) <= KeepBuffer {
 		q.buf = buf[:0]
 	}
 	for _, arg := range long {
@@ -100,7 +101,7 @@ func (in *input) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (p *Proxy) borrowReader(from io.Reader) *bufio.Reader {
+func (p *Pool) borrowReader(from io.Reader) *bufio.Reader {
 	r, ok := p.readers.Get().(*bufio.Reader)
 	if !ok {
 		return bufio.NewReaderSize(from, 16<<10)
@@ -109,7 +110,7 @@ func (p *Proxy) borrowReader(from io.Reader) *bufio.Reader {
 	return r
 }
 
-func (p *Proxy) returnReader(r *bufio.Reader) {
+func (p *Pool) returnReader(r *bufio.Reader) {
 	r.Reset(nil)
 	p.readers.Put(r)
 }

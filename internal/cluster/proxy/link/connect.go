@@ -1,4 +1,4 @@
-package proxy
+package link
 
 import (
 	"context"
@@ -15,9 +15,9 @@ import (
 	"github.com/skeindb/skein/internal/cluster/proxy/lease"
 )
 
-// peer is the other end of a link.
-type peer struct {
-	identity
+// Peer is the other end of a link.
+type Peer struct {
+	Identity
 	session string // its client ID
 	runID   string
 	current bool         // it is newer than release 0.4.0
@@ -30,16 +30,28 @@ type peer struct {
 	revoked     atomic.Bool               // it has confirmed that the connection is closed
 }
 
+// RunID returns the ID of its process.
+func (far *Peer) RunID() string { return far.runID }
+
+// Current reports whether it is newer than release 0.4.0.
+func (far *Peer) Current() bool { return far.current }
+
+// CloseWrite closes the sending side of the connection, and reports whether it could.
+func (far *Peer) CloseWrite() bool {
+	half, ok := far.raw.(interface{ CloseWrite() error })
+	return ok && half.CloseWrite() == nil
+}
+
 // maxLogins is how many private links connect to a node at a time. Thousands of workers that start together
 // would overflow the queue of its listener.
 const maxLogins = 64
 
-func (p *Proxy) connectTime() time.Duration { return min(p.timeout(), p.o.Config.NodeTimeout()) }
+func (p *Pool) connectTime() time.Duration { return min(p.timeout(), p.o.Config.NodeTimeout()) }
 
-// connect opens a connection for forwarded commands, and holds a lease for it. It is closed when ctx ends.
-func (p *Proxy) connect(ctx context.Context, key linkKey, name string, from signature) (net.Conn, *peer, error) {
-	k := p.contact(key.node)
-	if key.lane == privateLane {
+// Connect opens a connection for forwarded commands, and holds a lease for it. It is closed when ctx ends.
+func (p *Pool) Connect(ctx context.Context, key Key, name string, from Signature) (net.Conn, *Peer, error) {
+	k := p.contact(key.Node)
+	if key.Lane == PrivateLane {
 		release := k.awaitTurn()
 		defer release()
 	}
@@ -48,7 +60,7 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name string, from sign
 	if err == nil {
 		k.greeted.Add(1)
 	}
-	if err == nil && far.clock != nil && key.lane != feedLane && key.node != p.o.View().Myself().ID {
+	if err == nil && far.clock != nil && key.Lane != FeedLane && key.Node != p.o.View().Myself().ID {
 		k.hold(ctx, far)
 	}
 	return conn, far, err
@@ -71,11 +83,11 @@ func (k *contact) awaitTurn() (release func()) {
 }
 
 // greet connects, logs in and sends HELLO.
-func (p *Proxy) greet(ctx context.Context, key linkKey, name string, from signature) (conn net.Conn, _ *peer, err error) {
+func (p *Pool) greet(ctx context.Context, key Key, name string, from Signature) (conn net.Conn, _ *Peer, err error) {
 	setup, cancel := context.WithTimeout(ctx, p.connectTime())
 	defer cancel()
 	v := p.o.View()
-	n := v.Node(key.node)
+	n := v.Node(key.Node)
 	switch {
 	case n == nil:
 		err = nodelogin.ErrNotMember
@@ -92,10 +104,10 @@ func (p *Proxy) greet(ctx context.Context, key linkKey, name string, from signat
 	context.AfterFunc(ctx, func() { raw.Close() })
 	defer context.AfterFunc(setup, func() { raw.Close() })()
 	if n != v.Myself() {
-		conn, err = p.o.Peers.LogInAs(setup, raw, n.ID, key.user)
+		conn, err = p.o.Peers.LogInAs(setup, raw, n.ID, key.User)
 		// A node that does not answer on the bus may have been replaced, or may not know this one yet.
 		if n.Answers && !client.Is(err, client.TooManyClients) && (nodelogin.Unauthorized(err) || errors.Is(err, nodelogin.ErrUnsupported)) {
-			err = refusedError{fmt.Errorf("cannot log in as user %s: %w", key.user, err)}
+			err = refusedError{fmt.Errorf("cannot log in as user %s: %w", key.User, err)}
 		}
 		if err != nil {
 			return nil, nil, err
@@ -113,10 +125,10 @@ func (p *Proxy) greet(ctx context.Context, key linkKey, name string, from signat
 	case len(reply.Elems) < 2:
 		return nil, nil, errMalformed
 	}
-	far := &peer{identity: key.identity, session: reply.Elems[0].Text(), runID: reply.Elems[1].Text(), current: len(reply.Elems) > 2, raw: raw}
+	far := &Peer{Identity: key.Identity, session: reply.Elems[0].Text(), runID: reply.Elems[1].Text(), current: len(reply.Elems) > 2, raw: raw}
 	if len(reply.Elems) > 3 {
 		far.version = reply.Elems[2].Int
-		far.clock = p.contact(key.node).observe(far.runID, lease.Reading(reply.Elems[3].Int), asked)
+		far.clock = p.contact(key.Node).observe(far.runID, lease.Reading(reply.Elems[3].Int), asked)
 	}
 	return conn, far, nil
 }

@@ -1,18 +1,17 @@
-package proxy
+package link
 
 import (
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // The clock of a restarted owner begins at zero. By the old clock, a forwarded write would never be late.
 func TestRestartedOwnerGetsANewClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &Proxy{born: time.Now(), o: Options{Config: config.New()}}
+		p := &Pool{born: time.Now(), o: Options{Events: noEvents{}}}
 		k := p.contact(model.NodeID{1})
 		old := k.observe("first", time.Hour, time.Now())
 		if k.observe("first", time.Hour, time.Now()) != old {

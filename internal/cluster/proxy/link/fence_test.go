@@ -1,4 +1,4 @@
-package proxy
+package link
 
 import (
 	"net"
@@ -14,31 +14,31 @@ func TestBothEndsAgreeWhenAWriteIsLate(t *testing.T) {
 	const limit, renewedAt = 5 * time.Second, 4 * time.Second
 	for _, tt := range []struct {
 		name      string
-		treatment treatment
+		treatment Treatment
 		lane      int
 		version   int64
 		lateAfter time.Duration
 	}{
-		{"a renewal extends the limit", fenced, 0, renewingVersion, renewedAt + limit},
-		{"not on a private link", fenced, privateLane, renewingVersion, limit},
-		{"nor beside a node of 0.6.0", fenced, 0, 2, limit},
+		{"a renewal extends the limit", Fenced, 0, renewingVersion, renewedAt + limit},
+		{"not on a private link", Fenced, PrivateLane, renewingVersion, limit},
+		{"nor beside a node of 0.6.0", Fenced, 0, 2, limit},
 		{"the first attempt of such a node", brief, 0, 2, briefLimit},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := &Proxy{born: time.Now()}
-			far := &peer{leased: true, version: tt.version}
+			p := &Pool{born: time.Now()}
+			far := &Peer{leased: true, version: tt.version}
 			far.lastRenewal.Store(new(p.born.Add(renewedAt)))
-			g := &group{link: &link{p: p, key: linkKey{lane: tt.lane}}, limit: limit}
+			g := &group{link: &Link{p: p, key: Key{Lane: tt.lane}}, limit: limit}
 			g.link.peer.Store(far)
 
-			f := &fence{p: p, renewable: g.link.renewable(), callers: &callers{treatment: tt.treatment, limit: limit}}
-			f.lease = p.grants.Add("holder", 1, f, 0, time.Hour)
+			f := &Fence{p: p, renewable: g.link.renewable(), callers: &Callers{treatment: tt.treatment, limit: limit}}
+			f.lease = p.grants.Add("holder", 1, nil, 0, time.Hour)
 			p.grants.Renew(f.lease, renewedAt, renewedAt, time.Hour, nil)
 
-			for ; p.now() < 3*limit; time.Sleep(lease.RenewEvery) {
-				want := p.now() > tt.lateAfter
-				if f.Late() != want || (tt.treatment == fenced && g.expired() != want) {
-					t.Fatalf("%s: after %v, late is %v and expired is %v", tt.name, p.now(), f.Late(), g.expired())
+			for ; p.Now() < 3*limit; time.Sleep(lease.RenewEvery) {
+				want := p.Now() > tt.lateAfter
+				if f.Late() != want || (tt.treatment == Fenced && g.expired() != want) {
+					t.Fatalf("%s: after %v, late is %v and expired is %v", tt.name, p.Now(), f.Late(), g.expired())
 				}
 			}
 		})
@@ -55,8 +55,8 @@ func (b *sendBuffer) Queued() int { return b.bytes }
 
 func TestOnlyTheOldestRequestCountsAsProgress(t *testing.T) {
 	buffer := new(sendBuffer)
-	l := &link{sent: []*group{{end: 100}, {end: 200}}}
-	l.peer.Store(&peer{raw: buffer})
+	l := &Link{sent: []*group{{end: 100}, {end: 200}}}
+	l.peer.Store(&Peer{raw: buffer})
 	l.written.Store(200)
 	for _, step := range []struct {
 		queued int
