@@ -67,7 +67,7 @@ const layers = `
 	disk: procs
 	disk/disktest: disk
 	stats:
-	connlimit: procs
+	connlimit: procs rawio
 	compat: stats
 	config: compat disk glob
 	client: hashslot resp reasons progress

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/rawio"
 )
 
 // handshakeTime is how long a TLS handshake may wait for its client, also where that may log in as late as it likes.
@@ -135,7 +137,7 @@ func hasLeft(conn net.Conn) (left bool) {
 		}
 
 		err = raw.Control(func(fd uintptr) {
-			n, _, err := syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+			n, err := rawio.Peek(int(fd))
 			left = (n == 0 && err == nil) || err == syscall.ECONNRESET
 		})
 		return left || err != nil

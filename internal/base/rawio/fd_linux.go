@@ -22,6 +22,16 @@ func Read(fd int, p []byte) (int, error) {
 	return int(n), nil
 }
 
+// Peek returns 1 if a byte has arrived, and 0 at the end of the input. It reads nothing.
+func Peek(fd int) (int, error) {
+	var b byte
+	n, _, e := syscall.RawSyscall6(syscall.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(&b)), 1, syscall.MSG_PEEK|syscall.MSG_DONTWAIT, 0, 0)
+	if e != 0 {
+		return -1, e
+	}
+	return int(n), nil
+}
+
 // Write writes what the socket takes.
 func Write(fd int, p []byte) (int, error) {
 	n, _, e := syscall.RawSyscall6(syscall.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_NOSIGNAL, 0, 0)

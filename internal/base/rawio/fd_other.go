@@ -8,6 +8,11 @@ func Read(fd int, p []byte) (int, error)  { return syscall.Read(fd, p) }
 func Write(fd int, p []byte) (int, error) { return syscall.Write(fd, p) }
 func Close(fd int) error                  { return syscall.Close(fd) }
 
+func Peek(fd int) (int, error) {
+	n, _, err := syscall.Recvfrom(fd, make([]byte, 1), syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+	return n, err
+}
+
 func WriteParts(fd int, parts [][]byte) (total int, err error) {
 	for _, p := range parts {
 		n, err := Write(fd, p)
