@@ -157,6 +157,7 @@ func behind(page string) string {
 // headlineTable returns the README's rows for the parts that have been measured, and their runs.
 func headlineTable(page string) (string, error) {
 	table, stamps := "| Lower is better | Skein | Redis | Valkey |\n|---|---|---|---|\n", ""
+	marks := map[string]string{} // by run; the first has none
 	for _, h := range headlines {
 		all := rows(block(page, h.part))
 		if all == nil {
@@ -166,15 +167,33 @@ func headlineTable(page string) (string, error) {
 		if i < 0 {
 			return "", fmt.Errorf("the part %s has no row %q for the README", h.part, h.row)
 		}
-		table += "| " + h.label + " | " + strings.Join(all[i][1:4], " | ") + " |\n"
+
+		label := h.label
 		for _, r := range parseRuns(block(page, "runs")) {
-			if line := "\nMeasured on " + r.stamp + "."; slices.Contains(r.parts, h.part) && !strings.Contains(stamps, line) {
-				stamps += line
+			if !slices.Contains(r.parts, h.part) {
+				continue
 			}
+
+			mark, known := marks[r.stamp]
+			if !known {
+				mark = strings.Repeat("†", len(marks))
+				marks[r.stamp] = mark
+				stamps += runLine(mark, r.stamp)
+			}
+			label = strings.TrimSpace(label + " " + mark)
 		}
+		table += "| " + label + " | " + strings.Join(all[i][1:4], " | ") + " |\n"
 	}
 	if stamps == "" {
 		return "Not measured yet.", nil
 	}
 	return table + stamps, nil
+}
+
+// runLine says when the README's rows with a mark were measured.
+func runLine(mark, stamp string) string {
+	if mark == "" {
+		return "\nMeasured on " + stamp + "."
+	}
+	return "\nRows with " + mark + " were measured on " + stamp + "."
 }
