@@ -74,6 +74,8 @@ func TestEverything(t *testing.T) {
 	m.program, m.args = current, append(m.args, "--string-compression", "yes")
 	m.run(upgrade)
 	backup := startBackup(m.deployment)
+	stopTurnover := m.turnOver(balancer)
+	defer stopTurnover()
 
 	began := time.Now()
 	early := m.round(true)
@@ -89,6 +91,7 @@ func TestEverything(t *testing.T) {
 		last = m.round(false)
 	}
 	m.checkLevels(before, last)
+	stopTurnover()
 	stopCache()
 	m.stopQueues()
 	m.checkReplicas()
