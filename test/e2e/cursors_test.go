@@ -20,8 +20,8 @@ func scanAcross(t *testing.T, scan []any, count int, pick func(call int) *proc.N
 		if err != nil {
 			return nil, err
 		}
-		cursor, err = strconv.ParseUint(reply.([]any)[0].(string), 10, 53)
-		if err != nil || call > 10_000 {
+		cursor, err = strconv.ParseUint(reply.([]any)[0].(string), 10, 64)
+		if err != nil || cursor >= 1e14 || call > 10_000 {
 			t.Fatalf("%v: call %d: %v", scan, call, err)
 		}
 		for _, element := range reply.([]any)[1].([]any) {
@@ -37,25 +37,39 @@ func TestScansThatChangeNodes(t *testing.T) {
 	t.Parallel()
 	nodes := []*proc.Node{soleOwner(t), soleOwner(t)}
 	for _, size := range []int{600, 60_000} {
-		for _, n := range nodes {
-			n.Must("FLUSHALL")
-			n.Must("EVAL", fillForScans, 1, "a", size)
+		// Two tables have the same tag by a chance of up to 1 in 250. New tables get new tags.
+		faults := scanNewTables(t, nodes, size)
+		for tries := 1; faults != nil && tries < 3; tries++ {
+			faults = scanNewTables(t, nodes, size)
 		}
-		for _, scan := range [][]any{{"SCAN"}, {"SSCAN", "{a}1set"}} {
-			seen, err := scanAcross(t, scan, 100, func(int) *proc.Node { return nodes[0] })
-			if len(seen) != size || slices.Max(slices.Collect(maps.Values(seen))) > 1 {
-				t.Errorf("%v on one node returns %d of %d, or repeats some: %v", scan, len(seen), size, err)
-			}
-			seen, err = scanAcross(t, scan, 100, func(call int) *proc.Node { return nodes[min(call, 12)%2] })
-			if len(seen) != size {
-				t.Errorf("%v through 12 changes returns %d of %d: %v", scan, len(seen), size, err)
-			}
-			seen, err = scanAcross(t, scan, 10, func(call int) *proc.Node { return nodes[call%2] })
-			if (size == 600 && len(seen) != size) || (size > 600 && !strings.Contains(fmt.Sprint(err), "cannot advance")) {
-				t.Errorf("%v on two nodes in turn returns %d of %d: %v", scan, len(seen), size, err)
-			}
+		if faults != nil {
+			t.Error(strings.Join(faults, "\n"))
 		}
 	}
+}
+
+// scanNewTables fills two nodes, and returns what is wrong with scans that change between them.
+func scanNewTables(t *testing.T, nodes []*proc.Node, size int) (faults []string) {
+	for _, n := range nodes {
+		n.Must("FLUSHALL")
+		n.Must("EVAL", fillForScans, 1, "a", size)
+	}
+
+	for _, scan := range [][]any{{"SCAN"}, {"SSCAN", "{a}1set"}} {
+		seen, err := scanAcross(t, scan, 100, func(int) *proc.Node { return nodes[0] })
+		if len(seen) != size || slices.Max(slices.Collect(maps.Values(seen))) > 1 {
+			t.Errorf("%v on one node returns %d of %d, or repeats some: %v", scan, len(seen), size, err)
+		}
+		seen, err = scanAcross(t, scan, 100, func(call int) *proc.Node { return nodes[min(call, 12)%2] })
+		if len(seen) != size {
+			faults = append(faults, fmt.Sprintf("%v through 12 changes returns %d of %d: %v", scan, len(seen), size, err))
+		}
+		seen, err = scanAcross(t, scan, 10, func(call int) *proc.Node { return nodes[call%2] })
+		if (size == 600 && len(seen) != size) || (size > 600 && !strings.Contains(fmt.Sprint(err), "cannot advance")) {
+			faults = append(faults, fmt.Sprintf("%v on two nodes in turn returns %d of %d: %v", scan, len(seen), size, err))
+		}
+	}
+	return faults
 }
 
 func TestCursorsStayNarrowBesideAnOlderNode(t *testing.T) {

@@ -1,37 +1,35 @@
 package ds
 
+import "math/bits"
+
 // A cursor of Dict.Scan is
 //
-//	| the table's seed, 23 bits | the least place24 not yet seen |
+//	| 1 | tag: up to 22 low bits of the table's seed | the least place24 not yet seen |
 //
-// Where that is too long, a cursor may keep only the low bits of the seed. Scan then takes one from another
-// table for its own more often.
+// With a shorter tag, Scan takes a cursor from another table for its own more often.
 const (
-	PlaceBits    = hashBits
-	ShortTagBits = 16
-	TinyTagBits  = 6
-
-	// CursorBits is the length of a cursor, and CursorEnd is higher than any.
-	CursorBits = hashBits + tagBits
-	CursorEnd  = 1 << CursorBits
-
-	// RoundBits is the number of low bits that Dict.ScanToRound makes 0.
-	RoundBits = 6
+	PlaceBits = hashBits
+	// LeastTagBits is the length of the shortest tag. Those bits are never all 0.
+	LeastTagBits = 6
+	// CursorEnd is higher than any cursor.
+	CursorEnd = 1 << (hashBits + seedBits)
 )
 
-// shortensWell reports whether a seed's three lengths can be told apart by their values: the whole one needs over 16
-// bits, the short one over 8, and the tiny one is not 0.
-func shortensWell(tag uint64) bool {
-	return tag>>ShortTagBits != 0 && uint8(tag>>8) != 0 && tag&(1<<TinyTagBits-1) != 0
+// SplitCursor returns so many bits of a cursor's tag, and its place.
+func SplitCursor(cursor uint64, tagBits int) (tag, place uint64) {
+	return cursor >> hashBits & (1<<tagBits - 1), cursor & (1<<hashBits - 1)
 }
 
-// Shorten returns a cursor with so many bits of its seed.
-func Shorten(cursor uint64, bits int) uint64 { return cursor & (1<<(hashBits+bits) - 1) }
+// CursorOf is the inverse of SplitCursor.
+func CursorOf(tag uint64, tagBits int, place uint64) uint64 {
+	return (1<<tagBits|tag)<<hashBits | place
+}
 
-// SameOrder reports whether a cursor, which may be shortened, has the seed of a whole one.
+// SameOrder reports whether a cursor, whose tag may be short, has the seed of a whole one.
 func SameOrder(cursor, whole uint64) bool { return hasTag(cursor, whole>>hashBits) }
 
 func hasTag(cursor, tag uint64) bool {
 	own := cursor >> hashBits
-	return own == tag || own == tag&(1<<ShortTagBits-1) || own == tag&(1<<TinyTagBits-1)
+	length := bits.Len64(own) - 1
+	return length >= LeastTagBits && (own^tag)&(1<<length-1) == 0
 }

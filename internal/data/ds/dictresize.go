@@ -32,10 +32,11 @@ const (
 	cloggedBuckets = 512
 )
 
-// A seed is 23 bits, and is also the tag that cursors carry.
+// A seed is 23 bits, of which the highest is 1. It is also the tag that cursors carry.
 const (
 	seedShift = 41
-	tagBits   = 23
+	seedBits  = 23
+	seedStep  = 0x2b5a5d
 )
 
 // tagOf returns the tag in a table's word.
@@ -44,13 +45,15 @@ func tagOf(t uint64) uint64 { return t >> seedShift }
 // firstSeed returns a random seed, in its place in the word, for a table that was empty.
 func firstSeed() uint64 { return nextSeed(rand.Uint64()) }
 
-// nextSeed returns a seed that differs from that of t by a random odd number. With equal steps, an entry's
+// nextSeed returns a seed to follow that of t. Its shortest tag returns only after 63 seeds.
+// The bits above that are random. With equal steps, an entry's
 // places under two seeds would determine the third, and what a deleting scan has left would pile up there.
 func nextSeed(t uint64) uint64 {
+	t += rand.Uint64() << (seedShift + LeastTagBits)
 	for {
-		next := t&^(refSpan-1) + (rand.Uint64()|1)<<seedShift
-		if shortensWell(tagOf(next)) {
-			return next
+		t += seedStep << seedShift
+		if tagOf(t)%(1<<LeastTagBits) != 0 {
+			return t&^(refSpan-1) | 1<<63
 		}
 	}
 }

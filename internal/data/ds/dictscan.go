@@ -20,9 +20,9 @@ func (d *Dict) Scan(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool))
 	return d.scan(h, cursor, 1<<hashBits, fn)
 }
 
-// ScanToRound is Scan, but goes no further than the next cursor whose low RoundBits are 0.
-func (d *Dict) ScanToRound(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool)) (next uint64) {
-	return d.scan(h, cursor, 1<<RoundBits, fn)
+// ScanToRound is Scan, but goes no further than the next cursor whose low roundBits are 0.
+func (d *Dict) ScanToRound(h *mem.Heap, cursor uint64, roundBits int, fn func(ref mem.Ref, flag bool)) (next uint64) {
+	return d.scan(h, cursor, 1<<roundBits, fn)
 }
 
 // scan goes no further than the next place that is a multiple of round, a power of two.

@@ -106,11 +106,23 @@ func (db *DB) ScanSlot(slot uint16, pos uint64, count int, visit func(o *Obj)) u
 	return db.roundOff(slot, pos, sc, visit)
 }
 
-// roundOff goes on to a position whose low ds.RoundBits are 0, so that the cursor of a client can leave them out.
+// A scan stops at a position whose low bits are 0, so that the cursor of a client can leave them out.
+const (
+	RoundBits       = 6
+	CoarseRoundBits = 15 // in a slot with at most coarseKeys
+	coarseKeys      = 2048
+)
+
+// roundOff goes on to such a position.
 func (db *DB) roundOff(slot uint16, pos uint64, sc *scanner, visit func(o *Obj)) uint64 {
-	for pos&(1<<ds.RoundBits-1) != 0 {
+	bits := RoundBits
+	if pos != 0 && db.slot(slot).dict.Len() <= coarseKeys {
+		bits = CoarseRoundBits
+	}
+
+	for pos&(1<<bits-1) != 0 {
 		refs := sc.refs[:0]
-		pos = db.slot(slot).dict.ScanToRound(db.st.Heap, pos, func(ref mem.Ref, _ bool) { refs = append(refs, ref) })
+		pos = db.slot(slot).dict.ScanToRound(db.st.Heap, pos, bits, func(ref mem.Ref, _ bool) { refs = append(refs, ref) })
 		for _, ref := range refs {
 			db.openRef(slot, ref, &sc.o)
 			visit(&sc.o)

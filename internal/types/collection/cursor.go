@@ -7,58 +7,93 @@ import (
 
 // Cursor is a client's position in one table. Each node keeps a table in its own order, so a scan starts again when it
 // comes to another node. The cursor counts that, which keeps a scan that alternates between nodes from running for ever.
-//
-// A client sees it as a number below 2^53, which is exact in JavaScript and Lua:
-//
-//	| restarts, 6 bits | cursor of ds.Dict, 47 bits |
-//
-// Release 0.7.0 and older end the scan at a cursor of over 30 bits. Beside such a node (Env.NarrowCursors), a cursor
-// has no count, and only a tiny part of the table's seed.
 type Cursor struct {
 	At       uint64
 	Restarts int
 }
 
 const (
-	// CursorEnd is higher than any cursor that a client gets.
-	CursorEnd = 1 << 53
 	// MostRestarts ends a scan with ErrNoProgress.
-	MostRestarts = CursorEnd>>ds.CursorBits - 1
+	MostRestarts = 58
 
 	// ErrNoProgress is the reply to a cursor that has reached its limit of restarts.
 	ErrNoProgress = "ERR The scan cannot advance, because its cursor keeps coming from another node, or the table keeps being rebuilt. " +
 		"Send all calls of a scan to one node"
 )
 
-// DecodeCursor reads a client's cursor.
-func DecodeCursor(env *command.Env, n uint64) Cursor {
-	switch {
-	case n >= CursorEnd:
-		return Cursor{At: ds.CursorEnd}
-	case n == ds.Shorten(n, ds.TinyTagBits) && !env.NarrowCursors.Load():
+// Format is a way to write a Cursor as a number. Clients get at most 14 digits, because Lua and PHP round longer
+// numbers when they print them. So the count of restarts, if there is one, takes the room of some bits of the tag:
+//
+//	| tag                            | place without its round bits |
+//	| above any tag: restarts | tag  | place without its round bits |
+type Format struct {
+	TagBits, TagBitsWithCount int
+	MostRestarts              int
+	RoundBits                 int
+}
+
+var (
+	// Narrow is the format beside a node of release 0.7.0 or older, which ends the scan at a longer cursor.
+	Narrow = Format{TagBits: ds.LeastTagBits}
+	wide   = Format{TagBits: 21, TagBitsWithCount: 16, MostRestarts: MostRestarts}
+)
+
+// End is higher than any number of the format.
+func (f Format) End() uint64 {
+	return (1<<f.TagBits + uint64(f.MostRestarts)<<f.TagBitsWithCount) << (ds.PlaceBits - f.RoundBits)
+}
+
+// Encode returns 0 only for the start of a table.
+func (f Format) Encode(k Cursor) uint64 {
+	tag, place := ds.SplitCursor(k.At, f.TagBits)
+	if restarts := min(k.Restarts, f.MostRestarts); restarts > 0 {
+		tag = 1<<f.TagBits + uint64(restarts-1)<<f.TagBitsWithCount + tag%(1<<f.TagBitsWithCount)
+	}
+	return (tag<<ds.PlaceBits | place) >> f.RoundBits
+}
+
+// Decode takes a number that is too high for the start of the table. It is one of another format.
+func (f Format) Decode(n uint64) Cursor {
+	if n == 0 || n >= f.End() {
 		return Cursor{}
 	}
-	return Cursor{At: n % ds.CursorEnd, Restarts: int(n / ds.CursorEnd)}
+
+	n <<= f.RoundBits
+	tag, place := n>>ds.PlaceBits, n%(1<<ds.PlaceBits)
+	if tag < 1<<f.TagBits {
+		return Cursor{At: ds.CursorOf(tag, f.TagBits, place)}
+	}
+
+	tag -= 1 << f.TagBits
+	return Cursor{ds.CursorOf(tag%(1<<f.TagBitsWithCount), f.TagBitsWithCount, place), int(tag>>f.TagBitsWithCount) + 1}
+}
+
+func formatFor(env *command.Env) Format {
+	if env.NarrowCursors.Load() {
+		return Narrow
+	}
+	return wide
+}
+
+// DecodeCursor reads a client's cursor.
+func DecodeCursor(env *command.Env, n uint64) Cursor {
+	if n >= wide.End() {
+		return Cursor{At: ds.CursorEnd}
+	}
+	return formatFor(env).Decode(n)
 }
 
 // Encode returns the cursor for a client.
-func (k Cursor) Encode(env *command.Env) uint64 {
-	if env.NarrowCursors.Load() {
-		return ds.Shorten(k.At, ds.TinyTagBits)
-	}
-	return uint64(k.Restarts)*ds.CursorEnd + k.At
-}
+func (k Cursor) Encode(env *command.Env) uint64 { return formatFor(env).Encode(k) }
 
 // Advance calls walk, which visits about count elements and returns the next position, or 0 at the table's end. Each
-// further restart makes it visit more, so that a small table is finished in one call.
+// restart makes it visit more, so that a small table is finished in one call.
 func (k Cursor) Advance(count int, walk func(at uint64, count int) uint64) Cursor {
 	const morePerRestart = 32
 	next := Cursor{walk(k.At, count), k.Restarts}
 	if k.At != 0 && next.At != 0 && !ds.SameOrder(k.At, next.At) {
 		next.Restarts++
-		if k.Restarts > 0 {
-			next.At = walk(next.At, k.Restarts*morePerRestart)
-		}
+		next.At = walk(next.At, next.Restarts*morePerRestart)
 	}
 	if next.At == 0 {
 		return Cursor{}

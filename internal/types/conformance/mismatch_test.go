@@ -28,7 +28,7 @@ func TestHandlersTellMismatchesFromBadArguments(t *testing.T) {
 	for _, lines := range []string{setUp, mismatches, unclear} {
 		for line := range strings.SplitSeq(lines, ";") {
 			reply := k.Line(line)
-			if k.Failed != (lines != setUp) || k.Failed && (k.Cause == command.CauseData) != (lines == mismatches) {
+			if k.Failed != (lines != setUp) || (k.Failed && (k.Cause == command.CauseData) != (lines == mismatches)) {
 				t.Errorf("%s = %s, with the cause %v", strings.TrimSpace(line), reply, k.Cause)
 			}
 		}

@@ -7,63 +7,65 @@ import (
 	"github.com/skeindb/skein/internal/types/collection"
 )
 
-// scanCursor is a collection.Cursor within a slot. To stay below 2^53 with the slot, it keeps less of each part:
-//
-//	| short seed, 16 bits | restarts, 5 bits | place without its round bits, 18 bits | slot, 14 bits |
-//
-// A short seed needs over 8 bits, so that is above every cursor of the narrow form:
-//
-//	| gathered, 1 bit | tiny seed, 6 bits | place, 24 bits | slot, 14 bits |
-//
-// In both forms, the start of a slot is just its number, which every node accepts.
+// scanCursor is a collection.Cursor within a slot. A client sees it above the 14 bits of the slot. The start of
+// a slot is just its number, which every node accepts.
 type scanCursor struct {
 	collection.Cursor
 	slot     uint16
 	gathered bool // see store.AfterGather
 }
 
-// These count from the end of the slot.
+// A large slot needs a finer place, which leaves less room for the tag. The coarse numbers follow the fine ones.
+var (
+	fine   = collection.Format{TagBits: 13, TagBitsWithCount: 8, MostRestarts: mostRestarts, RoundBits: store.RoundBits}
+	coarse = collection.Format{TagBits: 20, TagBitsWithCount: 16, MostRestarts: mostRestarts, RoundBits: store.CoarseRoundBits}
+)
+
 const (
-	restartsShift = ds.PlaceBits - ds.RoundBits
-	seedShift     = restartsShift + 5
-	mostRestarts  = 1<<(seedShift-restartsShift) - 1
+	mostRestarts = 31
 
-	narrowGathered = 1 << (ds.PlaceBits + ds.TinyTagBits)
-	narrowEnd      = 2 * narrowGathered
-
-	// gatheredFlip changes the seed in place of a bit of its own. A cursor from before is then that of another table.
-	gatheredFlip = 1 << (seedShift + ds.TinyTagBits)
+	// gatheredBit precedes a narrow cursor. In the others, it is flipped in the tag, so a cursor from before
+	// is that of another table.
+	gatheredBit = 1 << (ds.PlaceBits + ds.LeastTagBits)
 )
 
 func decodeScanCursor(c *command.Ctx, n uint64) (k scanCursor) {
 	slot, rest := store.SplitCursor(n)
 	k.slot = slot
 	switch {
-	case n >= collection.CursorEnd:
+	case rest >= fine.End()+coarse.End():
 		k.At = 2 * ds.CursorEnd // beyond the end, and without store.AfterGather
-	case rest >= narrowEnd:
-		k.gathered = c.DB.Gathered()
-		if k.gathered {
-			rest ^= gatheredFlip
-		}
-		k.At = rest>>seedShift<<ds.PlaceBits | rest%(1<<restartsShift)<<ds.RoundBits
-		k.Restarts = int(rest >> restartsShift & mostRestarts)
+		return k
 	case c.Env.NarrowCursors.Load():
-		k.At, k.gathered = rest%narrowGathered, rest >= narrowGathered
+		k.Cursor, k.gathered = collection.Narrow.Decode(rest&^gatheredBit), rest&gatheredBit != 0
+		return k
+	case rest >= fine.End():
+		k.Cursor = coarse.Decode(rest - fine.End())
+	default:
+		k.Cursor = fine.Decode(rest)
+	}
+
+	k.gathered = k.At != 0 && c.DB.Gathered()
+	if k.gathered {
+		k.At ^= gatheredBit
 	}
 	return k
 }
 
 func (k scanCursor) encode(env *command.Env) uint64 {
-	seed, place := ds.Shorten(k.At, ds.ShortTagBits)>>ds.PlaceBits, ds.Shorten(k.At, 0)
-	rest, mark := seed<<seedShift|uint64(k.Restarts)<<restartsShift|place>>ds.RoundBits, uint64(gatheredFlip)
-	if env.NarrowCursors.Load() {
-		rest, mark = ds.Shorten(k.At, ds.TinyTagBits), narrowGathered
-	}
+	var mark uint64
 	if k.gathered {
-		rest ^= mark
+		mark = gatheredBit
 	}
-	return store.CursorOf(k.slot, rest)
+	marked := collection.Cursor{At: k.At ^ mark, Restarts: k.Restarts}
+
+	switch {
+	case env.NarrowCursors.Load():
+		return store.CursorOf(k.slot, collection.Narrow.Encode(k.Cursor)|mark)
+	case k.At != 0 && k.At%(1<<coarse.RoundBits) == 0:
+		return store.CursorOf(k.slot, fine.End()+coarse.Encode(marked))
+	}
+	return store.CursorOf(k.slot, fine.Encode(marked))
 }
 
 // advance is collection.Cursor.Advance for a walk that takes the cursors of package store, and may leave the slot.
