@@ -1,9 +1,11 @@
 package netio
 
 import (
+	"encoding/binary"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -62,15 +64,38 @@ func (c *Conn) GaveUp() bool {
 // keeps reports whether the client is still without its replies, and has sent no command since a silence began.
 func (c *Conn) keeps(s *silence) bool {
 	more := c.unread() - s.unread
-	nothingNew := more == 0 || (c.TLS() && isTLSGoodbye(more))
+	nothingNew := more == 0 || (c.TLS() && c.sentTLSGoodbye(s.unread, more))
 	return nothingNew && s.unread < cloggedAt && c.feeding.Load() && c.reads.Load() == s.reads
 }
 
-// isTLSGoodbye reports whether so many bytes can be the alerts with which a client ends TLS. They are encrypted, so
-// only their size tells. Java pads each alert, and may send two.
-func isTLSGoodbye(bytes int) bool {
-	const alert, paddedAlert = 31, 40
-	return (bytes > 0 && bytes <= alert) || bytes == paddedAlert || bytes == 2*paddedAlert
+// sentTLSGoodbye reports whether the n unread bytes after the first ones are the alerts with which a client ends TLS.
+func (c *Conn) sentTLSGoodbye(first, n int) (goodbye bool) {
+	const longestGoodbye = 256
+	if n <= 0 || n > longestGoodbye || first >= cloggedAt {
+		return false
+	}
+
+	unread := make([]byte, first+n)
+	c.control(func(fd int) {
+		got, _, err := syscall.Recvfrom(fd, unread, syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+		goodbye = err == nil && got == len(unread) && onlyAlerts(unread[first:])
+	})
+	return goodbye
+}
+
+// onlyAlerts reports whether TLS records are all alerts. TLS 1.3 encrypts the type, so there the length must tell.
+// Even with Java's padding, an alert is shorter than any RESP command with a key.
+func onlyAlerts(records []byte) bool {
+	const header, typeAlert, alertLength, paddedLength = 5, 21, 19, 35
+	for len(records) >= header {
+		length := int(binary.BigEndian.Uint16(records[3:]))
+		alert := records[0] == typeAlert || length == alertLength || length == paddedLength
+		if !alert || header+length > len(records) {
+			return false
+		}
+		records = records[header+length:]
+	}
+	return len(records) == 0
 }
 
 // recentConns are the connections that have begun a Feed since the last look.

@@ -39,3 +39,18 @@ func TestOnlyAClientThatClosesAfterASilenceHasGivenUp(t *testing.T) {
 		close(w.stall)
 	}
 }
+
+func TestCommandIsNotTakenForATLSAlert(t *testing.T) {
+	const alert, data, overhead = 21, 23, 17
+	record := func(kind, length byte) []byte { return append([]byte{kind, 3, 3, 0, length}, make([]byte, length)...) }
+	for _, goodbye := range [][]byte{record(data, 19), record(alert, 48), append(record(data, 35), record(data, 35)...)} {
+		if !onlyAlerts(goodbye) || onlyAlerts(goodbye[:len(goodbye)-1]) {
+			t.Errorf("% x is not recognized, or its beginning is", goodbye)
+		}
+		for size := byte(len("*2\r\n$3\r\nDEL\r\n$0\r\n\r\n")); size < 200; size++ {
+			if command := record(data, size+overhead); onlyAlerts(command) || onlyAlerts(append(command, goodbye...)) {
+				t.Errorf("a command of %d bytes is taken for an alert", size)
+			}
+		}
+	}
+}
