@@ -66,6 +66,7 @@ func (c *Client) delay(d outage.Delay, one *link.Call) (again bool) {
 		return c.sitOutPause()
 	case d == outage.ForScript && len(one.Before) > 0:
 		one.Waive(link.NeedsScripts)
+		c.inlineAllKept(one.Before)
 		c.inlineScripts(one.Before, one.Slot)
 		return true
 	case d == outage.ForScript:
@@ -78,6 +79,9 @@ func (c *Client) delay(d outage.Delay, one *link.Call) (again bool) {
 		return false
 	}
 	c.noteSilence(one)
+	if one.Private { // a worker that watches may stop at an error
+		return c.backOff()
+	}
 	return c.awaitSlot(one.Slot)
 }
 

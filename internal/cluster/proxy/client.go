@@ -49,6 +49,7 @@ type Client struct {
 	troubled  time.Time // when it first had to wait for a shard
 	paused    time.Time // when it last did
 	quiet     bool      // CLIENT REPLY has turned the replies off
+	splitting bool      // a command or transaction runs in parts; see inParts
 	marked    bool      // CLIENT CACHING applies to the command that runs by itself
 
 	channelsChecked int // the owners have allowed the shard channels of the batch up to here
@@ -339,7 +340,7 @@ func (c *Client) sign(one *link.Call, marked bool) *link.Call {
 		return one
 	}
 	one.Sign(c.signed())
-	if !c.quiet && c.blocked.Load() == nil {
+	if !c.quiet && !c.splitting && c.blocked.Load() == nil {
 		one.Treat(link.Droppable)
 	}
 	if c.caching != nil {

@@ -185,7 +185,7 @@ func (c *Client) exec(request) reply {
 	if failure := c.probeDoubtful(t.queue); failure != nil {
 		return failure
 	}
-	return c.execSplit(t.queue)
+	return c.inParts(c.newTransaction(manySlot, t.queue...), func() reply { return c.execSplit(t.queue) })
 }
 
 // indivisible reports whether a command has keys in several slots and cannot be split.
@@ -223,7 +223,7 @@ func (c *Client) execWatchedFirst() reply {
 	if !guarded.Succeeded() || bytes.Equal(guarded.Result(), c.nullArray()) {
 		return guarded.Result()
 	}
-	others := c.execSplit(rest)
+	others := c.inParts(nil, func() reply { return c.execSplit(rest) })
 	if len(first) == 0 {
 		return others
 	}

@@ -76,11 +76,11 @@ func (c *Client) lastReply(one *link.Call) reply {
 }
 
 // awaitSlot is backOff for a command that needs a slot. While other shards serve, the wait counts from the start of
-// the outage. Otherwise each new command would hold up its connection again.
+// the outage. Otherwise each new command would hold up its connection again. A blocking command keeps the whole wait.
 func (c *Client) awaitSlot(slot int) bool {
 	n := c.p.o.View().Owner(slot)
 	longDown := n != nil && !peers.Reachable(n) && c.p.links.Unanswered(n) > c.p.timeout()
-	if longDown && c.p.servesOtherShards() {
+	if longDown && c.p.servesOtherShards() && c.blocked.Load() == nil {
 		return false
 	}
 	return c.backOff()

@@ -3,6 +3,7 @@ package proxy_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/skeintest"
 )
@@ -122,4 +123,44 @@ func TestReadsSeeBothHalvesOfAMovingSlot(t *testing.T) {
 	c.want("TS.CREATE {a}1 LABELS l v; TS.CREATE {a}2 LABELS l v", "OK; OK")
 	halfMove(t, cluster, "{a}1")
 	c.want("DBSIZE; KEYS *1; KEYS *2; TS.QUERYINDEX l=v", "2; [{a}1]; [{a}2]; [{a}1 {a}2]")
+}
+
+func TestSplitWriteThatHasBegunIsNotGivenUp(t *testing.T) {
+	t.Parallel()
+	for _, write := range []string{"MSET b 1 a 1", "MULTI; SET b 1; SET a 1; EXEC"} {
+		t.Run(write, func(t *testing.T) {
+			t.Parallel()
+			cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"proxy-split-multi": "yes", "enable-debug-command": "yes", "cluster-node-timeout": "60000"})
+			c, busy := dial(t, cluster.Owner("b").ProxyAddr()), dial(t, cluster.Owner("a").Addr())
+			c.want("GET a", "nil")
+			busy.send("DEBUG SLEEP 1.5")
+			time.Sleep(100 * time.Millisecond)
+
+			c.send(write)
+			dial(t, cluster.Owner("b").Addr()).await("GET b", "1")
+			time.Sleep(700 * time.Millisecond)
+			c.Close()
+			busy.hears("OK")
+			busy.await("GET a", "1")
+		})
+	}
+}
+
+func TestWorkersKeepTheirWaitForADeadShard(t *testing.T) {
+	t.Parallel()
+	const timeout = 300 * time.Millisecond
+	cluster := skeintest.Cluster(t, 3, 0, skeintest.Settings{"proxy-timeout": "300", "cluster-require-full-coverage": "no", "cluster-node-timeout": "1000"})
+	front := cluster.Owner("b")
+	c := dial(t, front.ProxyAddr())
+	cluster.Owner("a").Kill()
+	dial(t, front.Addr()).await("CLUSTER NODES", "...master,fail ...")
+	c.want("GET a", "CLUSTERDOWN...")
+
+	for _, command := range []string{"BLPOP a 0", "WATCH a", "XREAD BLOCK 0 STREAMS a $"} {
+		began := time.Now()
+		dial(t, front.ProxyAddr()).want(command, "CLUSTERDOWN...")
+		if waited := time.Since(began); waited < timeout {
+			t.Errorf("%s has waited only for %v", command, waited)
+		}
+	}
 }

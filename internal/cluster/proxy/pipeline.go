@@ -88,11 +88,12 @@ func (c *Client) plan(b engine.Batch, i int) (end int) {
 			return i
 		case split:
 			parts, order := splitBySlot(request{Spec: spec, Argv: argv})
-			if parts == nil || slices.ContainsFunc(parts, c.p.doubtful) {
+			if parts == nil || c.withdrawal.Begun() || slices.ContainsFunc(parts, c.p.doubtful) {
 				return i
 			}
 			for _, one := range parts {
-				c.remote = append(c.remote, c.sign(one, marked))
+				c.sign(one, marked).Waive(link.Droppable) // see inParts
+				c.remote = append(c.remote, one)
 			}
 			c.forwarded, overLinks = append(c.forwarded, forwarded{i, next, len(parts), order}), true
 		default:

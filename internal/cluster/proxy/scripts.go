@@ -62,6 +62,17 @@ func (c *Client) inlineKept(r *request) bool {
 	return true
 }
 
+// inlineAllKept is inlineKept for the first call of each script in a transaction. It asks no owner, because during a
+// slot move the one that answers may not be the one that runs the transaction.
+func (c *Client) inlineAllKept(queue []request) {
+	inlined := map[*command.Program]bool{}
+	for i, r := range queue {
+		if script := program(r); !inlined[script] {
+			inlined[script] = c.inlineKept(&queue[i])
+		}
+	}
+}
+
 func (p *Proxy) withText(r request, text []byte) request {
 	eval := p.links.Request(p.policies[r.Spec.ID].inline, string(text))
 	return request{Spec: eval.Spec, Argv: append(eval.Argv, r.Argv[2:]...)}

@@ -15,7 +15,20 @@ func (c *Client) split(r request) reply {
 	if parts == nil {
 		return errorReply(command.WrongArity(r.Spec.Full))
 	}
-	return c.merge(parts, order)
+	return c.inParts(link.NewCall(r, manySlot), func() reply { return c.merge(parts, order) })
+}
+
+// inParts runs the parts of a call, unless its client has given it up. Once they are under way, none is dropped for
+// that reason, because the others may have run. whole is nil if a part has run already.
+func (c *Client) inParts(whole *link.Call, run func() reply) reply {
+	if whole != nil && c.givenUp(whole) {
+		return c.lastReply(whole)
+	}
+
+	outer := c.splitting
+	c.splitting = true
+	defer func() { c.splitting = outer }()
+	return run()
 }
 
 // splitBySlot returns no parts if a value is missing.

@@ -197,12 +197,12 @@ func findKeys(argv [][]byte, visit func(arg int, f command.KeyFlags)) bool {
 func (m *Migrator) run(c *command.Ctx) {
 	r, errText := scan(c.Argv)
 	if errText != "" {
-		c.Error(errText)
+		c.PassError(errText)
 		return
 	}
 	s := engine.SessionOf(c)
 	if errText := m.awaitOwnReplicas(c, &r); errText != "" {
-		c.Error(errText)
+		c.PassError(errText)
 		return
 	}
 	end := time.Now().Add(r.timeout)
@@ -213,7 +213,7 @@ func (m *Migrator) run(c *command.Ctx) {
 		}
 		primary := s.Yield(func() { t.awaitStalled(end) })
 		if errText := cmp.Or(t.errText, m.mayGoOn(primary, t.slot)); errText != "" {
-			c.Error(errText)
+			c.PassError(errText)
 			return
 		}
 	}
@@ -288,7 +288,7 @@ func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (
 	}
 	switch {
 	case t.errText != "":
-		c.Error(t.errText)
+		c.PassError(t.errText)
 	case !primary:
 		c.Error(command.ErrUnblockedRole)
 	default:

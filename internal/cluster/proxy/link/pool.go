@@ -14,6 +14,10 @@
 //   - Not after this node has given it up. The owner enforces a time limit and a lease (fence.go), and the client of a
 //     lost write is closed only when those have run out (contact.go). Calls without the treatment Fenced have no limit.
 //   - After its client has timed out, only until the owner hears of that (giveup.go).
+//     That needs the treatment Droppable, which blocking commands, split writes and those without a reply lack.
+//
+// Package proxy sets the treatments (Client.prepare). The owner asks its Fence under the locks of a command, before
+// that begins, so a declined command has had no effect.
 //
 // Read call.go, group.go, link.go, broken.go, fence.go, protocol.go, callers.go.
 //
