@@ -442,8 +442,7 @@ func (o *Obj) Splice(off, del, ins int) []byte {
 	switch {
 	case grow > 0:
 		if n+grow > o.Room() {
-			// Keep an eighth spare: small collections change often.
-			o.reshape(o.ExpireAt(), n+grow, true, (n+grow)/8)
+			o.reshape(o.ExpireAt(), n+grow, true, spliceSlack(n+grow))
 		} else {
 			o.setLen(n + grow)
 		}
@@ -457,6 +456,15 @@ func (o *Obj) Splice(off, del, ins int) []byte {
 		return o.Bytes()
 	}
 	return o.Bytes()
+}
+
+// spliceSlack returns the spare room for a value that has grown to n bytes. Small values need none, because the
+// allocator's size classes grow geometrically. Beyond those it rounds only to pages.
+func spliceSlack(n int) int {
+	if n <= 32<<10 {
+		return 0
+	}
+	return n / 8
 }
 
 // Reset replaces the layout and the inline value. It frees the memory that the old
