@@ -135,8 +135,12 @@ func listPushAll(c *command.Ctx, head, onlyOld bool) {
 		bytes += len(e)
 	}
 	listReserve(o, fill, bytes, len(c.Argv)-2)
+	reserved := collection.Reserve(o, c.Argv[2:])
 	for _, e := range c.Argv[2:] {
 		listPush(o, head, e, fill)
+	}
+	if reserved {
+		o.Shrink()
 	}
 	listCompress(c, o)
 	c.Changed(1, pushEvent(head))

@@ -257,9 +257,17 @@ func sadd(c *command.Ctx) {
 	} else if l := c.Limits(); o.Layout() == intset && n > l.SetIntset || o.Layout() == listpack && n > l.SetEntries {
 		setToTable(o, n)
 	}
-	added := int64(0)
-	for _, m := range c.Argv[2:] {
-		added += command.BoolInt(setAdd(c, o, m))
+	added, reserved := int64(0), false
+	for i, m := range c.Argv[2:] {
+		if setAdd(c, o, m) {
+			added++
+			if added == 1 {
+				reserved = collection.Reserve(o, c.Argv[3+i:])
+			}
+		}
+	}
+	if reserved {
+		o.Shrink()
 	}
 	if added != 0 {
 		c.Changed(1, "sadd")

@@ -157,7 +157,7 @@ func zaddFrom(c *command.Ctx, at, flags int) {
 		zsetGrow(o)
 	}
 
-	added, updated := 0, 0
+	added, updated, reserved := 0, 0, false
 	for i, score := range scores {
 		member := pairs[2*i+1]
 		if flags&^zaddCH != 0 {
@@ -181,6 +181,12 @@ func zaddFrom(c *command.Ctx, at, flags int) {
 		added += int(command.BoolInt(isNew))
 		updated += int(command.BoolInt(changed))
 		scores[i] = score
+		if isNew && added == 1 {
+			reserved = collection.Reserve(o, pairs[2*i+2:])
+		}
+	}
+	if reserved {
+		o.Shrink()
 	}
 	if added+updated > 0 {
 		event := "zadd"
