@@ -16,7 +16,7 @@ import (
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
 	base: rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
-	data: mem compress ds store rdb
+	data: mem compress ds fieldnames store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo gate upkeep engine expire evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
 	search: search/*
@@ -95,14 +95,15 @@ const layers = `
 	ds: mem
 	ds/dstest: ds mem
 	compress: mem
-	store: compress ds hashslot mem
+	fieldnames: ds mem
+	store: compress ds fieldnames hashslot mem
 	rdb: procs compress ds hashslot lzf mem resp store yield
 
 	# commands
 	outage: stats
 	command: outage compat glob hashslot rdb resp store
 	# The packages below internal/types share one rule, and may import each other.
-	types/*: libm bitvec command compress ds glob hashslot mem rdb resp store lzf
+	types/*: libm bitvec command compress ds fieldnames glob hashslot mem rdb resp store lzf
 	types: types/* command store
 	# features that the engine has one value of
 	pubsub: command glob hashslot resp

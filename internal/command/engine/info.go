@@ -26,6 +26,10 @@ func (e *Engine) Collect(s *stats.Set) {
 	if s.Begin(stats.Memory) {
 		s.Gauge("lazyfree_pending_objects", stats.Int(e.Store.LazyfreePending()), "Objects waiting to be freed in the background.")
 		s.Gauge("lazyfreed_objects", stats.Int(e.Store.Lazyfreed()), "Objects freed in the background.")
+		lists, listBytes := e.Store.Names.Size()
+		s.Gauge("hash_name_lists", stats.Int(lists), "Distinct lists of field names that hashes refer to.")
+		s.Gauge("hash_name_list_bytes", stats.Bytes(listBytes), "Memory of those lists of field names.")
+		s.Gauge("hash_packing_saved_bytes", stats.Bytes(max(e.Store.Names.Saved()-listBytes, 0)), "About how much more memory hashes would take without shared names and packing.")
 		s.Gauge("mem_oom", stats.Flag(e.Gates.Closed(gate.OOM)), "1 while writes are refused for lack of memory.")
 	}
 	if s.Begin(stats.Stats) {

@@ -145,6 +145,9 @@ func (b *Builder) Drop() {
 // Arena returns the memory in which the value is built.
 func (b *Builder) Arena() ds.Arena { return b.arena }
 
+// Types returns the types of the store for which the value is built.
+func (b *Builder) Types() *store.Types { return b.types }
+
 // Layout returns the layout that Set or Header has set.
 func (b *Builder) Layout() store.LayoutID { return b.layout }
 

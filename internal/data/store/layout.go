@@ -81,6 +81,9 @@ type LayoutInfo struct {
 	// OwnsMemory says that the inline value refers to more memory. Without it, MemUsage, Free
 	// and Relocate are never called.
 	OwnsMemory bool
+	// OneBlock says that, in spite of OwnsMemory, the elements lie in the record. Such a value is never
+	// big, and Free takes constant time.
+	OneBlock bool
 	// StartsWithDict says that the inline value begins with a ds.Dict of its members, so that
 	// lookups of members can be prefetched.
 	StartsWithDict bool

@@ -535,7 +535,7 @@ func (o *Obj) release(background bool) {
 		return
 	}
 	if o.has(ownsMemory) {
-		o.db.st.lazy.free(o.Arena(), o.Impl(), o.Bytes(), background && o.Type() != String)
+		o.db.st.lazy.free(o.Arena(), o.Impl(), o.Bytes(), background && o.Type() != String && !o.has(oneBlock))
 	}
 }
 

@@ -208,6 +208,10 @@ func (s *Snapshot) walkSome(db int, slot uint16, pos uint64, sc *scanner) uint64
 
 // weight guesses how many bytes it takes to write o out, without a look at what its value owns.
 func (o *Obj) weight() int {
+	if o.has(oneBlock) {
+		const nameBytes = 16
+		return len(o.Key()) + o.valLen() + nameBytes*o.Len()
+	}
 	if o.has(ownsMemory) {
 		if o.Type() == String {
 			return len(o.Key()) + o.Len()

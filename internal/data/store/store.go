@@ -28,6 +28,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/fieldnames"
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
@@ -62,6 +63,7 @@ type Store struct {
 	Heap    *mem.Heap
 	Types   *Types
 	Strings *compress.Set
+	Names   *fieldnames.Table
 
 	dbs        []atomic.Pointer[DB] // replaced only under the global lock
 	seen       atomic.Int32         // how many of them clients can use
@@ -87,7 +89,7 @@ type Store struct {
 
 // New returns a store of n empty databases in heap, for values of the given types.
 func New(heap *mem.Heap, types *Types, n int) *Store {
-	st := &Store{Heap: heap, Strings: compress.NewSet(heap), traits: types.traits, dbs: make([]atomic.Pointer[DB], n)}
+	st := &Store{Heap: heap, Strings: compress.NewSet(heap), Names: fieldnames.NewTable(heap), traits: types.traits, dbs: make([]atomic.Pointer[DB], n)}
 	st.Types = types.boundTo(st)
 	tables := tablesOf(heap, n)
 	sizes := unsafe.Slice((*dbSizes)(unsafe.Pointer(unsafe.SliceData(heap.Zeroes(n*int(unsafe.Sizeof(dbSizes{})), 0)))), n)

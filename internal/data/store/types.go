@@ -58,6 +58,7 @@ const (
 	elementsExpire
 	needsRDBVersion
 	indexed
+	oneBlock
 )
 
 // NewTypes builds the table. It panics if two types claim the same number or name, which is a
@@ -91,6 +92,9 @@ func (ts *Types) addLayout(t *TypeInfo, l Layout) {
 	ts.layouts[info.ID] = l
 	if info.OwnsMemory {
 		ts.traits[info.ID] |= ownsMemory
+	}
+	if info.OneBlock {
+		ts.traits[info.ID] |= oneBlock
 	}
 	if info.RDBVersion != 0 {
 		ts.traits[info.ID] |= needsRDBVersion

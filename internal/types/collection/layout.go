@@ -21,10 +21,14 @@ type Listpack struct{ store.Inline }
 
 // Debug implements store.DebugLayout.
 func (Listpack) Debug(subcommand string, o *store.Obj, _ *store.Limits) string {
+	return DebugListpack(subcommand, o.Bytes())
+}
+
+// DebugListpack is Listpack.Debug for any listpack.
+func DebugListpack(subcommand string, lp ds.LP) string {
 	if subcommand != "listpack" {
 		return ""
 	}
-	lp := ds.LP(o.Bytes())
 	return fmt.Sprintf("{total bytes %d} {num entries %d}", len(lp), lp.Count())
 }
 
@@ -56,9 +60,11 @@ func (Table) Debug(subcommand string, o *store.Obj, _ *store.Limits) string {
 		return ""
 	}
 	d := ds.LoadDict(o.Bytes())
-	return fmt.Sprintf("Hash table 0 stats (main hash table):\n table size: %d\n number of elements: %d\n bytes: %d\n",
-		d.Capacity(), d.Len(), o.Impl().MemUsage(o.Arena(), o.Bytes(), math.MaxInt))
+	return fmt.Sprintf(TableStats, d.Capacity(), d.Len(), o.Impl().MemUsage(o.Arena(), o.Bytes(), math.MaxInt))
 }
+
+// TableStats is the format of the reply to DEBUG HTSTATS-KEY.
+const TableStats = "Hash table 0 stats (main hash table):\n table size: %d\n number of elements: %d\n bytes: %d\n"
 
 // BeginCount writes the number of elements with which the body of most big values begins.
 func BeginCount(out store.PieceWriter, n int) { out.Extend(rdb.AppendLen(out.Buffer(), uint64(n)), 0) }

@@ -131,7 +131,7 @@ func TestSamplesCoverEveryLayout(t *testing.T) {
 		for _, l := range typ.Layouts {
 			if info := l.Info(); !seen[info.ID] {
 				t.Errorf("no sample of type %s has the layout %s (%d)", typ.Name, info.Encoding, info.ID)
-			} else if info.OwnsMemory && !big[info.ID] {
+			} else if info.OwnsMemory && !info.OneBlock && !big[info.ID] {
 				t.Errorf("no sample of type %s in the layout %s (%d) is read in pieces", typ.Name, info.Encoding, info.ID)
 			}
 		}

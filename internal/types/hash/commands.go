@@ -1,7 +1,6 @@
 package hash
 
 import (
-	"bytes"
 	"math"
 	"math/rand/v2"
 	"strconv"
@@ -10,13 +9,15 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/hash/row"
 	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
 // A hash is a listpack of field, value, field, value ... while it has few and short ones
 // (hash-max-listpack-entries, hash-max-listpack-value), otherwise a table. A table never
 // becomes a listpack again. While some of its fields expire, a hash uses the variant of
-// either encoding that stores times (expire.go has the commands).
+// either encoding that stores times (expire.go has the commands). That is what clients and files
+// see; choose.go has the layouts behind it.
 //
 // Reads treat an expired field as missing. A primary deletes it at the next command on the
 // hash, or in the expiry cycle; a replica leaves it.
@@ -164,10 +165,12 @@ func ttlTable(o *store.Obj) ds.TTLTable { return ds.OpenTTLTable(o.Arena(), o.By
 // hashLen returns the number of fields, including expired ones that are not deleted yet.
 func hashLen(o *store.Obj) int {
 	switch o.Layout() {
-	case listpack:
+	case listpack, packed:
 		return ds.LP(o.Bytes()).Count() / 2
-	case listpackTTL:
+	case listpackTTL, packedTTL:
 		return ds.LP(o.Bytes()).Count() / 3
+	case shared, sharedSorted:
+		return o.Len()
 	}
 	return hashTable(o).Len()
 }
@@ -181,16 +184,21 @@ func Get(c *command.Ctx, o *store.Obj, field []byte) (ds.Elem, bool) {
 // hashGetTimed returns a field's value and when the field expires, 0 for never.
 func hashGetTimed(c *command.Ctx, o *store.Obj, field []byte) (v ds.Elem, at int64, ok bool) {
 	switch o.Layout() {
-	case listpack:
+	case listpack, packed:
 		p := ds.LP(o.Bytes())
 		if _, off := p.FindPair(field); off >= 0 {
 			return p.Get(off), 0, true
 		}
 		return v, 0, false
+	case shared, sharedSorted:
+		var r row.Row
+		openRow(o, &r)
+		v, ok = r.Get(field)
+		return v, 0, ok
 	case hashtable:
 		b, ok := hashTable(o).Get(field)
 		return ds.Elem{Str: b}, 0, ok
-	case listpackTTL:
+	case listpackTTL, packedTTL:
 		p := ds.LP(o.Bytes())
 		_, off, time := ttlpack.Find(p, field)
 		if ok = off >= 0; ok {
@@ -205,137 +213,11 @@ func hashGetTimed(c *command.Ctx, o *store.Obj, field []byte) (v ds.Elem, at int
 	return v, at, ok
 }
 
-// hashSet sets a field's value and reports whether the field is new. It converts the hash,
-// before or after, if a limit requires it. The field no longer expires. field and value
-// must not be views of the hash.
-func hashSet(c *command.Ctx, o *store.Obj, field, value []byte) (added bool) {
-	if o.FieldsExpire() {
-		added = hashSetTimed(c, o, field, value, 0)
-		settleFields(o)
-		return added
-	}
-	if o.Layout() == listpack {
-		l := c.Limits()
-		if len(field) <= l.HashValue && len(value) <= l.HashValue &&
-			ds.LPSafeToAdd(ds.LP(o.Bytes()), ds.LPSizeAtMost(field)+ds.LPSizeAtMost(value)) {
-			added = ds.LPSetPair(o, field, value)
-			if n := hashLen(o); n > l.HashEntries {
-				hashConvert(o, n)
-			}
-			return added
-		}
-		hashConvert(o, hashLen(o)+1)
-	}
-	return hashTable(o).Set(field, value)
-}
-
-// hashSetTimed is hashSet with the time at which the field expires. If that is 0, the
-// caller may have to call settleFields.
-func hashSetTimed(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (added bool) {
-	if !o.FieldsExpire() {
-		if at == 0 {
-			return hashSet(c, o, field, value)
-		}
-		hashTimed(o)
-	}
-	lives := true
-	if c.Env.Valkey && hidden(c, o.FieldTime()) {
-		_, lives = Get(c, o, field)
-	}
-	if o.Layout() == listpackTTL {
-		l := c.Limits()
-		if len(field) > l.HashValue || len(value) > l.HashValue ||
-			!ds.LPSafeToAdd(ds.LP(o.Bytes()), ds.LPElemSize(field)+ds.LPElemSize(value)+ds.LPIntSize(at)) {
-			hashConvertTimed(o, hashLen(o)+1)
-		}
-	}
-	if o.Layout() == listpackTTL {
-		added = ttlpack.Set(o, field, value, at)
-		if n := hashLen(o); n > c.Limits().HashEntries {
-			hashConvertTimed(o, n)
-		}
-	} else {
-		added = ttlTable(o).Set(field, value, at)
-	}
-	if at != 0 {
-		o.NoteFieldTime()
-		c.CountTTL(1)
-	}
-	if !added && !lives { // it had expired
-		if c.ExpiredFields++; !overwrote(c) {
-			c.Notify(1, "hexpired")
-		}
-		c.NameFields([][]byte{field}, 1)
-		settleFields(o)
-		return true
-	}
-	return added
-}
-
-// hashTimed gives a hash an encoding in which fields may expire. The caller must then add a
-// field that does.
-func hashTimed(o *store.Obj) {
-	if o.Layout() == hashtable {
-		clear(o.Resize(ds.TTLTableHeader)[ds.TableHeader:])
-		o.SetLayout(hashtableTTL)
-		return
-	}
-	for off := ds.LP(o.Bytes()).First(); off >= 0 && off < ds.LP(o.Bytes()).End(); {
-		p := ds.LP(o.Bytes())
-		off = p.After(p.After(off))
-		ds.LPInsertInt(o, off, 0)
-		off = ds.LP(o.Bytes()).After(off)
-	}
-	o.SetLayout(listpackTTL)
-}
-
-// hashConvertTimed turns a listpack with times into a table with room for n fields.
-func hashConvertTimed(o *store.Obj, n int) {
-	old := ds.LP(bytes.Clone(o.Bytes()))
-	t := ds.InitTTLTable(o.Arena(), o.Recode(hashtableTTL, ds.TTLTableHeader))
-	t.Reserve(n)
-	var tmp [2][20]byte
-	for it := old.Iter(); it.Next(); {
-		field := it.Elem().Text(tmp[0][:])
-		it.Next()
-		value := it.Elem().Text(tmp[1][:])
-		it.Next()
-		t.Set(field, value, it.Elem().Int)
-	}
-}
-
-// hashConvert turns a listpack into a table with room for n fields.
-func hashConvert(o *store.Obj, n int) {
-	old := ds.LP(bytes.Clone(o.Bytes())) // the record's bytes will be overwritten
-	t := ds.InitTable(o.Arena(), o.Recode(hashtable, ds.TableHeader))
-	t.Reserve(n)
-	var tmp [2][20]byte
-	for it := old.Iter(); it.Next(); {
-		field := it.Elem().Text(tmp[0][:])
-		it.Next()
-		t.Set(field, it.Elem().Text(tmp[1][:]))
-	}
-}
-
-// hashDelete removes a field. The caller must call settleFields afterwards, unless the hash
-// is then empty.
-func hashDelete(o *store.Obj, field []byte) bool {
-	switch o.Layout() {
-	case listpack:
-		return ds.LPDeletePair(o, field)
-	case listpackTTL:
-		return ttlpack.Delete(o, field)
-	case hashtableTTL:
-		return ttlTable(o).Delete(field)
-	}
-	return hashTable(o).Delete(field)
-}
-
 // hashEach visits every field that has not expired, with its value, until visit returns
 // false.
 func hashEach(c *command.Ctx, o *store.Obj, visit func(field, value ds.Elem) bool) {
 	switch o.Layout() {
-	case listpack:
+	case listpack, packed:
 		for it := ds.LP(o.Bytes()).Iter(); it.Next(); {
 			field := it.Elem()
 			it.Next()
@@ -343,7 +225,7 @@ func hashEach(c *command.Ctx, o *store.Obj, visit func(field, value ds.Elem) boo
 				return
 			}
 		}
-	case listpackTTL:
+	case listpackTTL, packedTTL:
 		for it := ds.LP(o.Bytes()).Iter(); it.Next(); {
 			field := it.Elem()
 			it.Next()
@@ -352,6 +234,10 @@ func hashEach(c *command.Ctx, o *store.Obj, visit func(field, value ds.Elem) boo
 				return
 			}
 		}
+	case shared, sharedSorted:
+		var r row.Row
+		openRow(o, &r)
+		r.Each(func(field []byte, value ds.Elem) bool { return visit(ds.Elem{Str: field}, value) })
 	case hashtableTTL:
 		ttlTable(o).Each(func(field, value []byte, at int64) bool {
 			return hidden(c, at) || visit(ds.Elem{Str: field}, ds.Elem{Str: value})
@@ -375,7 +261,11 @@ func hashLive(c *command.Ctx, o *store.Obj) int {
 // hashLive returned, and must not be 0.
 func hashRandom(c *command.Ctx, o *store.Obj, live int) (field, value ds.Elem) {
 	switch {
-	case o.Layout() == listpack:
+	case isShared(o.Layout()):
+		var r row.Row
+		openRow(o, &r)
+		return r.Field(rand.IntN(live))
+	case isPairs(o.Layout()):
 		p := ds.LP(o.Bytes())
 		off := p.Seek(2 * rand.IntN(p.Count()/2))
 		return p.Get(off), p.Get(p.Next(off))
@@ -402,17 +292,11 @@ func hset(c *command.Ctx) {
 	if !overwriteHash(c, o) {
 		return
 	}
-	exists := o.Exists()
-	if !exists {
-		createHash(c, o)
-	}
-	pairs := (len(c.Argv) - 2) / 2
-	if o.Layout() == listpack && (pairs > c.Limits().HashEntries || anyLonger(c.Argv[2:], c.Limits().HashValue)) {
-		hashConvert(o, pairs)
-	}
-	added := int64(0)
-	for i := 2; i < len(c.Argv); i += 2 {
-		added += command.BoolInt(hashSet(c, o, c.Argv[i], c.Argv[i+1]))
+	pairs, added := (len(c.Argv)-2)/2, 0
+	if o.Exists() {
+		added = setPairs(c, o, c.Argv[2:])
+	} else {
+		added = createWith(c, 1, o, c.Argv[2:])
 	}
 	c.Changed(1, "hset")
 	c.NameFields(c.Argv[2:], 2)
@@ -421,17 +305,7 @@ func hset(c *command.Ctx) {
 		c.OK()
 		return
 	}
-	c.Int(added)
-}
-
-// anyLonger reports whether one of the strings is longer than limit bytes.
-func anyLonger(args [][]byte, limit int) bool {
-	for _, a := range args {
-		if len(a) > limit {
-			return true
-		}
-	}
-	return false
+	c.Int(int64(added))
 }
 
 func hsetnx(c *command.Ctx) {
@@ -499,9 +373,15 @@ func hgetall(c *command.Ctx, fields, values bool) {
 	if n == 0 {
 		return
 	}
-	if fields && values && o.Layout() == listpack {
+	if fields && values && isPairs(o.Layout()) {
 		p := ds.LP(o.Bytes())
 		collection.ReplyRun(c, p, p.First(), 2*n)
+		return
+	}
+	if fields && values && isShared(o.Layout()) {
+		var r row.Row
+		openRow(o, &r)
+		c.Buf = r.AppendReply(c.Buf)
 		return
 	}
 	hashEach(c, o, func(field, value ds.Elem) bool {
@@ -532,23 +412,17 @@ func hdel(c *command.Ctx) {
 	exists := o.Exists()
 	deleted := int64(0)
 	if exists {
-		left := hashLen(o)
 		var gone [][]byte
-		for _, field := range c.Argv[2:] {
-			if hashDelete(o, field) {
-				gone = forEvent(c, gone, field)
-				deleted++
-				if left--; left == 0 {
-					break
-				}
-			}
-		}
+		deleteFields(o, c.Argv[2:], func(i int) {
+			gone = forEvent(c, gone, c.Argv[2+i])
+			deleted++
+		})
 		if deleted != 0 {
 			c.Changed(1, "hdel")
 			c.NameFields(gone, 1)
 			c.Dirty += deleted - 1
 		}
-		if left == 0 {
+		if hashLen(o) == 0 {
 			c.Delete(o)
 			c.Notify(1, "del")
 		} else {
@@ -694,7 +568,7 @@ func hscan(c *command.Ctx) {
 		return true
 	}
 	switch o.Layout() {
-	case listpack, listpackTTL: // small: choose all in one pass
+	case listpack, listpackTTL, packed, packedTTL, shared, sharedSorted: // small: choose all in one pass
 		hashEach(c, o, visit)
 	case hashtableTTL:
 		t := ttlTable(o)

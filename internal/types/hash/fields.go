@@ -19,7 +19,7 @@ func NextExpiry(o *store.Obj, nowMs int64) (atMs int64, alive bool) {
 			atMs = at
 		}
 	}
-	if o.Layout() == listpackTTL {
+	if isTriplets(o.Layout()) {
 		eachTriplet(o.Bytes(), visit)
 	} else {
 		ttlTable(o).Each(func(field, value []byte, at int64) bool {

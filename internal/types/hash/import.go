@@ -6,10 +6,9 @@ import (
 	"slices"
 
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/data/ds"
 )
 
-// HIMPORT of Redis 8.10 writes hashes whose field names a connection has sent once. They are stored as plain hashes.
+// HIMPORT of Redis 8.10 writes hashes whose field names a connection has sent once. They are stored like any other hash.
 
 func importSpecs() []*command.Spec {
 	const perField = "O(N), N being the number of fields."
@@ -93,13 +92,7 @@ func importSet(c *command.Ctx) {
 		c.Delete(o)
 		c.Propagate(c.DelName(), c.Arg(2))
 	}
-	c.Create(2, o, listpack, ds.LPEmptySize)
-	if ds.LPInit(o); len(values) > c.Limits().HashEntries || anyLonger(pairs, c.Limits().HashValue) {
-		hashConvert(o, len(values))
-	}
-	for i := 0; i < len(pairs); i += 2 {
-		hashSet(c, o, pairs[i], pairs[i+1])
-	}
+	createWith(c, 2, o, pairs)
 	c.Changed(2, "hset")
 	c.NameFields(pairs, 2)
 	c.PropagateWith(pairs, []byte("HSET"), c.Arg(2))

@@ -12,6 +12,10 @@ const (
 	hashtable
 	listpackTTL
 	hashtableTTL
+	packed
+	packedTTL
+	shared
+	sharedSorted
 )
 
 // listpackLayout is a small hash: field, value, field, value ... in one listpack.

@@ -103,7 +103,7 @@ func (tableTTLLayout) RDBType(opt store.EncodeOptions) uint8 {
 
 func (tableTTLLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	t := ds.OpenTTLTable(a, v)
-	dst = appendTimedHead(dst, t, opt)
+	dst = appendTimedHead(dst, t.FirstTime(), t.Len(), opt)
 	base := t.FirstTime()
 	t.Each(func(field, value []byte, at int64) bool {
 		dst = appendTimedField(dst, field, value, at, base, opt)
@@ -114,7 +114,7 @@ func (tableTTLLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeO
 
 func (tableTTLLayout) BeginRead(a ds.Arena, v []byte, opt store.EncodeOptions, out store.PieceWriter) store.Reader {
 	t := ds.OpenTTLTable(a, v)
-	out.Extend(appendTimedHead(out.Buffer(), t, opt), 0)
+	out.Extend(appendTimedHead(out.Buffer(), t.FirstTime(), t.Len(), opt), 0)
 	base := t.FirstTime()
 	return t.Read(func(field, value []byte, at int64) {
 		out.Extend(appendTimedField(out.Buffer(), field, value, at, base, opt), len(field)+len(value))
@@ -127,11 +127,11 @@ func (tableTTLLayout) NextExpiry(a ds.Arena, v []byte) int64 {
 
 // appendTimedHead appends what comes before the fields: for Redis when the first one expires, and
 // then their number.
-func appendTimedHead(dst []byte, t ds.TTLTable, opt store.EncodeOptions) []byte {
+func appendTimedHead(dst []byte, firstTime int64, fields int, opt store.EncodeOptions) []byte {
 	if !opt.Valkey {
-		dst = rdb.AppendMs(dst, t.FirstTime())
+		dst = rdb.AppendMs(dst, firstTime)
 	}
-	return rdb.AppendLen(dst, uint64(t.Len()))
+	return rdb.AppendLen(dst, uint64(fields))
 }
 
 // appendTimedField appends a field that expires at at, or never if that is 0. Redis has the time
@@ -146,7 +146,7 @@ func appendTimedField(dst, field, value []byte, at, base int64, opt store.Encode
 	return appendPair(rdb.AppendLen(dst, uint64(at)), field, value, opt)
 }
 
-// expiring has the methods of store.ExpiringLayout that both layouts share.
+// expiring has the methods of store.ExpiringLayout that these layouts share.
 type expiring struct{}
 
 var _, _ store.ExpiringLayout = listpackTTLLayout{}, tableTTLLayout{}
@@ -160,7 +160,7 @@ func (expiring) Reap(o *store.Obj, now int64, limit int, named [][]byte, fn func
 	}
 	var text [20]byte
 	for ; n < limit && due(); n++ {
-		if o.Layout() == listpackTTL {
+		if isTriplets(o.Layout()) {
 			p := ds.LP(o.Bytes())
 			if e := p.Get(p.First()); e.IsInt {
 				fn(e.Append(text[:0]))
@@ -168,6 +168,7 @@ func (expiring) Reap(o *store.Obj, now int64, limit int, named [][]byte, fn func
 				fn(e.Str)
 			}
 			ds.LPDelete(o, p.First(), 3)
+			countFields(o, -1)
 			continue
 		}
 		t := ds.OpenTTLTable(o.Arena(), o.Bytes())
@@ -184,7 +185,7 @@ func (expiring) Reap(o *store.Obj, now int64, limit int, named [][]byte, fn func
 	if n == 0 {
 		return 0, false
 	}
-	if o.Layout() == listpackTTL {
+	if isTriplets(o.Layout()) {
 		empty = ds.LP(o.Bytes()).First() < 0
 	} else {
 		empty = ds.OpenTTLTable(o.Arena(), o.Bytes()).Len() == 0
@@ -198,42 +199,20 @@ func (expiring) Reap(o *store.Obj, now int64, limit int, named [][]byte, fn func
 
 // reapField deletes a field if it has expired. field must not be a view of the hash.
 func reapField(o *store.Obj, now int64, field []byte) bool {
-	if o.Layout() == listpackTTL {
+	if isTriplets(o.Layout()) {
 		p := ds.LP(o.Bytes())
 		_, _, time := ttlpack.Find(p, field)
-		return time >= 0 && p.Get(time).Int != 0 && p.Get(time).Int <= now && ttlpack.Delete(o, field)
+		return time >= 0 && p.Get(time).Int != 0 && p.Get(time).Int <= now && hashDelete(o, field)
 	}
 	t := ds.OpenTTLTable(o.Arena(), o.Bytes())
 	_, at, _ := t.Get(field)
 	return at != 0 && at <= now && t.Delete(field)
 }
 
-// settleFields gives a hash whose fields no longer expire the layout of an ordinary
-// hash.
-func settleFields(o *store.Obj) {
-	if !o.FieldsExpire() || o.FieldTime() != 0 {
-		return
-	}
-	if o.Layout() == hashtableTTL {
-		o.SetLayout(hashtable)
-		o.Resize(ds.TableHeader) // the tree is empty and has no memory
-		return
-	}
-	for off := ds.LP(o.Bytes()).First(); off >= 0; {
-		p := ds.LP(o.Bytes())
-		off = p.After(p.After(off))
-		ds.LPDelete(o, off, 1)
-		if off == ds.LP(o.Bytes()).End() {
-			break
-		}
-	}
-	o.SetLayout(listpack)
-}
-
 // fitFields gives back the spare room of a small hash whose fields expire or did. Such a hash
 // shrinks by itself, and may never be written to again.
 func fitFields(o *store.Obj) {
-	if id := o.Layout(); id == listpackTTL || id == listpack {
+	if id := o.Layout(); id != hashtable && id != hashtableTTL {
 		o.Shrink()
 	}
 }

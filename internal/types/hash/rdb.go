@@ -1,12 +1,16 @@
 package hash
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/fieldnames"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/hash/row"
 	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
@@ -53,31 +57,36 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 	case rdb.TypeHashTTLAbs, rdb.TypeHashListpackTTL, rdb.TypeHashTTL, rdb.TypeHashListpackEx, rdb.TypeHashValkey:
 		return decodeTimed(b, v)
 	}
-	l := &b.Limits
-	if lp, ok := v.Listpack(); ok {
-		n := lp.Count() / 2
-		distinct := true
-		switch {
-		case n == 0:
-			return rdb.ErrEmpty
-		case n <= l.HashEntries && collection.Longest(lp, 1) <= l.HashValue:
-			b.Set(listpack, lp)
-			distinct = b.Distinct(lp, n, 2)
-		case b.ClaimUnpacked(v, lp):
-			distinct = unpack(b, lp)
-		}
-		if !distinct {
-			v.Corrupt("listpack with dup elements: a field twice")
-		}
-		return nil
+	lp, ok := v.Listpack()
+	switch {
+	case !ok:
+		return decodePairs(b, v)
+	case lp.Count() < 2:
+		return rdb.ErrEmpty
+	case !buildListpack(b, v, lp):
+		v.Corrupt("listpack with dup elements: a field twice")
 	}
+	return nil
+}
+
+// decodePairs is decode for a hash that comes field by field.
+func decodePairs(b *rdb.Builder, v *rdb.Value) error {
+	const maxBlockBytes = ds.LPEmptySize + maxPackedBytes + maxSortedFields*row.MaxListpackOverhead
+	l := &b.Limits
 	b.Set(listpack, nil)
 	ds.LPInit(&b.Packed)
-	n := 0
-	distinct := true
+	n, maxFields := 0, maxSortedFields
+	distinct, long := true, false
 	for e := (rdb.Elem{}); distinct && b.Next(v, &e); n++ {
-		if b.Layout() == listpack && (n >= l.HashEntries || max(len(e.Str), len(e.Value)) > l.HashValue || !collection.Fits(b.Packed.B, &e)) {
-			distinct = unpack(b, b.Packed.B)
+		if n == 0 && !isRecordName(e.Str) {
+			maxFields = maxPackedFields
+		}
+		if b.Layout() == listpack {
+			long = long || max(len(e.Str), len(e.Value)) > l.HashValue
+			large := n >= maxFields || len(b.Packed.B)+len(e.Str)+len(e.Value) > maxBlockBytes
+			if n >= l.HashEntries || (long && large) || !collection.Fits(b.Packed.B, &e) {
+				distinct = unpack(b, b.Packed.B)
+			}
 		}
 		if b.Layout() == listpack {
 			ds.LPAppendPair(&b.Packed, e.Str, e.Value)
@@ -85,54 +94,126 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 			distinct = ds.OpenTable(b.Arena(), b.Inline()).Set(e.Str, e.Value)
 		}
 	}
-	if b.Layout() == listpack {
-		b.Set(b.Layout(), b.Packed.B)
-		distinct = b.Distinct(b.Inline(), n, 2)
-	}
+
 	switch {
-	case !distinct:
-		v.Corrupt("a field twice")
 	case n == 0:
 		return rdb.ErrEmpty
+	case b.Layout() == listpack && long:
+		distinct = buildAsTable(b, v, b.Packed.B)
+	case b.Layout() == listpack:
+		distinct = buildListpack(b, v, b.Packed.B)
+	}
+	if !distinct {
+		v.Corrupt("a field twice")
 	}
 	return nil
 }
 
-// decodeTimed is decode for the formats with fields that expire. It builds a big hash, and
-// packs it at the end if it turns out small.
+// buildListpack builds the hash of a listpack of pairs. Like the next functions, it returns false if a field is there twice.
+func buildListpack(b *rdb.Builder, v *rdb.Value, lp ds.LP) (distinct bool) {
+	l, n := &b.Limits, lp.Count()/2
+	if mayShare(lp, false) {
+		d := row.NewDraft(false)
+		defer d.Release()
+		longest := d.LoadListpack(lp)
+		if max(longest, int(slices.Max(d.Names.Lens))) <= l.HashValue && layoutFor(d, true, l.HashEntries) == shared {
+			return buildShared(b, v, shared, d, lp)
+		}
+	}
+	if n > l.HashEntries || collection.Longest(lp, 1) > l.HashValue {
+		return buildAsTable(b, v, lp)
+	}
+	b.Set(listpack, lp)
+	return b.Distinct(lp, n, 2)
+}
+
+// buildAsTable builds a hash for which Redis uses a table.
+func buildAsTable(b *rdb.Builder, v *rdb.Value, lp ds.LP) (distinct bool) {
+	n := lp.Count() / 2
+	if n <= maxSortedFields && mayShare(lp, true) {
+		d := row.NewDraft(true)
+		defer d.Release()
+		d.LoadListpack(lp)
+		if layoutFor(d, true, b.Limits.HashEntries) == sharedSorted {
+			return buildShared(b, v, sharedSorted, d, lp)
+		}
+	}
+	if n <= b.Limits.HashEntries && fitsPacked(n, len(lp)-ds.LPEmptySize-n*row.MaxListpackOverhead) {
+		buildPacked(b, packed, lp, n)
+		return b.Distinct(lp, n, 2)
+	}
+	return !b.ClaimUnpacked(v, lp) || unpack(b, lp)
+}
+
+// buildShared builds a hash from d, the draft of lp. Names that the store has already are known to be distinct.
+func buildShared(b *rdb.Builder, v *rdb.Value, id store.LayoutID, d *row.Draft, lp ds.LP) (distinct bool) {
+	if !b.Claim(v, len(lp)) {
+		return true // v has the error
+	}
+	ref := namesOf(b).Acquire(b.Arena(), d.Names, func() bool { return b.Distinct(lp, d.Len(), 2) })
+	if ref == 0 {
+		return false
+	}
+	d.Encode(b.Header(id, d.Size()), ref)
+	namesOf(b).AddSaved(b.Arena(), saving(id, d.Len(), len(d.Names.Text)))
+	return true
+}
+
+func buildPacked(b *rdb.Builder, id store.LayoutID, lp ds.LP, fields int) {
+	copy(b.Header(id, len(lp)), lp)
+	namesOf(b).AddSaved(b.Arena(), saving(id, fields, 0))
+}
+
+func namesOf(b *rdb.Builder) *fieldnames.Table { return b.Types().Layout(shared).(sharedLayout).names }
+
+// decodeTimed is decode for the formats with fields that expire.
 func decodeTimed(b *rdb.Builder, v *rdb.Value) error {
 	l := &b.Limits
-	t := ds.InitTTLTable(b.Arena(), b.Header(hashtableTTL, ds.TTLTableHeader))
-	long := 0
+	b.Set(listpackTTL, nil)
+	ds.LPInit(&b.Packed)
+	var t ds.TTLTable // takes over from b.Packed, whose insertions get slower as it grows
+	n, long := 0, false
 	for e := (rdb.Elem{}); b.Next(v, &e); {
-		if !t.Set(e.Str, e.Value, e.ExpireAtMs) {
+		n++
+		long = long || max(len(e.Str), len(e.Value)) > l.HashValue
+		size := len(b.Packed.B) + len(e.Str) + len(e.Value)
+		if b.Layout() == listpackTTL && (n > l.HashEntries || !fitsPacked(n, size)) {
+			t = ds.InitTTLTable(b.Arena(), b.Header(hashtableTTL, ds.TTLTableHeader))
+			eachTriplet(b.Packed.B, func(field, value []byte, at int64) { t.Set(field, value, at) })
+		}
+		var added bool
+		if b.Layout() == listpackTTL {
+			added = ttlpack.Set(&b.Packed, e.Str, e.Value, e.ExpireAtMs)
+		} else {
+			added = t.Set(e.Str, e.Value, e.ExpireAtMs)
+		}
+		if !added {
 			v.Corrupt("field %q twice", e.Str)
 			return nil
 		}
-		long = max(long, len(e.Str), len(e.Value))
 	}
-	switch n := t.Len(); {
+
+	if b.Layout() == hashtableTTL {
+		if n > l.HashEntries || long {
+			if t.Expiring() == 0 {
+				b.Set(hashtable, b.Inline()[:ds.TableHeader])
+			}
+			return nil
+		}
+		ds.LPInit(&b.Packed)
+		t.Each(func(field, value []byte, at int64) bool { return ttlpack.Set(&b.Packed, field, value, at) })
+		b.Drop()
+	}
+
+	switch {
 	case n == 0:
 		return rdb.ErrEmpty
-	case n > l.HashEntries || long > l.HashValue:
-		if t.Expiring() == 0 {
-			b.Set(hashtable, b.Inline()[:ds.TableHeader])
-		}
-		return nil
-	}
-	ds.LPInit(&b.Packed)
-	timed := t.Expiring() > 0
-	t.Each(func(field, value []byte, at int64) bool {
-		if timed {
-			ttlpack.Set(&b.Packed, field, value, at)
-		} else {
-			ds.LPAppendPair(&b.Packed, field, value)
-		}
-		return true
-	})
-	b.Drop()
-	b.Set(listpack, b.Packed.B)
-	if timed {
+	case ttlpack.FirstTime(b.Packed.B) == 0:
+		ttlpack.DropTimes(&b.Packed)
+		buildListpack(b, v, b.Packed.B)
+	case long:
+		buildPacked(b, packedTTL, b.Packed.B, n)
+	default:
 		b.Set(listpackTTL, b.Packed.B)
 	}
 	return nil

@@ -20,7 +20,8 @@ type Type struct{}
 // Info implements store.Type.
 func (Type) Info() store.TypeInfo {
 	return store.TypeInfo{ID: TypeID, Name: "hash", DigestID: 4, SizeLabel: "hashes_items", RDBTypes: rdb.Formats(rdb.KindHash),
-		Layouts: []store.Layout{listpackLayout{}, tableLayout{}, listpackTTLLayout{}, tableTTLLayout{}}}
+		Layouts: []store.Layout{listpackLayout{}, tableLayout{}, listpackTTLLayout{}, tableTTLLayout{},
+			packedLayout{}, packedTTLLayout{}, sharedLayout{id: shared}, sharedLayout{id: sharedSorted}}}
 }
 
 // Commands implements command.DataType.

@@ -65,3 +65,28 @@ func Delete(b ds.Buf, field []byte) bool {
 	}
 	return off >= 0
 }
+
+// AddTimes turns a listpack of pairs into one of fields that do not expire.
+func AddTimes(b ds.Buf) {
+	never := ds.LPEncodeInt(0)
+	n := ds.LP(b.Bytes()).Count() / 2
+	p := ds.LP(b.Splice(ds.LPHeader, 0, n*never.Size()))
+	for to, from := ds.LPHeader, ds.LPHeader+n*never.Size(); from < p.End(); {
+		end := p.After(p.After(from))
+		to += copy(p[to:], p[from:end])
+		to += never.Put(p[to:])
+		from = end
+	}
+	ds.LPFixHeader(p, n)
+}
+
+// DropTimes is the reverse of AddTimes.
+func DropTimes(b ds.Buf) {
+	p, to, n := ds.LP(b.Bytes()), ds.LPHeader, 0
+	for from := to; from < p.End(); n++ {
+		time := p.After(p.After(from))
+		to += copy(p[to:], p[from:time])
+		from = p.After(time)
+	}
+	ds.LPFixHeader(b.Splice(to, p.End()-to, 0), -n)
+}

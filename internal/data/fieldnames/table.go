@@ -1,0 +1,214 @@
+// Package fieldnames stores each distinct list of field names once, for all hashes that have it. A list never
+// changes, and is freed with its last reference. Package hash decides which hashes use one.
+//
+// Any goroutine may call any method. Reading a list takes no lock and writes nothing. Finding one takes a read lock;
+// only adding, freeing and moving a list exclude others, and only from one shard. A shard's lock comes after the slot
+// locks and before those of the heap.
+package fieldnames
+
+import (
+	"fmt"
+	"math/bits"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// A stored list is | head u64 | List.Lens | List.Text |. The head is accessed atomically:
+//
+//	| references 38 bits | number of names 10 bits | bytes of text 16 bits |
+const (
+	headBytes = 8
+	textBits  = 16
+	countBits = 10
+	oneRef    = 1 << (textBits + countBits)
+
+	shards = 256
+)
+
+// Table holds the lists of one store.
+type Table struct {
+	shards [shards]shard
+	saved  [64]struct {
+		bytes atomic.Int64
+		_     [56]byte
+	}
+	heap *mem.Heap
+}
+
+// shard fills one cache line.
+type shard struct {
+	mu sync.RWMutex
+	// One list is kept outside the index, so that a short-lived list does not allocate and free an index too.
+	first     mem.Ref
+	firstHash uint64
+	index     ds.Dict
+	listBytes int64
+}
+
+// NewTable returns an empty table whose lists lie in heap.
+func NewTable(heap *mem.Heap) *Table {
+	t := &Table{heap: heap}
+	for i := range t.shards {
+		t.shards[i].index = ds.NewDict(mem.Nodes)
+	}
+	return t
+}
+
+// At returns a view of a list in the heap's region. It is valid while the caller has its reference.
+func At(region []byte, ref mem.Ref) List {
+	h := head(region, ref).Load()
+	text := ref + headBytes + mem.Ref(h>>textBits&MaxNames)
+	return List{region[ref+headBytes : text], region[text : text+mem.Ref(h&MaxTextBytes)]}
+}
+
+func head(region []byte, ref mem.Ref) *atomic.Uint64 {
+	return (*atomic.Uint64)(unsafe.Pointer(&region[ref]))
+}
+
+func (l List) hash() uint64 { return ds.Hash(l.Text) ^ bits.RotateLeft64(ds.Hash(l.Lens), 1) }
+
+func hashAt(region []byte, ref mem.Ref) uint64 { return At(region, ref).hash() }
+
+// Acquire returns a reference to the stored copy of l. If there is none, it makes one, unless valid returns
+// false; the result is then 0. A nil valid accepts every list.
+func (t *Table) Acquire(a ds.Arena, l List, valid func() bool) mem.Ref {
+	hash := l.hash()
+	s := &t.shards[hash%shards]
+	s.mu.RLock()
+	ref := t.retainEqual(s, hash, l)
+	s.mu.RUnlock()
+	if ref != 0 || (valid != nil && !valid()) {
+		return ref
+	}
+
+	fresh := t.allocate(a, l)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ref := t.retainEqual(s, hash, l); ref != 0 {
+		t.heap.Free(a.Shard, fresh, mem.Nodes)
+		return ref
+	}
+	if s.first == 0 {
+		s.first, s.firstHash = fresh, hash
+	} else {
+		s.index.Insert(a, hash, fresh, false, hashAt)
+	}
+	s.listBytes += int64(t.heap.Size(fresh))
+	return fresh
+}
+
+// retainEqual returns a new reference to the shard's copy of l, or 0. The caller holds the shard's lock.
+func (t *Table) retainEqual(s *shard, hash uint64, l List) mem.Ref {
+	if s.first != 0 && s.firstHash == hash && At(t.heap.Region(), s.first).equal(l) {
+		t.Retain(s.first)
+		return s.first
+	}
+	var p ds.Probe
+	for s.index.Probe(t.heap, hash, &p); p.Next(); {
+		if At(t.heap.Region(), p.Ref()).equal(l) {
+			t.Retain(p.Ref())
+			return p.Ref()
+		}
+	}
+	return 0
+}
+
+func (t *Table) allocate(a ds.Arena, l List) mem.Ref {
+	if len(l.Lens) > MaxNames || len(l.Text) > MaxTextBytes {
+		panic(fmt.Sprintf("fieldnames: a list of %d names and %d bytes", len(l.Lens), len(l.Text)))
+	}
+	size := (headBytes + len(l.Lens) + len(l.Text) + 7) &^ 7 // this aligns the head
+	ref := t.heap.Alloc(a.Shard, size, mem.Nodes)
+	b := t.heap.At(ref, size)
+	*(*uint64)(unsafe.Pointer(&b[0])) = oneRef | uint64(len(l.Lens))<<textBits | uint64(len(l.Text))
+	copy(b[headBytes:], l.Lens)
+	copy(b[headBytes+len(l.Lens):], l.Text)
+	return ref
+}
+
+// Retain adds a reference to a list of which the caller has one.
+func (t *Table) Retain(ref mem.Ref) { head(t.heap.Region(), ref).Add(oneRef) }
+
+// Release gives up a reference.
+func (t *Table) Release(a ds.Arena, ref mem.Ref) {
+	word := head(t.heap.Region(), ref)
+	for h := word.Load(); h >= 2*oneRef; h = word.Load() {
+		if word.CompareAndSwap(h, h-oneRef) {
+			return
+		}
+	}
+
+	hash := hashAt(t.heap.Region(), ref)
+	s := &t.shards[hash%shards]
+	s.mu.Lock()
+	if word.Add(^uint64(oneRef-1)) >= oneRef { // it was acquired meanwhile
+		s.mu.Unlock()
+		return
+	}
+	if s.first == ref {
+		s.first = 0
+	} else {
+		s.index.Remove(a, hash, ref, hashAt)
+	}
+	s.listBytes -= int64(t.heap.Size(ref))
+	s.mu.Unlock()
+	t.heap.Free(a.Shard, ref, mem.Nodes)
+}
+
+func (t *Table) references(ref mem.Ref) int { return int(head(t.heap.Region(), ref).Load() / oneRef) }
+
+// Share returns the bytes of a list divided by its references.
+func (t *Table) Share(ref mem.Ref) int { return t.heap.Size(ref) / t.references(ref) }
+
+// Relocate offers a list for defragmentation if the caller has its only reference, and returns where it is then.
+func (t *Table) Relocate(a ds.Arena, ref mem.Ref, m *ds.Mover) mem.Ref {
+	if t.references(ref) > 1 {
+		return ref
+	}
+	hash := hashAt(t.heap.Region(), ref)
+	s := &t.shards[hash%shards]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t.references(ref) > 1 {
+		return ref
+	}
+
+	to := m.Node(a, ref)
+	if s.first == ref {
+		s.first = to
+		s.index.Relocate(a, m)
+	} else {
+		s.index.Replace(a, hash, ref, to)
+	}
+	return to
+}
+
+// AddSaved records that hashes take n bytes less than in the plain layouts, not counting their lists.
+func (t *Table) AddSaved(a ds.Arena, n int) { t.saved[a.Shard%len(t.saved)].bytes.Add(int64(n)) }
+
+// Saved returns the sum of AddSaved.
+func (t *Table) Saved() (bytes int64) {
+	for i := range t.saved {
+		bytes += t.saved[i].bytes.Load()
+	}
+	return bytes
+}
+
+// Size returns the number of lists, and their memory with that of the index.
+func (t *Table) Size() (lists, bytes int64) {
+	for i := range t.shards {
+		s := &t.shards[i]
+		s.mu.RLock()
+		lists += int64(s.index.Len())
+		if s.first != 0 {
+			lists++
+		}
+		bytes += s.listBytes + int64(s.index.MemUsed(t.heap))
+		s.mu.RUnlock()
+	}
+	return lists, bytes
+}

@@ -1,0 +1,49 @@
+package fieldnames
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// Goroutines acquire, move and release the same lists in a heap that poisons freed memory.
+func TestListsLiveAsLongAsTheirReferences(t *testing.T) {
+	heap, err := mem.New(mem.Options{Poison: true, Reserve: 64 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer heap.Close()
+	table := NewTable(heap)
+	list := func(i int) List { return List{[]byte{byte(i % 2), byte(8 - i%2)}, fmt.Appendf(nil, "%08d", i/2)} }
+
+	var wg sync.WaitGroup
+	for shard := range 4 {
+		wg.Go(func() {
+			a := ds.Arena{Heap: heap, Shard: shard}
+			for round := range 3000 {
+				refs := make([]mem.Ref, 2)
+				if round%1000 == 0 {
+					refs = make([]mem.Ref, 4*shards)
+				}
+				for i := range refs {
+					refs[i] = table.Relocate(a, table.Acquire(a, list(i), nil), &ds.Mover{Always: true})
+				}
+				for i, ref := range refs {
+					again := table.Acquire(a, list(i), nil)
+					if got := At(heap.Region(), ref); again != ref || !got.equal(list(i)) {
+						t.Errorf("list %d is %q, at %#x and %#x", i, got, ref, again)
+					}
+					table.Release(a, again)
+					table.Release(a, ref)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	if lists, bytes := table.Size(); lists != 0 || bytes != 0 || heap.Used() != 0 {
+		t.Errorf("%d lists of %d bytes are left, and %d bytes in the heap", lists, bytes, heap.Used())
+	}
+}

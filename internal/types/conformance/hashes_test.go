@@ -1,0 +1,93 @@
+package conformance
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// Random changes take a hash through all its layouts. It keeps the content of a map, also in its copies, and
+// leaves neither names nor counted savings behind.
+func TestHashKeepsItsContentInEveryLayout(t *testing.T) {
+	k, rnd, seen := newKeyspace(t), rand.New(rand.NewPCG(1, 2)), map[store.LayoutID]bool{}
+	for round := range 80 {
+		model, order := map[string]string{}, []string{}
+		timed, long, fields := round%2 == 0, round%4 < 2, []int{3, 9, 20, 40, 120}[round%5]
+		for range 60 {
+			var names, pairs []string
+			for range 1 + rnd.IntN(2)*rnd.IntN(12) {
+				name, value := fmt.Sprint("column-", rnd.IntN(fields)), strconv.FormatInt(int64(rnd.Uint64())>>rnd.IntN(64), 10)
+				if long && rnd.IntN(20) == 0 {
+					value = strings.Repeat("v", []int{65, 191, 192, 2100}[rnd.IntN(4)])
+				} else if rnd.IntN(2) == 0 {
+					value = strings.Repeat("v", rnd.IntN(65))
+				}
+				names, pairs = append(names, name), append(pairs, name, value)
+			}
+
+			switch op := rnd.IntN(8); {
+			case op < 4:
+				k.run(append([]string{"HSET", "h"}, pairs...))
+				for i, name := range names {
+					if _, had := model[name]; !had {
+						order = append(order, name)
+					}
+					model[name] = pairs[2*i+1]
+				}
+			case op < 6:
+				k.run(append([]string{"HDEL", "h"}, names...))
+				for _, name := range names {
+					delete(model, name)
+				}
+				order = slices.DeleteFunc(order, func(name string) bool { return slices.Contains(names, name) })
+			case op == 6 && timed:
+				k.run.do("HEXPIRE", "h", "1000", "FIELDS", "1", names[0])
+			default:
+				k.relocate(nil)
+			}
+			if len(model) == 0 {
+				continue
+			}
+
+			k.run.do("COPY", "h", "copy", "REPLACE")
+			k.run.do("RESTORE", "restored", "0", k.run.do("DUMP", "h").Text(), "REPLACE")
+			k.each(func(o *store.Obj) { seen[o.Layout()] = true })
+			for _, key := range []string{"h", "copy", "restored"} {
+				got := k.run.do("HGETALL", key).Elems
+				if len(got) != 2*len(model) {
+					t.Fatalf("round %d: %s has %d fields, want %d", round, key, len(got)/2, len(model))
+				}
+				for i := range order {
+					name, value := got[2*i].Text(), got[2*i+1].Text()
+					if want, ok := model[name]; !ok || value != want || (!timed && !long && name != order[i]) {
+						t.Fatalf("round %d: field %d of %s is %s = %q; want %q, in the order %q", round, i, key, name, value, want, order)
+					}
+				}
+			}
+		}
+		k.DB(0).Clear(false)
+		if lists, _ := k.Names.Size(); lists != 0 || k.Names.Saved() != 0 {
+			t.Fatalf("round %d leaves %d lists of names and a saving of %d bytes", round, lists, k.Names.Saved())
+		}
+	}
+	if len(seen) != store.LayoutsPerType {
+		t.Errorf("only the layouts %v have occurred", seen)
+	}
+}
+
+func TestJobsShareTheirNamesInAnyOrder(t *testing.T) {
+	k, names := newKeyspace(t), []string{"description", "created_at", "started_at", "status", "origin"}
+	for i := range names {
+		for _, name := range slices.Concat(names[i:], names[:i]) {
+			k.run.do("HSET", strconv.Itoa(i), name, strings.Repeat("v", 65))
+		}
+	}
+	if lists, _ := k.Names.Size(); lists != 1 {
+		t.Errorf("there are %d lists of names, want 1", lists)
+	}
+}
