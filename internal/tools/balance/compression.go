@@ -9,29 +9,32 @@ import (
 	"github.com/skeindb/skein/internal/tools/saving"
 )
 
-// Strings change their size when they move between nodes that differ in string-compression.
+// Strings change their size when they move between nodes that differ in string-compression. Hashes grow on a node
+// that does not pack them.
 
 func expands(from, to *health.Node) bool { return from.Saved > 0 && !to.Compresses() }
 func shrinks(from, to *health.Node) bool { return !from.Compresses() && to.Compresses() }
 
 // meanGrowth returns the factor by which all data of a move's source would grow at its target.
 func meanGrowth(p *health.Picture, m Move) float64 {
-	from := p.ByID(m.From)
-	if !expands(from, p.ByID(m.To)) {
-		return 1
+	from, to := p.ByID(m.From), p.ByID(m.To)
+	growth := from.HashGrowth(to)
+	if expands(from, to) {
+		growth += from.Saved
 	}
-	return 1 + float64(from.Saved)/float64(max(from.CountedMemory(), 1))
+	return 1 + float64(growth)/float64(max(from.CountedMemory(), 1))
 }
 
-// stringUsage describes the strings of one database of a node.
+// stringUsage describes the strings and hashes of one database of a node.
 type stringUsage struct {
 	expansion    Weights // what they would take more without compression
 	compressible Weights // the memory of those that sample stands for
 	sample       saving.Sample
 	share        float64 // of compressible that compression would save
+	hashes       Weights // the memory of hashes
 }
 
-// addStrings adds the strings among some keys, whose memory is in sizes.
+// addStrings adds the strings and hashes among some keys, whose memory is in sizes.
 func (p *probe) addStrings(db int, keys, sizes []resp.Reply) error {
 	u := p.usage[db].strings
 	var commands [][]string
@@ -45,6 +48,10 @@ func (p *probe) addStrings(db int, keys, sizes []resp.Reply) error {
 	var places []int
 	commands = commands[:0]
 	for i, key := range keys {
+		if types[i].Text() == "hash" {
+			u.hashes[p.slotOf(db, key.Str)] += float64(sizes[i].Int)
+			p.hashBytes += float64(sizes[i].Int)
+		}
 		if types[i].Text() != "string" {
 			continue
 		}
@@ -82,7 +89,8 @@ func (p *probe) estimateShare(u *stringUsage) error {
 }
 
 // arriving returns the memory that the keys of a move take at its target, and that of those with a TTL.
-func (u *usage) arriving(p *health.Picture, m Move) (all, expiring float64) {
+// hashBytes is the memory of all hashes of the source.
+func (u *usage) arriving(p *health.Picture, m Move, hashBytes float64) (all, expiring float64) {
 	before := u.all.sum(m.Slots)
 	all = before
 	switch from, to := p.ByID(m.From), p.ByID(m.To); {
@@ -90,6 +98,9 @@ func (u *usage) arriving(p *health.Picture, m Move) (all, expiring float64) {
 		all += u.strings.expansion.sum(m.Slots)
 	case shrinks(from, to):
 		all -= u.strings.share * u.strings.compressible.sum(m.Slots)
+	}
+	if growth := p.ByID(m.From).HashGrowth(p.ByID(m.To)); growth > 0 && hashBytes > 0 {
+		all += float64(growth) * u.strings.hashes.sum(m.Slots) / hashBytes
 	}
 	return all, u.expiring.sum(m.Slots) * all / max(before, 1)
 }

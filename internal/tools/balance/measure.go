@@ -110,6 +110,9 @@ type probe struct {
 	weights []float64 // in the order of slots
 
 	readOnly bool // READONLY has been sent
+
+	unpacks   bool    // some of its keys go to a node that does not pack hashes
+	hashBytes float64 // the memory of its hashes, if unpacks is set
 }
 
 func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error) {
@@ -162,7 +165,7 @@ func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error)
 // scanDatabase adds the memory of every key of the selected database to its usage.
 func (p *probe) scanDatabase(db int, ttls bool) error {
 	u := p.usage[db]
-	if p.expands || p.shrinks {
+	if p.expands || p.shrinks || p.unpacks {
 		u.strings = new(stringUsage)
 		p.conn.Ask(replyTime, "CLIENT", "NO-TOUCH", "ON") // if this is refused, STRLEN counts as a use of each key
 	}

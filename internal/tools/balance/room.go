@@ -81,7 +81,7 @@ func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []
 	}
 	all := overfilled(p, moves, func(m Move) (bytes float64) {
 		for _, u := range s.probes[m.From].usage {
-			size, _ := u.arriving(p, m)
+			size, _ := u.arriving(p, m, s.probes[m.From].hashBytes)
 			bytes += size
 		}
 		return bytes
@@ -118,6 +118,7 @@ func (s *survey) add(ctx context.Context, ids []string) error {
 		for _, m := range s.moves {
 			if to := s.p.ByID(m.To); m.From == id {
 				pr.expands = pr.expands || expands(pr.node, to)
+				pr.unpacks = pr.unpacks || pr.node.HashGrowth(to) > 0
 				pr.shrinks = pr.shrinks || shrinks(pr.node, to)
 			}
 		}
@@ -143,7 +144,7 @@ func (s *survey) findEvictable(short *Shortage) {
 	for _, m := range s.moves {
 		for db, u := range s.probes[m.From].usage {
 			if _, pinned := pins[db]; m.To == in.Node.ID && !pinned {
-				all, expiring := u.arriving(s.p, m)
+				all, expiring := u.arriving(s.p, m, s.probes[m.From].hashBytes)
 				in.addKeys(db, all, expiring)
 			}
 		}

@@ -13,6 +13,9 @@ import (
 
 // Scale measures the memory of a key by building it in a store that is otherwise empty. One goroutine at a time may use it.
 type Scale struct {
+	// Unpacked measures hashes for a server that neither packs them nor shares their names.
+	Unpacked bool
+
 	heap   *mem.Heap
 	store  *store.Store
 	values rdb.Payloads
@@ -47,6 +50,7 @@ func (s *Scale) Close() {
 // Measure returns the type and the size of a key whose value is a payload of DUMP.
 func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, size int64, err error) {
 	s.text = s.text[:0]
+	heldBefore := s.heap.Used()
 	v, err := s.values.Open(payload, s.store.Types)
 	if err == nil {
 		err = s.values.Build(v, s.store, store.StripeOf(0))
@@ -54,13 +58,32 @@ func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, si
 	if err != nil {
 		return "", 0, err
 	}
-	db := s.store.DB(0)
+	db, outside := s.store.DB(0), s.heap.Used()-heldBefore
 	s.values.Create(db, 0, store.Hash(name), name, expireAtMs, 0, &s.obj)
 	defer db.DeleteIn(&s.obj, false)
 	if s.obj.Type() == store.String && compress.Eligible(s.obj.Bytes()) {
 		s.text = append(s.text, s.obj.Bytes()...)
 	}
+	if s.obj.Impl().Info().OneBlock {
+		return s.obj.TypeInfo().Name, s.measureBlock(outside), nil
+	}
 	return s.obj.TypeInfo().Name, int64(s.obj.MemUsed()), nil
+}
+
+// maxKeptNameBytes bounds the lists of field names that a scale remembers. Further ones count for each of their hashes.
+const maxKeptNameBytes = 32 << 20
+
+// measureBlock returns the size of a packed hash. Shared names count once, with the hash for which they were allocated.
+func (s *Scale) measureBlock(newNameBytes int64) int64 {
+	layout, a, v := s.obj.Impl(), s.obj.Arena(), s.obj.Bytes()
+	record := int64(s.obj.MemUsed() - layout.MemUsage(a, v, 0))
+	if s.Unpacked {
+		return record + s.store.Names.Saved()
+	}
+	if newNameBytes > 0 && s.heap.Used() < maxKeptNameBytes {
+		layout.Copy(a, make([]byte, len(v)), a, v, &s.values.Limits) // the copy's reference keeps the names until Close
+	}
+	return record + newNameBytes
 }
 
 // Compressible returns the value that was measured last, if it is a string that a server may compress. Otherwise the

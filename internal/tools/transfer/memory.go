@@ -24,7 +24,12 @@ func (t *Target) Scale() (*dataset.Scale, error) {
 		return nil, nil
 	}
 	v, _ := t.askFirst("CONFIG", "GET", "*-max-listpack-*", "set-max-intset-entries", "list-compress-depth", "dialect") // or else the defaults
-	return dataset.NewScale(v.Fields())
+	scale, err := dataset.NewScale(v.Fields())
+	if err != nil {
+		return nil, err
+	}
+	scale.Unpacked = slices.ContainsFunc(t.Primaries, func(p Primary) bool { return !p.node().PacksHashes() })
+	return scale, nil
 }
 
 // CountIndexes adds the memory of a source's search indexes to a database that gets n of its keys.

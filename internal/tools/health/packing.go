@@ -1,0 +1,38 @@
+package health
+
+import (
+	"fmt"
+
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+const packingField = "hash_packing_saved_bytes"
+
+// PacksHashes reports whether the node shares field names and packs small hashes. Redis, Valkey and Skein up to 0.7.0 do not.
+func (n *Node) PacksHashes() bool { return n.info[packingField] != "" }
+
+// HashGrowth returns about how many more bytes the node's hashes would take on another node.
+func (n *Node) HashGrowth(other *Node) int64 {
+	if other.PacksHashes() {
+		return 0
+	}
+	return number(n.info[packingField])
+}
+
+// packing reports a replica that lacks room for the hashes that its primary packs.
+func (e *examination) packing(replica *Node) {
+	primary := e.p.ByID(replica.Primary)
+	if primary == nil || replica.Memory == 0 || !primary.Up || !replica.Up {
+		return
+	}
+	growth, limit := primary.HashGrowth(replica), replica.MemoryLimit()
+	need := primary.CountedMemory() + growth
+	if !replica.Compresses() {
+		need += primary.Saved
+	}
+	if limit == 0 || growth <= limit/100 || need <= limit {
+		return
+	}
+	e.add(atRisk, replica, fmt.Sprintf("%s needs more memory for hashes than its primary %s. The data takes about %s there, and its limit is %s",
+		replica.Addr, primary.Addr, terminal.Size(need), terminal.Size(limit)), "Upgrade that replica, or raise its limit.", "")
+}
