@@ -350,7 +350,7 @@ $(DIAGNOSTICS): $(BENCH_NEEDS)
 bench-growth: ## how CPU time grows with the size of the job
 bench-running: ## full caches, expiry and the defragmenter
 bench-scaling: ## requests a second by the number of cores; for machines with four or more
-bench-locks: ## for how long GET and SET hold locks that all cores share
+bench-locks: ## for how long GET, SET and HSET hold locks that all cores share
 
 # Go's compiler reads cmd/skein/default.pgo. An old one does no harm; it only helps less. A profile names the
 # binary's path, so that runs as a copy.

@@ -21,7 +21,8 @@ func locks(r *rig.Rig) {
 	r.Parse("--requests=1000000")
 	r.ServerCores = "0-1"
 	rig.Header("", "pipeline", "CPU time under the change log's lock", "the locks that were waited for longest")
-	for _, command := range []string{"GET key:__rand_int__", "SET key:__rand_int__ " + text(64)} {
+	for _, command := range []string{"GET key:__rand_int__", "SET key:__rand_int__ " + text(64),
+		"HSET user:__rand_int__ first_name a last_name b email c street d city e country f"} {
 		for _, row := range []struct{ pipeline, requests int }{{1, *requests / 10}, {16, *requests}} {
 			cpu, waits := filepath.Join(r.Dir, "cpu.prof"), filepath.Join(r.Dir, "mutex.prof")
 			s := r.Start(r.Skein.Under("env", "GOMAXPROCS=32", "SKEIN_CPU_PROFILE="+cpu, "SKEIN_MUTEX_PROFILE="+waits),
@@ -39,7 +40,7 @@ func locks(r *rig.Rig) {
 			for _, f := range topFunctions(waits, `-hide=^(internal/)?(sync|runtime)\.|\(\*lock\)`, "-nodecount=3") {
 				longest = append(longest, fmt.Sprintf("`%s` %.0f %%", f.name, f.percent))
 			}
-			rig.Row(command[:3], itoa(row.pipeline), fmt.Sprintf("%.1f %%", underLogLock(cpu)), strings.Join(longest, ", "))
+			rig.Row(strings.Fields(command)[0], itoa(row.pipeline), fmt.Sprintf("%.1f %%", underLogLock(cpu)), strings.Join(longest, ", "))
 		}
 	}
 }

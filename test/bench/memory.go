@@ -15,7 +15,7 @@ import (
 var dataSets = []struct {
 	name   string
 	perKey int // elements
-	// In command, I is the number of the element, K that of its key, and V8, V64 and V1000 are values.
+	// In command, I is the number of the element, K that of its key, and V8 is a value of 8 bytes.
 	command string
 }{
 	{"8-byte string", 1, "SET key:I V8"},
@@ -26,6 +26,8 @@ var dataSets = []struct {
 	{"1000-byte string, expires", 1, "SET key:I V1000 EX 100000"},
 	{"Hash, 10 fields", 10, "HSET key:K field:I V8"},
 	{"Hash, 100,000 fields", 100000, "HSET key:K field:I V8"},
+	{"Hash, BullMQ job", 1, `HSET bull:tasks:I name send_mail data V120 opts {"attempts":0} timestamp 1790000000000 delay 0 priority 0`},
+	{"Hash, customer record", 1, "HSET customer:I first_name V8 last_name V8 email V24 join_date 1790000000 age 42 street V16 city V8 postal_code 10115 country DE"},
 	{"Set, 100 integers", 100, "SADD key:K I"},
 	{"Set, 10 members", 10, "SADD key:K member:I"},
 	{"Set, 100,000 members", 100000, "SADD key:K member:I"},
