@@ -353,6 +353,12 @@ func TestLargeSortedSet(t *testing.T) {
 
 // encoding names the layout of o's value.
 func encoding(o *store.Obj) string {
+	if o.Impl().Info().OneBlock {
+		if o.FieldsExpire() {
+			return "listpackex"
+		}
+		return "hash in one block"
+	}
 	if o.Encoding() == "hashtable" && o.FieldsExpire() {
 		return "hashtable with times"
 	}

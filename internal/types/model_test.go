@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/hash"
 )
 
 // Random BITFIELD operations give what arithmetic on numbers of any size gives.
@@ -302,6 +303,11 @@ func (w *harness) content(key string) string {
 		}
 		t.Each(func(f, v []byte) bool {
 			lines = append(lines, fmt.Sprintf("%s=%s", f, v))
+			return true
+		})
+	case encoding(&o) == "hash in one block":
+		hash.Each(nil, &o, func(f, v ds.Elem) bool {
+			lines = append(lines, fmt.Sprintf("%s=%s", f.Text(nil), v.Text(nil)))
 			return true
 		})
 	case encoding(&o) == "skiplist":

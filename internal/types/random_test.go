@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/hash"
 	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
@@ -89,6 +90,11 @@ func (w *harness) dump(now int64) string {
 			case o.TypeInfo().Name == "hash" && encoding(o) == "hashtable":
 				ds.OpenTable(o.Arena(), o.Bytes()).Each(func(f, v []byte) bool {
 					lines = append(lines, fmt.Sprintf("%s %s", f, v))
+					return true
+				})
+			case encoding(o) == "hash in one block":
+				hash.Each(nil, o, func(f, v ds.Elem) bool {
+					lines = append(lines, fmt.Sprintf("%s %s", f.Text(nil), v.Text(nil)))
 					return true
 				})
 			case encoding(o) == "hashtable with times":

@@ -20,6 +20,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/testkit/labtest"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/types/hash"
 	"github.com/skeindb/skein/internal/types/list/quicklist"
 	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
@@ -56,6 +57,11 @@ func describe(o *store.Obj) string {
 		default:
 			parts = e
 		}
+	case "hash in one block":
+		hash.Each(nil, o, func(field, value ds.Elem) bool {
+			add("%s=%s@0", field.Text(nil), value.Text(nil))
+			return true
+		})
 	case "listpackex":
 		for e := texts(); len(e) > 0; e = e[3:] {
 			add("%s=%s@%s", e[0], e[1], e[2])
@@ -442,6 +448,12 @@ func difference(got, want string) string {
 
 // encoding names the layout of o's value.
 func encoding(o *store.Obj) string {
+	if o.Impl().Info().OneBlock {
+		if o.FieldsExpire() {
+			return "listpackex"
+		}
+		return "hash in one block"
+	}
 	if o.Encoding() == "hashtable" && o.FieldsExpire() {
 		return "hashtable with times"
 	}
