@@ -95,6 +95,25 @@ func (s *Server) exchangeDefinitions(ctx context.Context, n *model.NodeView, q d
 	return a, err
 }
 
+// dumpGuard is the persist.Guard. It also tells the catalog what each new RDB file has.
+type dumpGuard struct{ s *Server }
+
+func (g dumpGuard) SaveCut() func(commit func() error) error {
+	replace := g.s.aside.SaveCut()
+	if g.s.catalog == nil {
+		return replace
+	}
+
+	inPlace := g.s.catalog.DumpCut()
+	return func(commit func() error) error {
+		err := replace(commit)
+		if err == nil {
+			inPlace()
+		}
+		return err
+	}
+}
+
 // besideNodesConf implements definitions.Files.
 type besideNodesConf struct {
 	path string

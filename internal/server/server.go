@@ -262,7 +262,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.newDataset()
 	s.newRepl()
 	s.aside = aside.New(aside.Options{Config: cfg, Log: log, FS: s.files(), Clock: env.Clock, Data: s.data})
-	s.saver = persist.New(persist.Options{Data: s.data, Config: cfg, Log: log, FS: s.files(), Now: env.Clock.Now, Guard: s.aside})
+	s.saver = persist.New(persist.Options{Data: s.data, Config: cfg, Log: log, FS: s.files(), Now: env.Clock.Now, Guard: dumpGuard{s}})
 	s.durability = ondisk.New(ondisk.Options{Config: cfg, Log: log, FS: s.files(), Clock: env.Clock, Engine: s.engine, Changes: s.changes, Ack: &s.ack})
 	s.newAOF()
 	s.ack.Engine, s.ack.AOF, s.ack.Repl = s.engine, s.aof, s.repl
@@ -426,6 +426,9 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	}
 	if err != nil {
 		return err
+	}
+	if s.catalog != nil {
+		s.catalog.DumpCut()()
 	}
 	s.aof.Start()
 	s.repl.Start()

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/skeindb/skein/test/proc"
@@ -30,4 +31,41 @@ func TestLongAbsentPrimaryBringsNoIndexBack(t *testing.T) {
 	}
 	sayTo(t, absent, "FT.DROPINDEX kept", "OK", "FT.CREATE dropped SCHEMA u TAG", "OK")
 	sayTo(t, n, "FT._LIST", "[dropped]")
+}
+
+// The append-only file of a node that has joined passes through the indexes that it had before.
+func TestLoadingNodeSpreadsNoDiscardedIndex(t *testing.T) {
+	t.Parallel()
+	alone := func(field string) *proc.Node {
+		n := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs("--appendonly", "yes", "--cluster-node-timeout", "60000")...)
+		sayTo(t, n, "CLUSTER ADDSLOTSRANGE 0 16383", "OK")
+		n.WaitSet("k", 1)
+		sayTo(t, n, "FT.CREATE i SCHEMA "+field+" TAG", "OK")
+		return n
+	}
+	hasField := func(n *proc.Node, field string) bool { return strings.Contains(fmt.Sprint(n.Do("FT._DUMP")), field) }
+
+	joiner, member := alone("discarded"), alone("wanted")
+	for range 300 {
+		sayTo(t, joiner, "SET k 1", "OK", "DEL k", "1")
+	}
+	sayTo(t, joiner, "CLUSTER FLUSHSLOTS", "OK")
+	member.Must("CLUSTER", "MEET", "127.0.0.1", joiner.Port)
+	proc.WaitKnown(t, 2, member, joiner)
+	proc.Wait(t, proc.Patience, "the join", func() string { return want(fmt.Sprint(hasField(joiner, "discarded")), "false") })
+	for _, n := range []*proc.Node{joiner, member} {
+		n.Must("CLUSTER", "SETSLOT", 0, "NODE", joiner.Text("CLUSTER", "MYID"))
+	}
+
+	joiner.Stop()
+	joiner.Args = append(joiner.Args, "--key-load-delay", "4000")
+	joiner.Launch()
+	proc.Wait(t, proc.Patience, "the load", func() string {
+		member.Do("FT._LIST") // exchanges the indexes
+		reply, _ := joiner.Do("DBSIZE")
+		return want(fmt.Sprint(reply), "0")
+	})
+	if hasField(member, "discarded") || !hasField(member, "wanted") {
+		t.Error("a discarded index has replaced that of the cluster")
+	}
 }

@@ -59,6 +59,8 @@ type Catalog struct {
 
 	atNextStart sync.Map // by key: the Value of a choice after its unread edit
 
+	dumped atomic.Pointer[map[*Kind][]string] // the names of Replicated kinds in the RDB file
+
 	mu       sync.Mutex
 	synced   bool  // cluster-acl-sync at the last update
 	unshared store // changes that spread if cluster-acl-sync is switched on
@@ -71,6 +73,7 @@ type Catalog struct {
 	taken      Entries         // until Start: see takenKind
 	users      map[key]userLines
 	forgotten  map[*Kind]uint64 // up to this number, retired tombstones have been looked at
+	horizons   Entries          // by kind: the Count of the latest tombstone that was forgotten
 
 	updates    uint64 // counts the occasions on which the files may have changed
 	readings   map[*Kind]reading
@@ -101,6 +104,7 @@ func New(o Options, inherited Table) *Catalog {
 		started:    time.Now(),
 		users:      map[key]userLines{},
 		forgotten:  map[*Kind]uint64{},
+		horizons:   Entries{},
 		wake:       make(chan struct{}, 1),
 		tried:      map[key]attempt{},
 		choices:    map[key]choice{},
@@ -210,6 +214,7 @@ func (c *Catalog) refresh() {
 			c.o.Log.Warn("This node takes the definitions of the cluster that it joins. Its own are set aside beside nodes.conf",
 				"suffix", formerSuffix, "err", err)
 			c.entries.drop()
+			clear(c.horizons)
 			c.needsSnapshot = true
 		}
 		for at, ch := range c.choices {

@@ -153,7 +153,7 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 	e = ch.Entry
 	e.Count = c.nextCount(at, e.Count)
 	if e.Gone {
-		e.Count = c.entries.countForTombstone(k.Name, e.Count)
+		e.Count = c.entries.countForTombstone(k.Name, max(e.Count, c.horizons[k.Name].Count+1))
 	}
 	e.Node = c.o.View().Myself().ID.String()
 	if proxied || c.synced {
@@ -178,7 +178,8 @@ func (c *Catalog) recordOne(ch edit) (e Entry, forOthers bool) {
 		return e, false
 	}
 	undoesWrite := old.ForAll() && !k.Released(old) && e.Text != old.Text
-	return Entry{Count: e.Count, Node: e.Node}, undoesWrite
+	mayUndoForgotten := !known && !e.Gone && c.size(k) >= maxGone // see tombstones.go
+	return Entry{Count: e.Count, Node: e.Node}, undoesWrite || mayUndoForgotten
 }
 
 // nextCount returns the Count for a change made at atMs. The caller holds mu.

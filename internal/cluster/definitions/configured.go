@@ -170,6 +170,10 @@ func (c *Catalog) take(k *Kind, name string, e Entry, votes Votes) {
 	if last.entry == e.id() {
 		return
 	}
+	if ch, ok := c.outlives(k, name, e); ok {
+		c.choose(k, name, ch, 0)
+		return
+	}
 
 	files := c.onDisk(k, name)
 	inForce, _ := k.tally(e, votes.on(at, e))

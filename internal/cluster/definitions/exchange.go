@@ -109,6 +109,10 @@ func (c *Catalog) Answer(q Message) (Message, error) {
 	err := c.receive(news, q.Votes)
 
 	a := Message{Sums: map[string]string{}, Entries: Table{}, Standing: c.Standing(), buckets: map[string]*bucketSums{}, listed: Table{}, unsaved: !c.Saved()}
+	if c.hasAny(func(k *Kind, _ int) bool { return k.Data != nil && q.Sums[k.Name] != "" && k.Data.Replaying() }) {
+		a.Standing = min(a.Standing, Joining) // in all releases, members then ignore its entries of that kind
+	}
+
 	voted := Table{}
 	for kind, sum := range c.sums(func(k *Kind, _ int) bool { return q.Sums[k.Name] != "" }) {
 		k, differs, only := c.Kind(kind), sum != q.Sums[kind], q.only[kind]

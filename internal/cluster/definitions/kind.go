@@ -135,6 +135,8 @@ const (
 type Data interface {
 	// Entries returns the entries, which nobody changes, and their Entries.Sum.
 	Entries() (_ Entries, sum string)
+	// Replaying reports whether the entries may be an old state from the node's files, which other nodes must not take.
+	Replaying() bool
 	Merge(news Entries) error
 	// Join takes the entries of a cluster, and keeps those of the node's own that do not conflict with them.
 	Join(cluster Entries) error

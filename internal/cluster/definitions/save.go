@@ -6,8 +6,11 @@ import (
 	"strings"
 )
 
-// The file has the entries, and among them rows of this kind for the node's choices. Those are never sent.
-const choiceKind = "choice"
+// The file has the entries, and among them rows of these kinds for Catalog.choices and Catalog.horizons. Those are never sent.
+const (
+	choiceKind  = "choice"
+	horizonKind = "horizon"
+)
 
 func (at key) String() string { return at.kind + " " + at.name }
 
@@ -39,6 +42,10 @@ func (c *Catalog) load() {
 		}
 	}
 	c.taken = rows[takenKind]
+	if !c.damaged { // otherwise a missing tombstone may have been lost
+		maps.Copy(c.horizons, rows[horizonKind])
+	}
+	delete(rows, horizonKind)
 	delete(rows, choiceKind)
 	delete(rows, takenKind)
 	for at, e := range rows.all() {
@@ -98,6 +105,7 @@ func (c *Catalog) keepsHistory() bool {
 func (c *Catalog) saveSnapshot() error {
 	table := c.Table()
 	rows := maps.Clone(table)
+	rows[horizonKind] = c.horizons
 	for at, ch := range c.choices {
 		e, known := table[at.kind][at.name]
 		if !known && !ch.stored && ch.Gone { // the deletion has been forgotten

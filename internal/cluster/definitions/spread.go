@@ -126,7 +126,8 @@ func (c *Catalog) Agree(ctx context.Context, kind string, made Entries) (_ Entri
 		}
 		news = mine.Lacks(all)
 		if last || err != nil || len(news) == 0 { // otherwise one primary may lack what another has
-			return all[kind], withOwn, err
+			noneCounts := !slices.ContainsFunc(results, func(r result) bool { return r.Standing > Joining })
+			return all[kind], withOwn || noneCounts, err
 		}
 	}
 }
@@ -175,7 +176,7 @@ func (c *Catalog) tell(ctx context.Context, n *model.NodeView, job errand) (r re
 	}
 
 	withData := isPrimary(n) && isPrimary(c.o.View().Myself()) && !job.newsOnly
-	job.which = func(k *Kind, n int) bool { return n > 0 && (k.Data == nil || withData) }
+	job.which = func(k *Kind, n int) bool { return n > 0 && (k.Data == nil || (withData && !k.Data.Replaying())) }
 	job.wantsListed = len(unagreed) > 0 && !job.newsOnly
 	if c.hasAny(job.which) {
 		r = c.exchange(ctx, n, job)

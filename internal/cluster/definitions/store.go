@@ -204,16 +204,18 @@ func (s *store) retirements(kind string) (last uint64) {
 	return last
 }
 
-// forget removes the retired tombstones up to a number, except for some.
-func (s *store) forget(kind string, upTo uint64, except Entries) {
+// forget removes the retired tombstones up to a number, except for some. It returns the highest Count among them.
+func (s *store) forget(kind string, upTo uint64, except Entries) (latest uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k := s.kinds[kind]
 	for name, number := range k.retired {
 		if _, needed := except[name]; number <= upTo && !needed {
+			latest = max(latest, k.entry(name).Count)
 			k.remove(name)
 		}
 	}
+	return latest
 }
 
 // drop removes the named kinds, or all.

@@ -8,6 +8,7 @@ import (
 // A deletion leaves a tombstone. The latest maxGone of each kind count in its checksum, in all releases. An older one
 // is retired: it leaves the checksum, but is still saved, is sent with its bucket, and beats older entries. So each node can
 // forget it in its own time. It does that once every member has agreed with it since, unless a node's files have the name.
+// A forgotten tombstone can come back from a file or from another node. It must not delete what was defined since.
 
 const maxGone = 10000
 
@@ -38,15 +39,17 @@ func (with *contact) agree(kinds map[*Kind]uint64, answer Message) {
 	}
 }
 
-// listedTombstones returns the tombstones whose names are in this node's files or, for a Replicated kind, in its data.
+// listedTombstones returns the tombstones whose names are in this node's files or, for a Replicated kind, in its data or its RDB file.
 func (c *Catalog) listedTombstones(k *Kind) Entries {
 	var names []string
 	switch {
 	case k.Config != nil:
 		names = k.Config.Names()
 	case k.Replicated:
-		texts, _ := k.Present()
-		names = slices.Collect(maps.Keys(texts))
+		names = k.presentNames()
+		if dumped := c.dumped.Load(); dumped != nil {
+			names = append(names, (*dumped)[k]...)
+		}
 	}
 
 	listed := Entries{}
@@ -56,6 +59,38 @@ func (c *Catalog) listedTombstones(k *Kind) Entries {
 		}
 	}
 	return listed
+}
+
+func (k *Kind) presentNames() []string {
+	texts, _ := k.Present()
+	return slices.Collect(maps.Keys(texts))
+}
+
+// DumpCut is called when the node's data is that of an RDB file, and inPlace once a restart would load that file.
+// The caller may hold the global lock.
+func (c *Catalog) DumpCut() (inPlace func()) {
+	names := map[*Kind][]string{}
+	for _, k := range c.kinds {
+		if k.Replicated {
+			names[k] = k.presentNames()
+		}
+	}
+	return func() { c.dumped.Store(&names) }
+}
+
+// outlives returns the choice for a name that was defined here after its tombstone e had been forgotten. The caller holds mu.
+func (c *Catalog) outlives(k *Kind, name string, e Entry) (_ choice, ok bool) {
+	at := key{k.Name, name}
+	if _, chosen := c.choices[at]; chosen || !e.Gone || e.Count > c.horizons[k.Name].Count {
+		return choice{}, false
+	}
+
+	seen := c.history.of(at)
+	ch := choice{Value: k.Config.Current(name), source: fromFiles, atMs: seen.atMs, entry: e.id(), versions: e.versions(), lines: seen.lines}
+	if local, changed := c.local.get(at); changed {
+		ch.source, ch.atMs = fromNode, local.Count
+	}
+	return ch, ch.atMs > e.Count || seen.lines != c.onDisk(k, name).Lines
 }
 
 // forgetTombstones drops the retired tombstones that no node needs. The next snapshot leaves them out.
@@ -68,7 +103,8 @@ func (c *Catalog) forgetTombstones() {
 		}
 		if all := c.agreedByAll(k); all.retired > c.forgotten[k] {
 			maps.Copy(all.listed, c.listedTombstones(k))
-			c.entries.forget(k.Name, all.retired, all.listed)
+			latest := c.entries.forget(k.Name, all.retired, all.listed)
+			c.horizons[k.Name] = Entry{Count: max(latest, c.horizons[k.Name].Count)}
 			c.forgotten[k] = all.retired
 		}
 	}

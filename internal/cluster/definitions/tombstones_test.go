@@ -106,3 +106,45 @@ func TestConcurrentChangesSendOnlyTheirEntries(t *testing.T) {
 		}
 	})
 }
+
+func TestTombstoneStaysWhileADumpHasTheName(t *testing.T) {
+	inWorld(t, 2, false, func(w *world, a, b *node) {
+		a.set(ProxyPort, "f", "on")
+		b.DumpCut()()
+		a.set(ProxyPort, "f", "")
+		manyDeletions("function", a, b)
+
+		w.do(func() { b.libs["f"] = "on" })
+		w.endWith("[] []")
+	})
+}
+
+func TestForgottenTombstoneSparesALaterLibrary(t *testing.T) {
+	inWorld(t, 2, false, func(w *world, a, b *node) {
+		a.set(ProxyPort, "f", "")
+		manyDeletions("function", a, b)
+
+		a.set(OrdinaryPort, "f", "on")
+		a.restart() // its file still has the tombstone
+		w.endWith("[] [f:on]", "[] []")
+	})
+}
+
+func TestForgottenTombstoneSparesALaterUser(t *testing.T) {
+	inWorld(t, 2, false, func(w *world, a, b *node) {
+		a.set(ProxyPort, "alice", "")
+		a.set(ProxyPort, "bob", "")
+		tombstones := a.Table()
+		manyDeletions("user", a, b)
+		a.update(func() { a.needsSnapshot = true })
+
+		w.do(func() { a.config["alice"] = "on" })
+		a.restart()
+		a.set(OrdinaryPort, "bob", "on")
+		a.Merge(tombstones)
+		a.has("[alice:on bob:on] []")
+
+		b.set(ProxyPort, "alice", "")
+		a.has("[bob:on] []")
+	})
+}

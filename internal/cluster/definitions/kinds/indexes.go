@@ -58,6 +58,12 @@ func (d *indexData) Entries() (definitions.Entries, string) {
 	return d.entries, d.sum
 }
 
+func (d *indexData) Replaying() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !d.loaded && d.Engine.Gates.Closed(gate.Loading)
+}
+
 func (d *indexData) Merge(news definitions.Entries) error {
 	records, err := legacy.IndexRecords(news, d.own())
 	if err != nil {
