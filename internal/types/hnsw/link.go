@@ -167,7 +167,8 @@ func (g *Graph) Drop(id ID) {
 }
 
 // adopt gives a node that has lost a link one to the nearest of the others that have, and more if it has few.
-// It skips those that are covered. Otherwise each deletion would shorten a link, until none led from one cluster to another.
+// It prefers one that is not covered. Otherwise each deletion would shorten a link, until none led from one cluster to another.
+// A covered one keeps a shrinking graph from thinning out, but displaces no link, and leaves room for better ones.
 func (g *Graph) adopt(id ID, level int, others []ID) {
 	const considered = 64 // bounds the work where M is large
 	v, links := g.Vector(id), g.Links(id, level)
@@ -178,14 +179,16 @@ func (g *Graph) adopt(id ID, level int, others []ID) {
 		}
 	}
 	slices.SortStableFunc(near, byDistance)
-	for _, m := range near {
-		if len(links) >= g.Room(level) {
-			return
-		}
-		if !g.covered(m, links) && g.makeRoom(m.ID, level, m.Distance, false) {
-			g.link(id, m.ID, level)
-			break
-		}
+	if len(links) >= g.Room(level) {
+		return
+	}
+
+	i := slices.IndexFunc(near, func(m Match) bool { return !g.covered(m, links) && g.makeRoom(m.ID, level, m.Distance, false) })
+	if i < 0 && len(links) < g.Room(level)*3/4 {
+		i = slices.IndexFunc(near, func(m Match) bool { return len(g.Links(m.ID, level)) < g.Room(level) })
+	}
+	if i >= 0 {
+		g.link(id, near[i].ID, level)
 	}
 	if len(g.Links(id, level)) < int(g.M)/2 {
 		g.connect(id, level, near)

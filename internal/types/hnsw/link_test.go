@@ -10,30 +10,34 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
-// The graph holds the latest vectors on a few topics, with the levels and the search effort of a search index.
-func TestGraphDoesNotDecayWithTurnover(t *testing.T) {
-	const dim, topics, nodes, turnovers = 32, 12, 4000, 2
+func emptyGraph(t *testing.T) *Graph {
 	heap, err := mem.New(mem.Options{Reserve: 64 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer heap.Close()
-	g := &Graph{Header: &Header{Space: Space{Dim: dim}, M: 16}, Arena: ds.Arena{Heap: heap}}
+	t.Cleanup(func() { heap.Close() })
+	return &Graph{Header: &Header{Space: Space{Dim: 32}, M: 16}, Arena: ds.Arena{Heap: heap}}
+}
 
-	r := rand.New(rand.NewPCG(1, 2))
-	vector := func() Vector {
-		x, topic := make([]float32, dim), rand.New(rand.NewPCG(3, r.Uint64N(topics)))
-		for i := range x {
-			x[i] = float32(topic.NormFloat64() + r.NormFloat64()/2)
-		}
-		return g.Encode(x)
+func nearATopic(g *Graph, r *rand.Rand) Vector {
+	const topics = 12
+	x, topic := make([]float32, g.Dim), rand.New(rand.NewPCG(3, r.Uint64N(topics)))
+	for i := range x {
+		x[i] = float32(topic.NormFloat64() + r.NormFloat64()/2)
 	}
+	return g.Encode(x)
+}
+
+// The graph holds the latest vectors on a few topics, with the levels and the search effort of a search index.
+func TestGraphDoesNotDecayWithTurnover(t *testing.T) {
+	const nodes, turnovers = 4000, 2
+	g, r := emptyGraph(t), rand.New(rand.NewPCG(1, 2))
 
 	var live []ID
 	missed := 0
 	for range 1 + turnovers {
 		for range nodes {
-			v := vector()
+			v := nearATopic(g, r)
 			place := g.Locate(v, bits.TrailingZeros64(r.Uint64())/4, 100)
 			live = append(live, g.Insert(v, nil, &place))
 			if len(live) > nodes {
@@ -49,5 +53,34 @@ func TestGraphDoesNotDecayWithTurnover(t *testing.T) {
 	}
 	if searches := (1 + turnovers) * nodes; missed > searches/100 {
 		t.Errorf("%d of %d searches for a node's own vector miss it", missed, searches)
+	}
+}
+
+func TestShrinkingGraphKeepsItsRecall(t *testing.T) {
+	const nodes, left, queries, nearest = 4000, 1000, 200, 10
+	g, r := emptyGraph(t), rand.New(rand.NewPCG(1, 2))
+	var live []ID
+	for range nodes {
+		live = append(live, g.Add(nearATopic(g, r), nil, r.Uint64(), 100))
+	}
+	for _, id := range live[left:] {
+		g.Delete(id)
+	}
+
+	missed := queries * nearest
+	for range queries {
+		v, exact := nearATopic(g, r), []Match{}
+		for _, id := range live[:left] {
+			exact = append(exact, g.match(v, id))
+		}
+		slices.SortFunc(exact, byDistance)
+		for _, m := range g.Search(Query{Vector: v, Effort: nearest}) {
+			if slices.Contains(exact[:nearest], m) {
+				missed--
+			}
+		}
+	}
+	if missed > queries*nearest/100 {
+		t.Errorf("%d of %d nearest neighbours are missed", missed, queries*nearest)
 	}
 }
