@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/restorer"
@@ -95,14 +96,54 @@ func TestRestoreLeavesNoPartOfAKey(t *testing.T) {
 func TestOnlyAValueInPiecesNeedsMoreRights(t *testing.T) {
 	t.Parallel()
 	args, target := []string{"--replace", "--yes", "--shift-ttl", largeHash(t)}, skeintest.Server(t)
-	for _, denied := range []string{"HPEXPIREAT", "RENAME"} {
-		do(t, target, "FLUSHALL", "SET kept 1", "CONFIG SET proto-max-bulk-len 1mb", "ACL SETUSER default +@all -"+denied)
-		_, err := run(t.Context(), restorer.Command(nil), append(args, target.Addr())...)
-		wantText(t, err, "refuses "+denied)
-		wantText(t, target.Keys(), "[kept]")
+	do(t, target, "FLUSHALL", "SET kept 1", "CONFIG SET proto-max-bulk-len 1mb", "ACL SETUSER default +@all -hpexpireat")
+	_, err := run(t.Context(), restorer.Command(nil), append(args, target.Addr())...)
+	wantText(t, err, "refuses HPEXPIREAT")
+	wantText(t, target.Keys(), "[kept]")
 
-		do(t, target, "CONFIG SET proto-max-bulk-len 2mb")
-		must(t, restorer.Command(nil), append(args, target.Addr())...)
-		wantText(t, do(t, target, "HLEN h"), "20")
+	do(t, target, "CONFIG SET proto-max-bulk-len 2mb")
+	must(t, restorer.Command(nil), append(args, target.Addr())...)
+	wantText(t, do(t, target, "HLEN h"), "20")
+}
+
+func TestValueInPiecesNeedsNoRightToRename(t *testing.T) {
+	t.Parallel()
+	dir, target := largeHash(t), skeintest.Server(t)
+	restore := func(mode string) error {
+		_, err := run(t.Context(), restorer.Command(nil), "--yes", "--shift-ttl", mode, dir, target.Addr())
+		return err
 	}
+	for _, rules := range []string{"-pexpire", "-persist -get", "-rename", "-renamenx", "resetkeys ~h ~skein:*"} {
+		expect := func(mode, fields string) {
+			t.Helper()
+			check(t, restore(mode))
+			if got := fmt.Sprint(target.Keys(), do(t, target, "HLEN h")); got != "[h]"+fields {
+				t.Errorf("%s with %s: keys and fields are %s; want %s fields", mode, rules, got, fields)
+			}
+		}
+		do(t, target, "HSET h own 1", "ACL SETUSER default +@all -config "+rules)
+		expect("--merge", "20")
+		do(t, target, "HDEL h f0")
+		expect("--add", "19")
+
+		do(t, target, "SET skein:restore-in-progress 1")
+		wantText(t, restore("--add"), "only a part of the key")
+		do(t, target, "DEL h")
+		expect("--add", "20")
+	}
+}
+
+func TestValueInPiecesMayVanishBeforeItsRename(t *testing.T) {
+	t.Parallel()
+	target := skeintest.Server(t)
+	do(t, target, "CONFIG SET proto-max-bulk-len 1mb")
+	login := client.Login{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := client.Dial(ctx, addr)
+		return tripwire{conn, "HPEXPIREAT", func() { do(t, target, "FLUSHALL") }}, err
+	}}
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	check(t, restorer.Run(ctx, restorer.Options{Yes: true, ShiftTTL: true}, []string{largeHash(t)}, login, target.Addr(), nil, io.Discard))
+	wantText(t, target.Keys(), "[]")
 }

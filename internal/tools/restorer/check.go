@@ -211,9 +211,6 @@ func (r *restore) check() error {
 	} else if r.Replace {
 		commands = append(commands, []string{"SELECT", "0"}, []string{"SCAN", "0"})
 	}
-	if n.drafts {
-		commands = append(commands, draftCommands()...)
-	}
 	if n.fieldTTLs {
 		commands = append(commands, []string{"HSET", markerKey, "", ""}, []string{"HPEXPIREAT", markerKey, "0", "FIELDS", "1", ""})
 	}

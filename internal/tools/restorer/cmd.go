@@ -54,6 +54,8 @@ type restore struct {
 	inUse    bool // the target had keys of its own, which stay
 	tally    tally
 	began    time.Time // when the last attempt began to write keys
+
+	afterUnfinished bool // as in writer
 }
 
 // Command returns "skein restore".

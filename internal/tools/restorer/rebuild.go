@@ -2,6 +2,7 @@ package restorer
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -18,12 +19,14 @@ import (
 )
 
 // draft is a value that is too large for one command. It is built under another name, so that the key's own name never
-// has a part of it, and whatever has that name is either whole or the user's.
+// has a part of it, and whatever has that name is either whole or the user's. If the target does not allow
+// that, it is built in place.
 type draft struct {
 	w   *writer
 	key *dataset.Key
 	// Its names, in the key's slot. A replica that is promoted has the second only if it has got all of the value.
 	partial, complete string
+	begunInPlace      bool
 }
 
 // draftLifetime is the TTL of a partial draft. It also shows that the draft was not evicted and begun again halfway.
@@ -33,7 +36,11 @@ var errDraftLost = errors.New("the target has evicted or deleted a part of it")
 
 // rebuild creates a value with the commands of its type, one after the other.
 func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
-	d := draft{w, k, draftName(k.Name, "partial"), draftName(k.Name, "complete")}
+	if err := w.finish(); err != nil { // a refusal of an earlier key must not be taken for one of the draft
+		return err
+	}
+
+	d := draft{w: w, key: k, partial: draftName(k.Name, "partial"), complete: draftName(k.Name, "complete")}
 	for try := 1; ; try++ { // the commands can be repeated only as a whole
 		kept, err := d.restore(string(expiry))
 		if err == nil {
@@ -48,7 +55,6 @@ func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
 		if !repeatable || try == maxAttempts {
 			return err
 		}
-		w.out.Close()
 	}
 }
 
@@ -65,23 +71,35 @@ func draftName(key []byte, stage string) string {
 }
 
 // restore makes one attempt, and reports whether the target has kept a key of its own instead.
-func (d draft) restore(expiry string) (kept bool, err error) {
+func (d *draft) restore(expiry string) (kept bool, err error) {
 	name, adding := string(d.key.Name), d.w.kept != nil
-	for _, leftover := range []string{d.partial, d.complete} {
-		if _, err := d.do("DEL", leftover); err != nil {
+	if !adding || d.begunInPlace {
+		if _, err := d.do("DEL", name); err != nil { // there may be no room for both
 			return false, err
 		}
 	}
+
+	err = d.rehearse()
+	inPlace := client.HasCode(err, "NOPERM", "ERR")
+	if err != nil && !inPlace {
+		return false, err
+	}
 	if adding {
 		found, err := d.do("EXISTS", name)
+		if err == nil && found > 0 && inPlace && d.w.afterUnfinished {
+			err = fmt.Errorf("an unfinished restore may have written only a part of the key %.100q. Delete that key to have it restored, "+
+				"or delete %s to keep all keys as they are", name, markerKey)
+		}
 		if err != nil || found > 0 {
 			return true, err
 		}
-	} else if _, err := d.do("DEL", name); err != nil { // there may be no room for both
-		return false, err
+	}
+	d.begunInPlace = inPlace
+	if inPlace {
+		return false, d.fill(name, expiry)
 	}
 
-	if err := d.fill(expiry); err != nil {
+	if err := d.fill(d.partial, expiry); err != nil {
 		return false, err
 	}
 	if _, err := d.rename("RENAME", d.partial, d.complete); err != nil {
@@ -106,22 +124,39 @@ func (d draft) restore(expiry string) (kept bool, err error) {
 	return unused > 0, err
 }
 
-// fill writes the partial draft. The TTLs of fields come last, because one that has passed can delete the draft.
-func (d draft) fill(expiry string) error {
+// rehearse takes an empty string through the steps of a draft, and so shows whether the target allows their commands and
+// names. It also removes what an earlier attempt has left.
+func (d *draft) rehearse() error {
+	p := d.partial
+	steps := [][]string{{"DEL", d.complete}, {"DEL", p}, {"SET", p, ""}, {"PERSIST", p}, {"RENAME", p, p}, {"RENAMENX", p, p}, {"PEXPIRE", p, "1"}, {"DEL", p}}
+	for _, step := range steps {
+		_, err := d.do(step...)
+		if client.Refused(err) {
+			_, left := d.do("DEL", p)
+			return cmp.Or(left, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill writes the value under a name. The TTLs of fields come last, because one that has passed can delete the key.
+func (d *draft) fill(name, expiry string) error {
 	var commands bytes.Buffer
-	if err := rdb.Rewrite(&commands, types.Table(), []byte(d.partial), d.key.Type, d.key.Body); err != nil {
+	if err := rdb.Rewrite(&commands, types.Table(), []byte(name), d.key.Type, d.key.Body); err != nil {
 		return err
 	}
 
-	begun := false
+	expiring := false
 	send := func(fieldTTLs bool) error {
 		return new(archive.Splitter).Commands(commands.Bytes(), func(argv [][]byte, _ []byte) error {
 			if archive.Is(argv[0], "hpexpireat") != fieldTTLs {
 				return nil
 			}
 			_, err := d.run(resp.AppendCommand(nil, argv...))
-			if err == nil && !begun {
-				begun = true
+			if err == nil && name == d.partial && !expiring {
+				expiring = true
 				err = d.expect("PEXPIRE", d.partial, strconv.FormatInt(draftLifetime.Milliseconds(), 10))
 			}
 			return err
@@ -130,18 +165,20 @@ func (d draft) fill(expiry string) error {
 	if err := send(false); err != nil {
 		return err
 	}
-	if err := d.expect("PERSIST", d.partial); err != nil {
-		return err
+	if name == d.partial {
+		if err := d.expect("PERSIST", name); err != nil {
+			return err
+		}
 	}
 	if err := send(true); err != nil || d.key.ExpireAtMs == 0 {
 		return err
 	}
-	_, err := d.do("PEXPIREAT", d.partial, expiry)
+	_, err := d.do("PEXPIREAT", name, expiry)
 	return err
 }
 
 // rename accepts that a draft has expired or was evicted as a whole, as any restored key may.
-func (d draft) rename(command, from, to string) (int64, error) {
+func (d *draft) rename(command, from, to string) (int64, error) {
 	reply, err := d.do(command, from, to)
 	if client.HasCode(err, "ERR") {
 		found, unknown := d.do("EXISTS", from)
@@ -153,7 +190,7 @@ func (d draft) rename(command, from, to string) (int64, error) {
 }
 
 // expect runs a command that replies 1 unless the draft has been lost.
-func (d draft) expect(args ...string) error {
+func (d *draft) expect(args ...string) error {
 	reply, err := d.do(args...)
 	if err == nil && reply != 1 {
 		return fmt.Errorf("key %.100q: %w", d.key.Name, errDraftLost)
@@ -161,16 +198,14 @@ func (d draft) expect(args ...string) error {
 	return err
 }
 
-func (d draft) do(args ...string) (int64, error) {
+func (d *draft) do(args ...string) (int64, error) {
 	return d.run(resp.AppendCommandStrings(nil, args...))
 }
 
-func (d draft) run(command []byte) (int64, error) {
+func (d *draft) run(command []byte) (int64, error) {
 	err := d.w.run(keywriter.Command{DB: d.key.DB, Slot: hashslot.Slot(d.key.Name), Bytes: command, Once: true})
+	if err != nil {
+		d.w.out.Close() // or the next command would wait for this one's reply again
+	}
 	return d.w.lastReply.Int, err
-}
-
-// draftCommands are examples of what any draft needs, for the check of the user's rights.
-func draftCommands() [][]string {
-	return [][]string{{"PEXPIRE", markerKey, "1"}, {"PERSIST", markerKey}, {"RENAME", markerKey, markerKey}, {"RENAMENX", markerKey, markerKey}}
 }

@@ -117,6 +117,11 @@ const maxAttempts = 5
 // carryOut changes the data of the target. It starts over if a primary is replaced meanwhile, because
 // the successor may lack any step.
 func (r *restore) carryOut(ctx context.Context, src *dataset.Source, m *marker) error {
+	if t := r.target; r.Add && r.needs.drafts {
+		found, err := t.AskIn(t.db, t.markerNode(t.db), "EXISTS", markerKey) // the user may lack GET
+		r.afterUnfinished = err != nil || found.Int > 0
+	}
+
 	for attempt := 1; ; attempt++ {
 		err := r.attempt(ctx, src, m)
 		now, unseen := r.target.lookPatiently()
@@ -135,6 +140,7 @@ func (r *restore) carryOut(ctx context.Context, src *dataset.Source, m *marker) 
 			return cmp.Or(cause, err)
 		}
 		r.out.Linef("Starting over: %v.", cause)
+		r.afterUnfinished = true
 		time.Sleep(time.Duration(attempt-1) * time.Second)
 		if err := r.makePlan(m.loans); err != nil {
 			return err
@@ -199,7 +205,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 			w := r.partWriter(ctx, p)
 			defer r.tally.addWriter(w)
 			if r.Add {
-				w.kept = map[int]int64{}
+				w.kept, w.afterUnfinished = map[int]int64{}, r.afterUnfinished
 			}
 			err := p.Each(ctx, r.selecting(func(k *dataset.Key) error {
 				if r.expired(w, k) {

@@ -26,6 +26,7 @@ type writer struct {
 	lastReply        resp.Reply
 	sent             map[int]int64 // keys that the target has confirmed, by database
 	kept             map[int]int64 // if set, keys that exist are kept, and counted here too
+	afterUnfinished  bool          // a key that exists may come from an unfinished restore
 }
 
 const (
