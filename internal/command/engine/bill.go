@@ -49,17 +49,23 @@ func (s *Session) ChargeWrites() time.Duration {
 	if s.bill.cost == 0 {
 		return 0
 	}
-	if d := s.dispatch.Load(); !s.e.Brake.On() || (d != nil && d.Diverts) { // see declineSlowed
-		s.bill.cost = 0
+
+	cost, now := time.Duration(s.bill.cost), time.Duration(s.e.nanos())
+	s.bill.cost = 0
+	if !s.e.Brake.On() {
+		return 0
+	}
+	if d := s.dispatch.Load(); d != nil && d.Diverts { // see declineSlowed
+		s.e.Brake.Count(cost, now)
 		return 0
 	}
 
-	wait, unpaid := s.e.Brake.Charge(time.Duration(s.bill.cost), time.Duration(s.e.nanos()))
+	wait, unpaid := s.e.Brake.Charge(cost, now)
 	s.bill.cost = shortTime(unpaid)
 	return wait
 }
 
-// declineSlowed keeps a write that Engine.Brake applies to off a shared link, where its wait would hold up readers. The
+// declineSlowed keeps a write that Engine.Brake would delay off a shared link, where its wait would hold up readers. The
 // other node sends it again on a private link. It reports whether it has declined the planned command.
 func (s *Session) declineSlowed(spec *command.Spec) bool {
 	d := s.dispatch.Load()
@@ -68,7 +74,7 @@ func (s *Session) declineSlowed(spec *command.Spec) bool {
 	}
 
 	writes := spec.Flags&command.Write != 0 || (spec.Program != nil && spec.Flags&command.ReadOnly == 0) || (spec == s.e.exec && (s.multi.writes || s.multi.scripts))
-	if !writes || s.share() == upkeep.Unlimited {
+	if !writes || s.share() == upkeep.Unlimited || !s.e.Brake.Binds(time.Duration(s.e.nanos())) {
 		return false
 	}
 	s.declineWith(outage.CodeSlow.With("").Text)

@@ -5,10 +5,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/evict"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/upkeep"
 )
 
 // newAgingLab returns a lab whose time in milliseconds the test sets.
@@ -76,4 +79,29 @@ func TestExpiredKeysMakeRoomFirst(t *testing.T) {
 			t.Errorf("300 writes have deleted %d keys", expired)
 		}
 	}
+}
+
+// A slot move over a slow link sets a limit too, however little is written.
+func TestWritesLeaveTheSharedLinkOnlyAboveTheirShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		c, link := l.dial(), &sharedLink{}
+		synctest.Wait()
+		c.s.SetDispatcher(link, engine.DispatchOptions{Link: true, NoBlock: true, Diverts: true})
+		l.Brake.Limit(nil, upkeep.LeastShare)
+
+		for _, tt := range []struct {
+			cost     time.Duration
+			declined string
+		}{{time.Millisecond, ""}, {time.Second, "SLOW"}, {time.Millisecond, ""}} {
+			link.declined = ""
+			time.Sleep(time.Minute)
+			l.Brake.Count(tt.cost, time.Duration(l.Elapsed())*time.Millisecond)
+			c.send("SET a v")
+			synctest.Wait()
+			if link.declined != tt.declined {
+				t.Errorf("after writes that cost %v, the next is declined with %q, want %q", tt.cost, link.declined, tt.declined)
+			}
+		}
+	})
 }

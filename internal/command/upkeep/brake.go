@@ -28,6 +28,8 @@ type Brake struct {
 	limits atomic.Pointer[[]limit] // nil: none
 	_      [64]byte                // every write reads the field above
 
+	bindsUntil atomic.Int64 // see Binds
+
 	mu        sync.Mutex
 	usedUntil time.Duration   // the writes so far have used the share up to this time
 	waits     []time.Duration // when the present waits end, in ascending order; about one for each writer
@@ -106,12 +108,31 @@ func (b *Brake) Charge(cost, now time.Duration) (wait, unpaid time.Duration) {
 		return 0, cost
 	}
 
-	b.usedUntil = min(max(b.usedUntil, now-brakeMemory)+cost, now+brakeMemory+wait)
-	if b.usedUntil <= now {
+	overdrawn := b.useLocked(cost, wait, now)
+	if !overdrawn {
 		return 0, 0
 	}
 
 	i, _ := slices.BinarySearch(b.waits, now+wait)
 	b.waits = slices.Insert(b.waits, i, now+wait)
 	return wait, 0
+}
+
+// Count records the cost of writes that cannot wait.
+func (b *Brake) Count(cost, now time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.useLocked(cost, 0, now)
+}
+
+// Binds reports whether writers have lately needed more than their share. If not, the limit delays nobody.
+func (b *Brake) Binds(now time.Duration) bool { return int64(now) < b.bindsUntil.Load() }
+
+func (b *Brake) useLocked(cost, wait, now time.Duration) (overdrawn bool) {
+	b.usedUntil = min(max(b.usedUntil, now-brakeMemory)+cost, now+brakeMemory+wait)
+	if b.usedUntil <= now {
+		return false
+	}
+	b.bindsUntil.Store(int64(now + 2*LongestWait)) // until the writers that wait have come back
+	return true
 }
