@@ -83,9 +83,11 @@ func TestHashKeepsItsContentInEveryLayout(t *testing.T) {
 func TestJobsShareTheirNamesInAnyOrder(t *testing.T) {
 	k, names := newKeyspace(t), []string{"description", "created_at", "started_at", "status", "origin"}
 	for i := range names {
+		hset := []string{"HSET", strconv.Itoa(i)}
 		for _, name := range slices.Concat(names[i:], names[:i]) {
-			k.run.do("HSET", strconv.Itoa(i), name, strings.Repeat("v", 65))
+			hset = append(hset, name, strings.Repeat("v", 65))
 		}
+		k.run(hset)
 	}
 	if lists, _ := k.Names.Size(); lists != 1 {
 		t.Errorf("there are %d lists of names, want 1", lists)

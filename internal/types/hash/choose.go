@@ -8,7 +8,7 @@ import (
 )
 
 // The layout of a hash follows from its own content and from the encoding that Redis would give it, never from other
-// keys. One exception keeps maps and counters fast: a listpack starts to share its names only when it is loaded, or
+// keys. One exception keeps maps and counters fast: a hash starts to share its names only when it is loaded, or
 // gets several fields from one command.
 //
 //	Redis's encoding   shared names   own names           fields expire

@@ -62,11 +62,7 @@ func hashSet(c *command.Ctx, o *store.Obj, field, value []byte) (added bool) {
 		settleFields(o)
 		return added
 	}
-	added = setOwn(c, o, field, value, 0)
-	if added && o.Layout() == packed {
-		share(o)
-	}
-	return added
+	return setOwn(c, o, field, value, 0)
 }
 
 // setUnshared is setPairs for a hash with its own names and without times.
@@ -96,7 +92,7 @@ func setUnshared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 	if reserved {
 		o.Shrink()
 	}
-	if added > 1 || (added > 0 && o.Layout() == packed) {
+	if added > 1 {
 		share(o)
 	}
 	return added
@@ -202,12 +198,13 @@ func setOwn(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (added 
 	return added
 }
 
-// makeRoom changes the layout of a listpack that cannot take a field as it is.
+// makeRoom changes the layout of a listpack that cannot take a field as it is. A map of long values becomes a
+// table, because each change would copy its block.
 func makeRoom(c *command.Ctx, o *store.Obj, field, value []byte) {
 	const overhead = 3 * 10 // of the field, the value and the time
 	size, long := len(field)+len(value), max(len(field), len(value)) > c.Limits().HashValue
 	switch {
-	case (long && size > maxPackedBytes) || !ds.LPSafeToAdd(o.Bytes(), size+overhead):
+	case (long && (size > maxPackedBytes || !isRecordName(field))) || !ds.LPSafeToAdd(o.Bytes(), size+overhead):
 		hashConvert(o, hashLen(o)+1)
 	case long && o.Layout() == listpack:
 		relabel(o, packed, hashLen(o))
