@@ -81,7 +81,7 @@ func TestHashKeepsItsContentInEveryLayout(t *testing.T) {
 }
 
 func TestJobsShareTheirNamesInAnyOrder(t *testing.T) {
-	k, names := newKeyspace(t), []string{"description", "created_at", "started_at", "status", "origin"}
+	k, names := newKeyspace(t), []string{"description", "created_at", "started_at", "status", "origin", "timeout"}
 	for i := range names {
 		hset := []string{"HSET", strconv.Itoa(i)}
 		for _, name := range slices.Concat(names[i:], names[:i]) {
@@ -91,5 +91,22 @@ func TestJobsShareTheirNamesInAnyOrder(t *testing.T) {
 	}
 	if lists, _ := k.Names.Size(); lists != 1 {
 		t.Errorf("there are %d lists of names, want 1", lists)
+	}
+}
+
+// A load turns a table whose long value is gone into a listpack.
+func TestHashStillSharesItsNamesAfterALoad(t *testing.T) {
+	k, hset := newKeyspace(t), []string{"HSET", "h", "state", strings.Repeat("v", 65)}
+	for i := range 10 {
+		hset = append(hset, fmt.Sprint("a-long-column-name-", i), "v")
+		k.DB(0).Clear(false)
+		k.run(hset)
+		k.run.do("HSET", "h", "state", "done")
+		before, _ := k.Names.Size()
+
+		k.run.do("RESTORE", "h", "0", k.run.do("DUMP", "h").Text(), "REPLACE")
+		if after, _ := k.Names.Size(); after != before {
+			t.Errorf("with %d fields: %d lists of names before the load, and %d after it", i+2, before, after)
+		}
 	}
 }

@@ -18,7 +18,8 @@ import (
 // A table has no order, so sharedSorted sorts its names, and hashes share them in whatever order they were written.
 const (
 	// With fewer names, a list that nobody shares would cost much more than names in the record.
-	minSharedFields, minSortedFields, minSharedNameBytes = 6, 4, 32
+	// Both encodings have the same minimum, because a load can change the encoding.
+	minSharedFields, minSharedNameBytes = 6, 32
 	// These bound the work of adding a field, which copies the hash.
 	maxSharedFields, maxSharedBytes = 512, 16 << 10
 	// Within these, searching a block is about as fast as a table.
@@ -38,7 +39,7 @@ func isTriplets(id store.LayoutID) bool { return id == listpackTTL || id == pack
 // its names pass isRecordName.
 func layoutFor(d *row.Draft, recordNames bool, maxEntries int) store.LayoutID {
 	n, size := d.Len(), d.ContentBytes()
-	shares := recordNames && n >= minFields(d.Sorted()) && len(d.Names.Text) >= minSharedNameBytes
+	shares := recordNames && n >= minSharedFields && len(d.Names.Text) >= minSharedNameBytes
 	switch {
 	case n > maxEntries:
 		return hashtable
@@ -52,13 +53,6 @@ func layoutFor(d *row.Draft, recordNames bool, maxEntries int) store.LayoutID {
 		return packed
 	}
 	return hashtable
-}
-
-func minFields(sorted bool) int {
-	if sorted {
-		return minSortedFields
-	}
-	return minSharedFields
 }
 
 func fitsPacked(fields, bytes int) bool { return fields <= maxPackedFields && bytes <= maxPackedBytes }
@@ -98,8 +92,8 @@ func recordNameBytes(lp ds.LP) (size int, ok bool) {
 }
 
 // mayShare reports whether the names in a listpack of pairs qualify for sharing.
-func mayShare(lp ds.LP, sorted bool) bool {
-	if lp.Count() < 2*minFields(sorted) {
+func mayShare(lp ds.LP) bool {
+	if lp.Count() < 2*minSharedFields {
 		return false
 	}
 	size, ok := recordNameBytes(lp)

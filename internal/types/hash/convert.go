@@ -81,7 +81,7 @@ func fillTable(t ds.Table, d *row.Draft) {
 
 // share makes a listpack of pairs share its names, if it qualifies. It leaves other layouts alone.
 func share(o *store.Obj) {
-	if !isPairs(o.Layout()) || !mayShare(o.Bytes(), o.Layout() == packed) || o.Arena().Exhausted() {
+	if !isPairs(o.Layout()) || !mayShare(o.Bytes()) || o.Arena().Exhausted() {
 		return
 	}
 	d := draftOf(o, o.Layout() == packed)

@@ -112,7 +112,7 @@ func decodePairs(b *rdb.Builder, v *rdb.Value) error {
 // buildListpack builds the hash of a listpack of pairs. Like the next functions, it returns false if a field is there twice.
 func buildListpack(b *rdb.Builder, v *rdb.Value, lp ds.LP) (distinct bool) {
 	l, n := &b.Limits, lp.Count()/2
-	if mayShare(lp, false) {
+	if mayShare(lp) {
 		d := row.NewDraft(false)
 		defer d.Release()
 		longest := d.LoadListpack(lp)
@@ -130,7 +130,7 @@ func buildListpack(b *rdb.Builder, v *rdb.Value, lp ds.LP) (distinct bool) {
 // buildAsTable builds a hash for which Redis uses a table.
 func buildAsTable(b *rdb.Builder, v *rdb.Value, lp ds.LP) (distinct bool) {
 	n := lp.Count() / 2
-	if n <= maxSortedFields && mayShare(lp, true) {
+	if n <= maxSortedFields && mayShare(lp) {
 		d := row.NewDraft(true)
 		defer d.Release()
 		d.LoadListpack(lp)
