@@ -331,8 +331,9 @@ func TestDashboardEstimatesCompression(t *testing.T) {
 	awaitCompression(t, n, "values", 3000)
 	awaitCompression(t, n, "converting", 0)
 	saved := compression(n, "saved_bytes")
-	if estimate < saved*3/4 || estimate > saved*5/4 {
-		t.Errorf("the estimate was %d bytes, and %d are saved", estimate, saved)
+	net := saved - compression(n, "dictionary_bytes") // the estimate counts them too
+	if estimate < net*3/4 || estimate > net*5/4 {
+		t.Errorf("the estimate was %d bytes, and %d are saved", estimate, net)
 	}
 	if n.Must("OBJECT", "FREQ", "order:0") != uses {
 		t.Error("the estimate or the conversion has counted as a use of a key")
