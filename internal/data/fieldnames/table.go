@@ -101,20 +101,27 @@ func (t *Table) Acquire(a ds.Arena, l List, valid func() bool) mem.Ref {
 	return fresh
 }
 
-// retainEqual returns a new reference to the shard's copy of l, or 0. The caller holds the shard's lock.
-func (t *Table) retainEqual(s *shard, hash uint64, l List) mem.Ref {
+// find returns the shard's copy of l, or 0. The caller holds the shard's lock.
+func (t *Table) find(s *shard, hash uint64, l List) mem.Ref {
 	if s.first != 0 && s.firstHash == hash && At(t.heap.Region(), s.first).equal(l) {
-		t.Retain(s.first)
 		return s.first
 	}
 	var p ds.Probe
 	for s.index.Probe(t.heap, hash, &p); p.Next(); {
 		if At(t.heap.Region(), p.Ref()).equal(l) {
-			t.Retain(p.Ref())
 			return p.Ref()
 		}
 	}
 	return 0
+}
+
+// retainEqual is find, and adds a reference to the result.
+func (t *Table) retainEqual(s *shard, hash uint64, l List) mem.Ref {
+	ref := t.find(s, hash, l)
+	if ref != 0 {
+		t.Retain(ref)
+	}
+	return ref
 }
 
 func (t *Table) allocate(a ds.Arena, l List) mem.Ref {
@@ -151,7 +158,7 @@ func (t *Table) Release(a ds.Arena, ref mem.Ref) {
 	}
 	if s.first == ref {
 		s.first = 0
-	} else {
+	} else if t.find(s, hash, At(t.heap.Region(), ref)) == ref { // otherwise Relocate has replaced it
 		s.index.Remove(a, hash, ref, hashAt)
 	}
 	s.listBytes -= int64(t.heap.Size(ref))
@@ -164,26 +171,54 @@ func (t *Table) references(ref mem.Ref) int { return int(head(t.heap.Region(), r
 // Share returns the bytes of a list divided by its references.
 func (t *Table) Share(ref mem.Ref) int { return t.heap.Size(ref) / t.references(ref) }
 
-// Relocate offers a list for defragmentation if the caller has its only reference, and returns where it is then.
+// Relocate offers a list for defragmentation, and exchanges the caller's reference for one to its new place. Other
+// hashes may be reading the list, so a copy replaces it in the index, and each of them changes over in its own turn.
 func (t *Table) Relocate(a ds.Arena, ref mem.Ref, m *ds.Mover) mem.Ref {
-	if t.references(ref) > 1 {
-		return ref
-	}
-	hash := hashAt(t.heap.Region(), ref)
-	s := &t.shards[hash%shards]
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if t.references(ref) > 1 {
+	const mostReferences = 256 // lists with more are too few to cause many holes
+	m.Budget--
+	if t.references(ref) > mostReferences || t.heap.Exhausted() {
 		return ref
 	}
 
-	to := m.Node(a, ref)
+	to := t.copyIfIndexed(a, ref, m)
+	if to == 0 {
+		to = t.Acquire(a, At(t.heap.Region(), ref), nil)
+	}
+	if to != ref {
+		t.Release(a, ref)
+	}
+	return to
+}
+
+// copyIfIndexed returns 0 if a list has been replaced already, ref if it should stay, and else a reference to its copy.
+func (t *Table) copyIfIndexed(a ds.Arena, ref mem.Ref, m *ds.Mover) mem.Ref {
+	l := At(t.heap.Region(), ref)
+	hash := l.hash()
+	s := &t.shards[hash%shards]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t.find(s, hash, l) != ref {
+		return 0
+	}
+	if s.first == ref {
+		s.index.Relocate(a, m)
+	}
+
+	target, move := t.heap.PlanMove(ref)
+	if !move && !m.Always {
+		m.Kept++
+		return ref
+	}
+
+	to := t.allocate(ds.Arena{Heap: t.heap, Shard: target}, l)
 	if s.first == ref {
 		s.first = to
-		s.index.Relocate(a, m)
 	} else {
 		s.index.Replace(a, hash, ref, to)
 	}
+	s.listBytes += int64(t.heap.Size(to))
+	m.Moved++
+	m.Bytes += int64(t.heap.Size(to))
 	return to
 }
 

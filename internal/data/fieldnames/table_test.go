@@ -33,7 +33,7 @@ func TestListsLiveAsLongAsTheirReferences(t *testing.T) {
 				}
 				for i, ref := range refs {
 					again := table.Acquire(a, list(i), nil)
-					if got := At(heap.Region(), ref); again != ref || !got.equal(list(i)) {
+					if got := At(heap.Region(), ref); !got.equal(At(heap.Region(), again)) || !got.equal(list(i)) {
 						t.Errorf("list %d is %q, at %#x and %#x", i, got, ref, again)
 					}
 					table.Release(a, again)
@@ -45,5 +45,27 @@ func TestListsLiveAsLongAsTheirReferences(t *testing.T) {
 	wg.Wait()
 	if lists, bytes := table.Size(); lists != 0 || bytes != 0 || heap.Used() != 0 {
 		t.Errorf("%d lists of %d bytes are left, and %d bytes in the heap", lists, bytes, heap.Used())
+	}
+}
+
+func TestListWithSeveralReferencesMoves(t *testing.T) {
+	heap, err := mem.New(mem.Options{Poison: true, Reserve: 64 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer heap.Close()
+	table, a, l := NewTable(heap), ds.Arena{Heap: heap}, List{[]byte{4}, []byte("name")}
+	old := table.Acquire(a, l, nil)
+	if again := table.Acquire(a, l, nil); again != old {
+		t.Fatal("an equal list is stored again")
+	}
+	used := heap.Used()
+
+	first := table.Relocate(a, old, &ds.Mover{Always: true})
+	if first == old || !At(heap.Region(), old).equal(l) {
+		t.Fatal("the list has not moved, or the second reference has lost it")
+	}
+	if second := table.Relocate(a, old, new(ds.Mover)); second != first || heap.Used() != used {
+		t.Errorf("the references are %#x and %#x, and the heap has grown by %d bytes", first, second, heap.Used()-used)
 	}
 }

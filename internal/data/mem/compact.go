@@ -14,14 +14,23 @@ const denseHoles = 32
 // Compact moves the allocation r, which was made for p, if that helps to empty its span. It returns
 // where the allocation is then. The caller must be the only user of r.
 func (h *Heap) Compact(r Ref, p Purpose) Ref {
+	shard, move := h.PlanMove(r)
+	if !move {
+		return r
+	}
+	return h.Move(shard, r, p)
+}
+
+// PlanMove is Compact for a caller that copies r itself. It returns whether to do so, and in which shard.
+func (h *Heap) PlanMove(r Ref) (shard int, move bool) {
 	t := h.tag(r)
 	if t&kindMask != kindSmall || h.Exhausted() {
-		return r
+		return 0, false
 	}
 	c, si := uint8(t), spanOf(t, r)
 	sp := &h.spans[si]
 	s, owner := h.lockOwner(sp)
-	position, move := (owner-uint32(c))&uint32(h.mask), false
+	position := (owner - uint32(c)) & uint32(h.mask)
 	switch first := s.room[c]; {
 	case int(sp.cap-sp.live)*denseHoles <= int(sp.cap):
 	case position > h.spread.masks[c].Load(): // its shard no longer serves the class
@@ -34,10 +43,7 @@ func (h *Heap) Compact(r Ref, p Purpose) Ref {
 		move = true
 	}
 	s.mu.Unlock()
-	if !move {
-		return r
-	}
-	return h.Move(int(position), r, p)
+	return int(position), move
 }
 
 // Move copies the allocation r to a new one of the same size, frees r, and returns the new one.
