@@ -423,3 +423,18 @@ func TestLightMessage(t *testing.T) {
 		t.Errorf("LinkNode = %v, %v", id, ok)
 	}
 }
+
+// A peer sends light messages once it has a PONG, which it may have got while it was still a stranger.
+func TestLightMessageFromFormerStranger(t *testing.T) {
+	l := observerLab(t)
+	l.recv("y", l.msg("y", model.TypePing))
+	l.gossip("c", "y", model.FlagPrimary)
+	l.run(model.TickPeriod)
+	l.step(model.LinkUp{Link: l.out[nid("y")]})
+	l.pong("y")
+
+	l.step(model.Heard{Link: l.in[nid("y")]})
+	if id, ok := l.m.LinkNode(l.in[nid("y")]); !ok || id != nid("y") {
+		t.Errorf("the message of a member is lost: LinkNode = %v, %v", id, ok)
+	}
+}

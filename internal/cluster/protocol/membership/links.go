@@ -100,11 +100,16 @@ func (ls *Links) openLink(n *Node) *Link {
 	return l
 }
 
-// Heard notes a light message.
+// Heard notes a light message. It names no sender, so the last header on its link counts.
 func (ls *Links) Heard(id model.LinkID) {
 	l := ls.Get(id)
 	if l == nil {
 		return
+	}
+	if id.Inbound() && (l.Node == nil || l.Node.InHandshake()) { // the sender may have become a member since then
+		if n := ls.nodes.Get(&l.sender); n != nil && n != ls.self && !n.Hearsay {
+			ls.Bind(l, n)
+		}
 	}
 	if l.Node == nil || l.Node.InHandshake() {
 		ls.Close(l)
