@@ -223,6 +223,7 @@ func TestHandOverWaitsForConfirmation(t *testing.T) {
 
 type silentImporter struct{}
 
-func (silentImporter) Rest()               {}
+func (silentImporter) BeforeBatch()        {}
+func (silentImporter) Drained()            {}
 func (silentImporter) ImportFailed(string) {}
 func (silentImporter) Closed()             {}

@@ -14,13 +14,15 @@ import (
 // memory has its limit. The slots are hidden, so nobody else can write to them. A command
 // on any other slot, or an error reply, means that source and target have diverged.
 
-// Importer is told how an import session ends.
+// Importer is told what an import session does.
 type Importer interface {
 	// ImportFailed is told of the first error. It is called without locks, and the session
 	// closes.
 	ImportFailed(errText string)
-	// Rest is called before each batch, without locks, and may let other threads run.
-	Rest()
+	// BeforeBatch is called without locks, and may let other threads run.
+	BeforeBatch()
+	// Drained is called when the session has run all that it was given.
+	Drained()
 	// Closed is called when the session has ended.
 	Closed()
 }

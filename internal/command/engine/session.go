@@ -274,6 +274,9 @@ func (s *Session) Feed(in []byte) (used int) {
 	if used = s.feed(in); !s.blocked.left {
 		s.leaveReplies()
 		s.leaveQueue()
+		if s.special&specialImport != 0 {
+			s.Link.Import.Drained()
+		}
 	}
 	s.givePlans()
 	if s.showHeader(); len(in)-used >= bigArgument && s.e.clientLimit.Load() != 0 {
@@ -309,7 +312,7 @@ func (s *Session) feed(in []byte) (used int) {
 			}
 			s.input = int64(n)
 			if s.special&specialImport != 0 {
-				s.Link.Import.Rest()
+				s.Link.Import.BeforeBatch()
 			}
 			if s.debugger != nil {
 				s.divert(cmds)

@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/upkeep"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/role"
@@ -202,7 +203,7 @@ type link struct {
 	failure   *engine.Failure // the command that ended the stream, if one did
 	told      map[string]bool // skipped commands that were logged
 	life      atomic.Uint64   // of this node's data, as the primary was told
-	effort    busyGauge
+	effort    upkeep.Effort   // not reported with safe writes, for which writers wait anyway
 }
 
 // LoggedIn is what Options.Dial returns if it has logged in to the primary, so that no password is sent.
@@ -351,8 +352,8 @@ func (l *link) pulse() {
 			return
 		}
 		mayLead := l.r.o.Cluster != nil || settings.Priority != 0
-		l.effort.tick(phase == role.Streaming && mayLead && l.r.safe.applying.Load())
-		if since := now.Sub(last); since < busyAckEvery || (since < time.Second && !l.effort.busy()) {
+		l.effort.Tick(phase == role.Streaming && mayLead && l.r.safe.applying.Load())
+		if since := now.Sub(last); since < busyAckEvery || (since < time.Second && !l.effort.Busy()) {
 			continue
 		}
 		last = now
@@ -391,7 +392,7 @@ func (l *link) ack(off int64) {
 		} else {
 			b = resp.AppendBulkInt(b, off)
 		}
-	} else if l.effort.busy() {
+	} else if l.effort.Busy() {
 		option("SKEIN-BUSY")
 		b = resp.AppendBulkInt(b, 1)
 	}

@@ -1,9 +1,7 @@
 package repl
 
 import (
-	"math/bits"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/stats"
@@ -101,20 +99,5 @@ func (r *Repl) collectLag(s *stats.Set, now time.Time) {
 	}
 }
 
-// busyGauge has a bit for each of the last eight ticks at which a replica was applying the stream, and not waiting
-// for it. By that its primary tells a replica that is outrun from one behind a slow or long link. With safe
-// writes it is not told, because writers wait for the replicas anyway.
-type busyGauge struct{ ticks atomic.Uint32 }
-
 // busyAckEvery is how often a busy replica acknowledges, so that its primary reacts soon.
 const busyAckEvery = 200 * time.Millisecond
-
-func (g *busyGauge) tick(applying bool) {
-	ticks := g.ticks.Load() << 1
-	if applying {
-		ticks |= 1
-	}
-	g.ticks.Store(ticks)
-}
-
-func (g *busyGauge) busy() bool { return bits.OnesCount8(uint8(g.ticks.Load())) >= 7 }

@@ -414,8 +414,11 @@ func (x *exporter) read() {
 
 // receive handles a message from the target.
 func (x *exporter) receive(m *Msg) {
-	if m.Kind == MsgAck {
+	switch m.Kind {
+	case MsgAck:
 		x.confirmed(m.Mark)
+	case MsgCapa:
+		x.late.busy.Store(m.Busy)
 	}
 	x.step(Event{Kind: EvMsg, Msg: m})
 }

@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/upkeep"
 )
 
 // importer drives an Import. The source's commands run in the session's goroutine; events
@@ -29,6 +31,9 @@ type importer struct {
 	valkey  bool // the source is a Valkey
 	safe    bool // writes are safe
 	flushes int64
+
+	applying atomic.Bool // the session is not waiting for the source
+	effort   upkeep.Effort
 
 	redisReplicas []string // replicas that follow the job by Redis's notes
 
@@ -494,6 +499,3 @@ func (i *importer) receive(m *Msg) {
 		i.step(Event{Kind: EvMsg, Msg: m})
 	}
 }
-
-// Rest implements engine.Importer.
-func (i *importer) Rest() { i.core.Offer() }

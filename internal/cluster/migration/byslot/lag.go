@@ -2,6 +2,7 @@ package byslot
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/command/upkeep"
@@ -12,6 +13,7 @@ import (
 type targetLag struct {
 	brake *upkeep.Brake
 	slots *upkeep.Slots
+	busy  atomic.Bool // see Msg.Busy
 
 	mu         sync.Mutex
 	stream     upkeep.Timeline
@@ -20,7 +22,7 @@ type targetLag struct {
 	over       bool
 }
 
-// drainPatience is how long a hand-over waits for that. A slow or distant target may never get close.
+// drainPatience is how long a hand-over waits for that. A slow target may never get close.
 const drainPatience = 10 * time.Second
 
 // lookAtLag runs at each tick. A target that does not say how far it is cannot be judged (see exporter.lag).
@@ -42,7 +44,7 @@ func (l *targetLag) update(sent, acked int64, state State, maySlow bool, now tim
 
 	l.stream.Note(sent, now)
 	l.stream.Forget(acked)
-	l.target.Report(&l.stream, acked, maySlow, now)
+	l.target.Report(&l.stream, acked, maySlow && l.busy.Load(), now)
 
 	share := l.target.Share(now)
 	switch {
@@ -70,4 +72,24 @@ func (l *targetLag) release() {
 	defer l.mu.Unlock()
 	l.over = true
 	l.brake.Limit(l.slots, upkeep.Unlimited)
+}
+
+// BeforeBatch implements engine.Importer.
+func (i *importer) BeforeBatch() {
+	i.applying.Store(true)
+	i.core.Offer()
+}
+
+// Drained implements engine.Importer.
+func (i *importer) Drained() { i.applying.Store(false) }
+
+// reportEffort runs at each tick. It tells a Skein source when the target becomes busy, and when that ends.
+func (i *importer) reportEffort() {
+	was := i.effort.Busy()
+	i.effort.Tick(i.applying.Load())
+
+	fromSkein := !i.valkey && (i.pull == nil || !i.pull.redis)
+	if busy := i.effort.Busy(); busy != was && fromSkein {
+		i.send(&Msg{Kind: MsgCapa, Busy: busy})
+	}
 }

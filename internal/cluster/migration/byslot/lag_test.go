@@ -4,12 +4,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/upkeep"
 )
 
 func TestOutrunTargetSlowsWritersAndDelaysThePause(t *testing.T) {
 	for _, maySlow := range []bool{true, false} {
 		l := targetLag{brake: new(upkeep.Brake), slots: &upkeep.Slots{1}}
+		l.busy.Store(true)
 		now := time.Unix(1000, 0)
 		for step := range int64(50) {
 			now = now.Add(tickEvery)
@@ -31,6 +34,49 @@ func TestOutrunTargetSlowsWritersAndDelaysThePause(t *testing.T) {
 		l.update(1000, 200, WaitingToPause, maySlow, now)
 		if l.brake.On() {
 			t.Error("writers are slowed after the job")
+		}
+	}
+}
+
+func TestSlowLinkDoesNotSlowWritersByTime(t *testing.T) {
+	l := targetLag{brake: new(upkeep.Brake), slots: &upkeep.Slots{1}}
+	now := time.Unix(1000, 0)
+	for step := range int64(100) {
+		now = now.Add(tickEvery)
+		l.update(4*step, step, WaitingToPause, true, now)
+	}
+	if l.brake.On() || l.draining(now) {
+		t.Error("a target that waits for its link slows writers, or delays the hand-over")
+	}
+}
+
+// pushedBytes is a connection that keeps what is pushed to it.
+type pushedBytes struct {
+	engine.Conn
+	sent []byte
+}
+
+func (c *pushedBytes) Push(b []byte) { c.sent = append(c.sent, b...) }
+
+func TestTargetReportsChangesOfItsEffort(t *testing.T) {
+	conn := new(pushedBytes)
+	i := &importer{conn: conn}
+	for _, busy := range []bool{true, false} {
+		conn.sent = nil
+		for range 20 {
+			i.BeforeBatch()
+			if !busy {
+				i.Drained()
+			}
+			i.reportEffort()
+		}
+
+		args, n, err := new(resp.Parser).Next(conn.sent, nil)
+		if err != nil || n != len(conn.sent) {
+			t.Fatalf("busy %v: sent %q, want one message", busy, conn.sent)
+		}
+		if m, errText := ParseMsg(args[2:]); errText != "" || m.Kind != MsgCapa || m.Busy != busy {
+			t.Errorf("busy %v: sent %q %s", busy, conn.sent, errText)
 		}
 	}
 }

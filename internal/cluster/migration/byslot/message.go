@@ -46,6 +46,7 @@ type Msg struct {
 	Valkey bool   // for MsgEstablish: there was no CAPA, so the source is a Valkey
 	Safe   bool   // for MsgEstablish: the source has cluster-safe-writes
 	Retry  bool   // for MsgCapa: the target understands MsgResumed
+	Busy   bool   // for MsgCapa: until its next one, the target applies without rest, so its lag is not due to the link
 	Mark   int64  // for MsgAck; noMark: there is none, as in Valkey
 	State  State  // for MsgFinish, a final state
 	Text   string // for MsgFinish
@@ -62,6 +63,9 @@ const safeCapability = "skein1-safe"
 
 // retryCapability is the word in CAPA that stands for Msg.Retry.
 const retryCapability = "skein-retry"
+
+// busyCapability stands for Msg.Busy. It is a word of CAPA, because older nodes refuse unknown words in other messages.
+const busyCapability = "skein-busy"
 
 const noMark = -1
 
@@ -196,6 +200,7 @@ func ParseMsg(args [][]byte) (m Msg, errText string) {
 		return m, command.ErrSyntax
 	case MsgCapa:
 		m.Retry = slices.ContainsFunc(args, func(word []byte) bool { return command.Word(word, retryCapability) })
+		m.Busy = slices.ContainsFunc(args, func(word []byte) bool { return command.Word(word, busyCapability) })
 	case MsgAck:
 		if m.Mark = noMark; len(args) == 0 {
 			break
@@ -249,6 +254,9 @@ func (m *Msg) Append(dst []byte) []byte {
 	case MsgCapa:
 		if m.Retry {
 			args = append(args, retryCapability)
+		}
+		if m.Busy {
+			args = append(args, busyCapability)
 		}
 	case MsgAck:
 		if m.Mark != noMark {

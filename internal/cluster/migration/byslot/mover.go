@@ -348,6 +348,7 @@ func (m *Mover) tick() {
 			i.step(Event{Kind: EvFail, Text: errUnawareJoined})
 		}
 		i.lookAtSession()
+		i.reportEffort()
 		i.step(Event{Kind: EvOwner, Owner: m.owner(&i.slots, i.source, m.o.Cluster.MyID())})
 		i.step(Event{Kind: EvTick})
 		i.announce()

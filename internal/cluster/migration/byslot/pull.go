@@ -402,7 +402,7 @@ func (p *puller) send(msg *Msg) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case p.i.safe:
+	case p.i.safe || msg.Kind == MsgCapa:
 		p.writeLocked(msg.Append(nil))
 	case msg.Kind == MsgPause:
 		p.asking = true

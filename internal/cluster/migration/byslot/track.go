@@ -260,7 +260,7 @@ func (m *Mover) syncSlots(c *command.Ctx) {
 	case s.IsPrimary():
 		m.fromStream(&msg)
 	case s.IsInternal() && visitorOf(s).x != nil:
-		if x := visitorOf(s).x; x.safe {
+		if x := visitorOf(s).x; x.safe || msg.Kind == MsgCapa {
 			x.receive(&msg)
 		}
 	case msg.Kind == MsgEstablish && !s.IsInternal():
