@@ -40,10 +40,10 @@ type span struct {
 	retained   bool // no live object, kept for speed; counted in Heap.empty
 }
 
-// maxEmptySpans is how many spans without a live object all shards together keep: 512 KiB
-// that saves setting up a span again and again when a class alternates between no objects
-// and one.
-const maxEmptySpans = 16
+// maxEmptySpans is how many spans without a live object all shards together keep. That saves setting up a span
+// again and again when a class alternates between no objects and one. A collection that grows by single
+// elements passes through dozens of such classes.
+const maxEmptySpans = 48
 
 // shard holds the spans of one shard. Its lock covers room and the spans in it. used is
 // also written under the lock, but atomically, since Used reads it without.
@@ -171,6 +171,9 @@ func (h *Heap) lockOwner(sp *span) (s *shard, id uint32) {
 
 // retain reports whether a span that has just become empty stays with its shard.
 func (h *Heap) retain(sp *span) bool {
+	if sp.next != 0 || sp.prev != 0 { // another one has room
+		return false
+	}
 	if h.empty.Add(1) > maxEmptySpans {
 		h.empty.Add(-1)
 		return false
