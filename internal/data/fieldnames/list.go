@@ -1,10 +1,11 @@
 package fieldnames
 
+import "encoding/binary"
+
 // Limits of a List.
 const (
 	MaxNames     = 1<<countBits - 1
 	MaxNameBytes = 255
-	MaxTextBytes = 1<<textBits - 1
 )
 
 // List is a sequence of names.
@@ -39,4 +40,17 @@ func (l List) Place(name []byte) (i, off int) {
 
 func (l List) equal(other List) bool {
 	return string(l.Lens) == string(other.Lens) && string(l.Text) == string(other.Text)
+}
+
+// sum adds up bytes, eight at a time.
+func sum(b []byte) (total int) {
+	const everyOther, eachLane = 0x00ff00ff00ff00ff, 0x0001000100010001
+	for ; len(b) >= 8; b = b[8:] {
+		word := binary.LittleEndian.Uint64(b)
+		total += int((word&everyOther + word>>8&everyOther) * eachLane >> 48)
+	}
+	for _, n := range b {
+		total += int(n)
+	}
+	return total
 }

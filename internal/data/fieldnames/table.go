@@ -17,14 +17,19 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
-// A stored list is | head u64 | List.Lens | List.Text |. The head is accessed atomically:
+// A stored list is | head u32 | List.Lens | List.Text |. The head is accessed atomically:
 //
-//	| references 38 bits | number of names 10 bits | bytes of text 16 bits |
+//	| references 22 bits | number of names 10 bits |
+//
+// It is this small so that a hash whose list nobody shares takes no more memory than with its own names.
 const (
-	headBytes = 8
-	textBits  = 16
+	headBytes = 4
 	countBits = 10
-	oneRef    = 1 << (textBits + countBits)
+	oneRef    = 1 << countBits
+
+	// A list with this many references is replaced in the index by a copy. The highest bit is left for
+	// goroutines that add theirs at the same time.
+	fullReferences = 1 << (31 - countBits)
 
 	shards = 256
 )
@@ -60,13 +65,16 @@ func NewTable(heap *mem.Heap) *Table {
 
 // At returns a view of a list in the heap's region. It is valid while the caller has its reference.
 func At(region []byte, ref mem.Ref) List {
-	h := head(region, ref).Load()
-	text := ref + headBytes + mem.Ref(h>>textBits&MaxNames)
-	return List{region[ref+headBytes : text], region[text : text+mem.Ref(h&MaxTextBytes)]}
+	stored := region[ref+headBytes:]
+	n := int(head(region, ref).Load() & MaxNames)
+	return List{stored[:n], stored[n : n+sum(stored[:n])]}
 }
 
-func head(region []byte, ref mem.Ref) *atomic.Uint64 {
-	return (*atomic.Uint64)(unsafe.Pointer(&region[ref]))
+// Count returns the number of names in a list.
+func Count(region []byte, ref mem.Ref) int { return int(head(region, ref).Load() & MaxNames) }
+
+func head(region []byte, ref mem.Ref) *atomic.Uint32 {
+	return (*atomic.Uint32)(unsafe.Pointer(&region[ref]))
 }
 
 func (l List) hash() uint64 { return ds.Hash(l.Text) ^ bits.RotateLeft64(ds.Hash(l.Lens), 1) }
@@ -79,26 +87,41 @@ func (t *Table) Acquire(a ds.Arena, l List, valid func() bool) mem.Ref {
 	hash := l.hash()
 	s := &t.shards[hash%shards]
 	s.mu.RLock()
-	ref := t.retainEqual(s, hash, l)
+	ref := t.find(s, hash, l)
+	retained := t.retain(ref)
 	s.mu.RUnlock()
-	if ref != 0 || (valid != nil && !valid()) {
+	if retained {
 		return ref
+	}
+	if valid != nil && !valid() {
+		return 0
 	}
 
 	fresh := t.allocate(a, l)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ref := t.retainEqual(s, hash, l); ref != 0 {
+	switch ref = t.find(s, hash, l); {
+	case t.retain(ref):
 		t.heap.Free(a.Shard, fresh, mem.Nodes)
 		return ref
-	}
-	if s.first == 0 {
+	case ref != 0:
+		s.replace(a, hash, ref, fresh)
+	case s.first == 0:
 		s.first, s.firstHash = fresh, hash
-	} else {
+	default:
 		s.index.Insert(a, hash, fresh, false, hashAt)
 	}
 	s.listBytes += int64(t.heap.Size(fresh))
 	return fresh
+}
+
+// replace puts a copy of a list in its place. The old one lives on until its last reference is released.
+func (s *shard) replace(a ds.Arena, hash uint64, old, fresh mem.Ref) {
+	if s.first == old {
+		s.first = fresh
+	} else {
+		s.index.Replace(a, hash, old, fresh)
+	}
 }
 
 // find returns the shard's copy of l, or 0. The caller holds the shard's lock.
@@ -115,30 +138,27 @@ func (t *Table) find(s *shard, hash uint64, l List) mem.Ref {
 	return 0
 }
 
-// retainEqual is find, and adds a reference to the result.
-func (t *Table) retainEqual(s *shard, hash uint64, l List) mem.Ref {
-	ref := t.find(s, hash, l)
-	if ref != 0 {
-		t.Retain(ref)
+// retain adds a reference to the result of find, unless that is 0 or full.
+func (t *Table) retain(ref mem.Ref) bool {
+	if ref == 0 || t.References(ref) >= fullReferences {
+		return false
 	}
-	return ref
+	head(t.heap.Region(), ref).Add(oneRef)
+	return true
 }
 
 func (t *Table) allocate(a ds.Arena, l List) mem.Ref {
-	if len(l.Lens) > MaxNames || len(l.Text) > MaxTextBytes {
-		panic(fmt.Sprintf("fieldnames: a list of %d names and %d bytes", len(l.Lens), len(l.Text)))
+	if len(l.Lens) > MaxNames {
+		panic(fmt.Sprintf("fieldnames: a list of %d names", len(l.Lens)))
 	}
-	size := (headBytes + len(l.Lens) + len(l.Text) + 7) &^ 7 // this aligns the head
+	size := (headBytes + len(l.Lens) + len(l.Text) + 3) &^ 3 // this aligns the head
 	ref := t.heap.Alloc(a.Shard, size, mem.Nodes)
 	b := t.heap.At(ref, size)
-	*(*uint64)(unsafe.Pointer(&b[0])) = oneRef | uint64(len(l.Lens))<<textBits | uint64(len(l.Text))
+	*(*uint32)(unsafe.Pointer(&b[0])) = oneRef | uint32(len(l.Lens))
 	copy(b[headBytes:], l.Lens)
 	copy(b[headBytes+len(l.Lens):], l.Text)
 	return ref
 }
-
-// Retain adds a reference to a list of which the caller has one.
-func (t *Table) Retain(ref mem.Ref) { head(t.heap.Region(), ref).Add(oneRef) }
 
 // Release gives up a reference.
 func (t *Table) Release(a ds.Arena, ref mem.Ref) {
@@ -152,13 +172,13 @@ func (t *Table) Release(a ds.Arena, ref mem.Ref) {
 	hash := hashAt(t.heap.Region(), ref)
 	s := &t.shards[hash%shards]
 	s.mu.Lock()
-	if word.Add(^uint64(oneRef-1)) >= oneRef { // it was acquired meanwhile
+	if word.Add(^uint32(oneRef-1)) >= oneRef { // it was acquired meanwhile
 		s.mu.Unlock()
 		return
 	}
 	if s.first == ref {
 		s.first = 0
-	} else if t.find(s, hash, At(t.heap.Region(), ref)) == ref { // otherwise Relocate has replaced it
+	} else if t.find(s, hash, At(t.heap.Region(), ref)) == ref { // otherwise a copy has replaced it
 		s.index.Remove(a, hash, ref, hashAt)
 	}
 	s.listBytes -= int64(t.heap.Size(ref))
@@ -166,17 +186,18 @@ func (t *Table) Release(a ds.Arena, ref mem.Ref) {
 	t.heap.Free(a.Shard, ref, mem.Nodes)
 }
 
-func (t *Table) references(ref mem.Ref) int { return int(head(t.heap.Region(), ref).Load() / oneRef) }
+// References returns the number of references to a list.
+func (t *Table) References(ref mem.Ref) int { return int(head(t.heap.Region(), ref).Load() / oneRef) }
 
 // Share returns the bytes of a list divided by its references.
-func (t *Table) Share(ref mem.Ref) int { return t.heap.Size(ref) / t.references(ref) }
+func (t *Table) Share(ref mem.Ref) int { return t.heap.Size(ref) / t.References(ref) }
 
 // Relocate offers a list for defragmentation, and exchanges the caller's reference for one to its new place. Other
 // hashes may be reading the list, so a copy replaces it in the index, and each of them changes over in its own turn.
 func (t *Table) Relocate(a ds.Arena, ref mem.Ref, m *ds.Mover) mem.Ref {
 	const mostReferences = 256 // lists with more are too few to cause many holes
 	m.Budget--
-	if t.references(ref) > mostReferences || t.heap.Exhausted() {
+	if t.References(ref) > mostReferences || t.heap.Exhausted() {
 		return ref
 	}
 
@@ -211,11 +232,7 @@ func (t *Table) copyIfIndexed(a ds.Arena, ref mem.Ref, m *ds.Mover) mem.Ref {
 	}
 
 	to := t.allocate(ds.Arena{Heap: t.heap, Shard: target}, l)
-	if s.first == ref {
-		s.first = to
-	} else {
-		s.index.Replace(a, hash, ref, to)
-	}
+	s.replace(a, hash, ref, to)
 	s.listBytes += int64(t.heap.Size(to))
 	m.Moved++
 	m.Bytes += int64(t.heap.Size(to))

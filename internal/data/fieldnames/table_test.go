@@ -69,3 +69,28 @@ func TestListWithSeveralReferencesMoves(t *testing.T) {
 		t.Errorf("the references are %#x and %#x, and the heap has grown by %d bytes", first, second, heap.Used()-used)
 	}
 }
+
+func TestListTakesMoreReferencesThanItsHeadCanCount(t *testing.T) {
+	heap, err := mem.New(mem.Options{Poison: true, Reserve: 64 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer heap.Close()
+	table, a, l := NewTable(heap), ds.Arena{Heap: heap}, List{[]byte{4}, []byte("name")}
+
+	held := map[mem.Ref]int{}
+	for range 2*fullReferences + 1 {
+		held[table.Acquire(a, l, nil)]++
+	}
+	for ref, n := range held {
+		if table.References(ref) != n || !At(heap.Region(), ref).equal(l) {
+			t.Fatalf("a copy with %d references counts %d", n, table.References(ref))
+		}
+		for range n {
+			table.Release(a, ref)
+		}
+	}
+	if len(held) != 3 || heap.Used() != 0 {
+		t.Errorf("there were %d copies, and %d bytes are left", len(held), heap.Used())
+	}
+}

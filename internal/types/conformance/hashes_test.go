@@ -23,7 +23,7 @@ func TestHashKeepsItsContentInEveryLayout(t *testing.T) {
 			for range 1 + rnd.IntN(2)*rnd.IntN(12) {
 				name, value := fmt.Sprint("column-", rnd.IntN(fields)), strconv.FormatInt(int64(rnd.Uint64())>>rnd.IntN(64), 10)
 				if long && rnd.IntN(20) == 0 {
-					value = strings.Repeat("v", []int{65, 191, 192, 2100}[rnd.IntN(4)])
+					value = strings.Repeat("v", []int{65, 102, 103, 2100}[rnd.IntN(4)])
 				} else if rnd.IntN(2) == 0 {
 					value = strings.Repeat("v", rnd.IntN(65))
 				}
@@ -108,5 +108,63 @@ func TestHashStillSharesItsNamesAfterALoad(t *testing.T) {
 		if after, _ := k.Names.Size(); after != before {
 			t.Errorf("with %d fields: %d lists of names before the load, and %d after it", i+2, before, after)
 		}
+	}
+}
+
+// word returns a name of six letters that no other n has.
+func word(n int) string {
+	letters := make([]byte, 6)
+	for i := range letters {
+		letters[i], n = byte('a'+n%26), n/26
+	}
+	return string(letters)
+}
+
+// A hash that is built field by field keeps its own names, and so serves as the measure.
+func TestNamesThatNeverRepeatCostNoMemory(t *testing.T) {
+	for _, value := range []string{"text", "100", "4000"} {
+		atOnce, byField := newKeyspace(t), newKeyspace(t)
+		for i := range 5000 {
+			hset := []string{"HSET", fmt.Sprint("{k}", i)}
+			for j := range 8 {
+				hset = append(hset, word(8*i+j), value)
+				byField.run.do("HSET", hset[1], word(8*i+j), value)
+			}
+			atOnce.run(hset)
+		}
+		if shared, own := atOnce.Heap.Used(), byField.Heap.Used(); shared > own {
+			t.Errorf("values %q take %d bytes with lists of names, and %d without", value, shared, own)
+		}
+	}
+}
+
+func TestOnlyMapsStopSharingTheirNames(t *testing.T) {
+	k := newKeyspace(t)
+	create := func(key string) {
+		hset := []string{"HSET", key}
+		for i := range 8 {
+			hset = append(hset, word(i), "v")
+		}
+		k.run(hset)
+	}
+
+	create("map")
+	for i := range 2 {
+		k.run.do("HDEL", "map", word(i))
+		k.run.do("HINCRBY", "map", word(100+i), "1")
+	}
+	if lists, _ := k.Names.Size(); lists != 0 {
+		t.Error("a hash whose names keep changing still has a list")
+	}
+
+	create("a")
+	create("b")
+	for i := range 10 {
+		k.run.do("HSET", "a", word(100+i), "v")
+		k.run.do("HSET", "b", word(100+i), "v")
+	}
+	k.run.do("DEL", "b")
+	if lists, _ := k.Names.Size(); lists != 1 {
+		t.Errorf("records that change alike leave %d lists, want 1", lists)
 	}
 }

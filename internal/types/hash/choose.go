@@ -9,7 +9,7 @@ import (
 
 // The layout of a hash follows from its own content and from the encoding that Redis would give it, never from other
 // keys. One exception keeps maps and counters fast: a hash starts to share its names only when it is loaded, or
-// gets several fields from one command.
+// gets several fields from one command, and stops if it servesAsMap. So a load only ever shares more.
 //
 //	Redis's encoding   shared names   own names           fields expire
 //	listpack           shared         listpack            listpackTTL
@@ -17,7 +17,7 @@ import (
 //
 // A table has no order, so sharedSorted sorts its names, and hashes share them in whatever order they were written.
 const (
-	// With fewer names, a list that nobody shares would cost much more than names in the record.
+	// With fewer names, a list that nobody shares would cost more than names in the record.
 	// Both encodings have the same minimum, because a load can change the encoding.
 	minSharedFields, minSharedNameBytes = 6, 32
 	// These bound the work of adding a field, which copies the hash.
@@ -39,7 +39,7 @@ func isTriplets(id store.LayoutID) bool { return id == listpackTTL || id == pack
 // its names pass isRecordName.
 func layoutFor(d *row.Draft, recordNames bool, maxEntries int) store.LayoutID {
 	n, size := d.Len(), d.ContentBytes()
-	shares := recordNames && n >= minSharedFields && len(d.Names.Text) >= minSharedNameBytes
+	shares := recordNames && enoughNames(n, len(d.Names.Text))
 	switch {
 	case n > maxEntries:
 		return hashtable
@@ -53,6 +53,16 @@ func layoutFor(d *row.Draft, recordNames bool, maxEntries int) store.LayoutID {
 		return packed
 	}
 	return hashtable
+}
+
+func enoughNames(fields, bytes int) bool {
+	return fields >= minSharedFields && bytes >= minSharedNameBytes
+}
+
+// isLongMapEntry reports whether a field belongs to a map of long values. That is a table, because each change
+// would copy its block.
+func isLongMapEntry(name, value []byte, maxShort int) bool {
+	return max(len(name), len(value)) > maxShort && !isRecordName(name)
 }
 
 func fitsPacked(fields, bytes int) bool { return fields <= maxPackedFields && bytes <= maxPackedBytes }

@@ -35,7 +35,7 @@ func (l sharedLayout) Info() store.LayoutInfo {
 }
 
 func (sharedLayout) Len(a ds.Arena, v []byte) int {
-	return len(fieldnames.At(a.Region(), row.Ref(v)).Lens)
+	return fieldnames.Count(a.Region(), row.Ref(v))
 }
 
 func (l sharedLayout) MemUsage(_ ds.Arena, v []byte, _ int) int { return l.names.Share(row.Ref(v)) }
@@ -52,7 +52,7 @@ func (l sharedLayout) Free(a ds.Arena, v []byte) {
 
 func (l sharedLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, _ *store.Limits) {
 	copy(dst, v)
-	l.names.Retain(row.Ref(v))
+	row.SetRef(dst, l.names.Acquire(to, fieldnames.At(a.Region(), row.Ref(v)), nil))
 	l.names.AddSaved(to, l.saving(a, v))
 }
 

@@ -84,7 +84,7 @@ func decodePairs(b *rdb.Builder, v *rdb.Value) error {
 		if b.Layout() == listpack {
 			long = long || max(len(e.Str), len(e.Value)) > l.HashValue
 			large := n >= maxFields || len(b.Packed.B)+len(e.Str)+len(e.Value) > maxBlockBytes
-			if n >= l.HashEntries || (long && large) || !collection.Fits(b.Packed.B, &e) {
+			if n >= l.HashEntries || (long && large) || isLongMapEntry(e.Str, e.Value, l.HashValue) || !collection.Fits(b.Packed.B, &e) {
 				distinct = unpack(b, b.Packed.B)
 			}
 		}

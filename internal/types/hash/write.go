@@ -1,9 +1,6 @@
 package hash
 
 import (
-	"math"
-	"slices"
-
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/fieldnames"
@@ -20,7 +17,7 @@ import (
 func createWith(c *command.Ctx, i int, o *store.Obj, pairs [][]byte) int {
 	table := needsTable(c, pairs)
 	switch {
-	case fitsDraft(pairs, table):
+	case fitsDraft(c, pairs, table):
 	case table:
 		header := c.Create(i, o, hashtable, ds.TableHeader)
 		ds.InitTable(o.Arena(), header).Reserve(len(pairs) / 2)
@@ -71,7 +68,7 @@ func setUnshared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 		relabel(o, packed, hashLen(o))
 	}
 	// A record that gets many fields at once would outgrow packed before it is shared.
-	if isPairs(o.Layout()) && len(pairs) >= 2*minSharedFields && fitsDraft(pairs, o.Layout() == packed) {
+	if isPairs(o.Layout()) && len(pairs) >= 2*minSharedFields && fitsDraft(c, pairs, o.Layout() == packed) {
 		if _, ok := recordNameBytes(o.Bytes()); ok {
 			return setByDraft(c, o, pairs, o.Layout() == packed)
 		}
@@ -95,33 +92,6 @@ func setUnshared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 	if added > 1 {
 		share(o)
 	}
-	return added
-}
-
-// setShared is setPairs for a hash that shares its names. Overwriting values leaves the table of names alone.
-func setShared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
-	sorted, maxBytes := o.Layout() == sharedSorted, maxSharedBytes
-	if sorted {
-		maxBytes = maxPackedBytes
-	}
-	table := sorted || needsTable(c, pairs)
-	for ; table == sorted && len(pairs) > 0; pairs = pairs[2:] {
-		var r row.Row
-		openRow(o, &r)
-		if r.Len() > c.Limits().HashEntries || !r.Replace(o, pairs[0], pairs[1], maxBytes) {
-			break
-		}
-	}
-
-	switch {
-	case len(pairs) == 0:
-		return 0
-	case fitsDraft(pairs, table):
-		return setByDraft(c, o, pairs, table)
-	}
-	unshare(o)
-	added = setUnshared(c, o, pairs)
-	share(o)
 	return added
 }
 
@@ -157,10 +127,10 @@ func needsTable(c *command.Ctx, pairs [][]byte) bool {
 }
 
 // fitsDraft reports whether a draft can take the fields, and the result may fit into one block.
-func fitsDraft(pairs [][]byte, table bool) bool {
+func fitsDraft(c *command.Ctx, pairs [][]byte, table bool) bool {
 	size, n := 0, len(pairs)/2
 	for i := 0; i < len(pairs); i += 2 {
-		if len(pairs[i]) > fieldnames.MaxNameBytes {
+		if len(pairs[i]) > fieldnames.MaxNameBytes || (table && isLongMapEntry(pairs[i], pairs[i+1], c.Limits().HashValue)) {
 			return false
 		}
 		size += len(pairs[i]) + len(pairs[i+1])
@@ -198,13 +168,12 @@ func setOwn(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (added 
 	return added
 }
 
-// makeRoom changes the layout of a listpack that cannot take a field as it is. A map of long values becomes a
-// table, because each change would copy its block.
+// makeRoom changes the layout of a listpack that cannot take a field as it is.
 func makeRoom(c *command.Ctx, o *store.Obj, field, value []byte) {
 	const overhead = 3 * 10 // of the field, the value and the time
 	size, long := len(field)+len(value), max(len(field), len(value)) > c.Limits().HashValue
 	switch {
-	case (long && (size > maxPackedBytes || !isRecordName(field))) || !ds.LPSafeToAdd(o.Bytes(), size+overhead):
+	case (long && size > maxPackedBytes) || isLongMapEntry(field, value, c.Limits().HashValue) || !ds.LPSafeToAdd(o.Bytes(), size+overhead):
 		hashConvert(o, hashLen(o)+1)
 	case long && o.Layout() == listpack:
 		relabel(o, packed, hashLen(o))
@@ -256,8 +225,7 @@ func hashDelete(o *store.Obj, field []byte) (deleted bool) {
 	case listpackTTL, packedTTL:
 		deleted = ttlpack.Delete(o, field)
 	default:
-		deleteShared(o, [][]byte{field}, func(int) { deleted = true })
-		return deleted
+		return deleteOneShared(o, field)
 	}
 	if deleted {
 		countFields(o, -1)
@@ -267,7 +235,7 @@ func hashDelete(o *store.Obj, field []byte) (deleted bool) {
 
 // deleteFields is hashDelete for several fields. It calls gone with the index of each that was there.
 func deleteFields(o *store.Obj, fields [][]byte, gone func(i int)) {
-	if isShared(o.Layout()) {
+	if isShared(o.Layout()) && len(fields) > 1 {
 		deleteShared(o, fields, gone)
 		return
 	}
@@ -276,25 +244,4 @@ func deleteFields(o *store.Obj, fields [][]byte, gone func(i int)) {
 			gone(i)
 		}
 	}
-}
-
-func deleteShared(o *store.Obj, fields [][]byte, gone func(i int)) {
-	var r row.Row
-	openRow(o, &r)
-	first := slices.IndexFunc(fields, func(field []byte) bool {
-		i, _ := r.Names.Index(field)
-		return i >= 0
-	})
-	if first < 0 {
-		return
-	}
-
-	d := draftOf(o, o.Layout() == sharedSorted)
-	defer d.Release()
-	for i := first; i < len(fields); i++ {
-		if d.Delete(fields[i]) {
-			gone(i)
-		}
-	}
-	storeDraft(o, d, layoutFor(d, true, math.MaxInt))
 }

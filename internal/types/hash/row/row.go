@@ -2,13 +2,14 @@
 //
 //	| reference to the names u40 | one tag for each field | the data of each field |
 //
-//	tag   0 to 191   a string of that many bytes
-//	    192 to 199   an integer of 1 to 8 bytes, little endian
-//	    200 to 254   the integer 0 to 54, without data
+//	tag   0 to 102   a string of that many bytes
+//	    103 to 110   an integer of 1 to 8 bytes, little endian
+//	    111 to 126   an integer below 4096, whose low byte is the data
+//	    127 to 254   the integer 0 to 127, without data
 //	           255   a longer string, after its length as u16
 //
 // The tags stand together, so that finding a value does not touch the cache lines of the values before it. Rows never
-// leave the process. A Row reads one and replaces values; a Draft adds and removes fields.
+// leave the process. A Row reads one and changes single fields; a Draft adds and removes many.
 package row
 
 import (
@@ -24,9 +25,10 @@ import (
 const (
 	refBytes = 5
 
-	tagInt   = 192
-	tagSmall = 200
-	tagLong  = 255
+	tagInt    = 103
+	tagMedium = tagInt + 8
+	tagSmall  = tagMedium + 16
+	tagLong   = 255
 )
 
 // dataBytes is the size of the data by tag. For a long string it is that of the length.
@@ -36,6 +38,9 @@ var dataBytes = func() (size [256]uint8) {
 	}
 	for n := range 8 {
 		size[tagInt+n] = uint8(n + 1)
+	}
+	for tag := tagMedium; tag < tagSmall; tag++ {
+		size[tag] = 1
 	}
 	size[tagLong] = 2
 	return size
@@ -48,9 +53,20 @@ type Row struct {
 }
 
 // Ref returns the reference to the names of the encoded row v.
-func Ref(v []byte) mem.Ref { return mem.Ref(binary.LittleEndian.Uint32(v)) | mem.Ref(v[4])<<32 }
+func Ref(v []byte) mem.Ref {
+	return mem.Ref(binary.LittleEndian.Uint32(v)&^MaxMisses) | mem.Ref(v[4])<<32
+}
 
-// SetRef replaces that reference.
+// MaxMisses is the most that Misses can count. It fills the bits that an aligned reference leaves free.
+const MaxMisses = 3
+
+// Misses returns how many changes, one after the other, have given v names that no other hash had.
+func Misses(v []byte) int { return int(v[0] & MaxMisses) }
+
+// SetMisses sets that count, after SetRef.
+func SetMisses(v []byte, n int) { v[0] |= byte(min(n, MaxMisses)) }
+
+// SetRef replaces the reference, and clears Misses.
 func SetRef(v []byte, ref mem.Ref) {
 	binary.LittleEndian.PutUint32(v, uint32(ref))
 	v[4] = byte(ref >> 32)
@@ -122,13 +138,14 @@ func (r *Row) AppendReply(buf []byte) []byte {
 	return buf
 }
 
-// Replace sets the value of a field in b, on whose bytes r is open; r is invalid afterwards. It does nothing and
-// returns false if the field is absent, or if ContentBytes would exceed maxBytes, which must be below 64 KiB.
-func (r *Row) Replace(b ds.Buf, name, value []byte, maxBytes int) bool {
-	i, _ := r.Names.Index(name)
-	if i < 0 {
-		return false
-	}
+// Fits reports whether ContentBytes surely stays within maxBytes if a field is added.
+func (r *Row) Fits(name, value []byte, maxBytes int) bool {
+	return r.ContentBytes()+len(name)+len(value)+int(dataBytes[tagLong]) <= maxBytes
+}
+
+// Replace sets the value of field i in b, on whose bytes r is open; r is invalid afterwards. It does nothing and
+// returns false if ContentBytes would exceed maxBytes, which must be below 64 KiB.
+func (r *Row) Replace(b ds.Buf, i int, value []byte, maxBytes int) bool {
 	e, off := elemOf(value), r.offset(i)
 	tag, size := tagOf(e)
 	old := r.sizeAt(r.tags[i], off)
@@ -178,6 +195,8 @@ func tagOf(e ds.Elem) (tag byte, size int) {
 		return tagLong, 2 + len(e.Str)
 	case uint64(e.Int) < tagLong-tagSmall:
 		return tagSmall + byte(e.Int), 0
+	case uint64(e.Int)>>8 < tagSmall-tagMedium:
+		return tagMedium + byte(e.Int>>8), 1
 	}
 	size = bits.Len64(uint64(e.Int^e.Int>>63))/8 + 1
 	return byte(tagInt + size - 1), size
@@ -206,6 +225,8 @@ func decode(tag byte, data []byte) ds.Elem {
 		return ds.Elem{Str: data[2:len(data):len(data)]}
 	case tag >= tagSmall:
 		return ds.Elem{Int: int64(tag - tagSmall), IsInt: true}
+	case tag >= tagMedium:
+		return ds.Elem{Int: int64(tag-tagMedium)<<8 | int64(data[0]), IsInt: true}
 	}
 	n := int64(int8(data[len(data)-1]))
 	for i := len(data) - 2; i >= 0; i-- {
