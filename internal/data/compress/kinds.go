@@ -4,7 +4,8 @@ import "slices"
 
 // A kind is a set of values that are made from one template. A database may have hundreds, so that each is too
 // rare to win a trial. The learner recognizes one directly: much of what a value's dictionary lacks has occurred
-// under several other keys, and last in the same two values. Values that only share a vocabulary rarely agree twice.
+// under several other keys, and last in one single value. Long values share much of a mere vocabulary by chance, so
+// for them the last two values must agree.
 
 // sightings remembers anchors of about the last thousand samples.
 type sightings [1 << 16]sighting
@@ -16,6 +17,9 @@ type sighting struct {
 }
 
 const sightingsBytes = 4 << 16
+
+// longSample is the length from which both of sighting.keys are compared.
+const longSample = 2 << 10
 
 // lowest returns the about 64 distinct anchors of a text that have the lowest hashes. Similar texts have the
 // same ones, wherever in them they are.
@@ -43,6 +47,11 @@ type finding struct {
 // observe records a sample, for which the dictionary chosen is the best so far.
 func (l *learner) observe(text []byte, keyHash uint64, chosen *dictionary, k *sketch) finding {
 	anchors, key := k.lowest(text), uint8(keyHash)
+	compared := uint16(0xff)
+	if len(text) >= longSample {
+		compared = 0xffff
+	}
+
 	earlierKeys := make([]uint16, 0, len(k))
 	missing, uncollected, recurring, counts := 0, 0, 0, 0
 	for _, anchor := range anchors {
@@ -56,7 +65,7 @@ func (l *learner) observe(text []byte, keyHash uint64, chosen *dictionary, k *sk
 			*s = sighting{uint16(key), uint8(anchor), 1}
 		} else if uint8(s.keys) != key {
 			if int(s.count) >= leastSightings+l.doubt {
-				earlierKeys = append(earlierKeys, s.keys)
+				earlierKeys = append(earlierKeys, s.keys&compared)
 				counts += min(int(s.count)+1, mostSightings)
 			}
 			s.keys, s.count = s.keys<<8|uint16(key), min(s.count, 254)+1
