@@ -73,6 +73,7 @@ func TestEverything(t *testing.T) {
 
 	m.program, m.args = current, append(m.args, "--string-compression", "yes")
 	m.run(upgrade)
+	m.fillTombstones(balancer)
 	backup := startBackup(m.deployment)
 	stopTurnover := m.turnOver(balancer)
 	defer stopTurnover()

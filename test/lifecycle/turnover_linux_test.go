@@ -40,6 +40,27 @@ func (m *marathon) turnOver(addr string) (stop func()) {
 	}
 }
 
+// fillTombstones deletes as many users as the catalog remembers. Until then its growth would look like a leak.
+func (m *marathon) fillTombstones(addr string) {
+	const remembered, batch = 10_000, 100
+	c := redis.NewClient(&redis.Options{Addr: addr, Password: operatorPassword, ReadTimeout: patience})
+	defer c.Close()
+
+	ctx := m.t.Context()
+	for first := 0; first < remembered; first += batch {
+		pipe, deleteAll := c.Pipeline(), []any{"ACL", "DELUSER"}
+		for i := range batch {
+			name := fmt.Sprint("former", first+i)
+			pipe.ACLSetUser(ctx, name)
+			deleteAll = append(deleteAll, name)
+		}
+		pipe.Do(ctx, deleteAll...)
+		if _, err := pipe.Exec(ctx); err != nil {
+			m.t.Fatalf("creating and deleting users: %v", err)
+		}
+	}
+}
+
 func guest(turn int) string { return fmt.Sprint("guest", turn) }
 
 func createShortLived(ctx context.Context, c *redis.Client, turn int) error {
