@@ -31,7 +31,7 @@ type Message struct {
 	from   string // the sender's ID
 	sentMs uint64 // by its clock
 
-	only         map[string]*bucketSet // by kind: limits the entries and votes of the answer
+	only         map[string]*bucketSet // by kind: limits the entries of the answer, and its votes on others than tombstones
 	wantsBuckets bool
 	buckets      map[string]*bucketSums // of the limited kinds that differ
 	wantsListed  bool
@@ -125,6 +125,11 @@ func (c *Catalog) Answer(q Message) (Message, error) {
 		}
 		if k.Config != nil && (differs || q.WantsVotes) {
 			voted[kind] = c.entriesIn(k, only)
+		}
+		if q.WantsVotes {
+			for name, e := range c.replacedTombstones(k) {
+				voted.Put(kind, name, e)
+			}
 		}
 		if q.wantsListed {
 			a.listed[kind] = c.listedTombstones(k)

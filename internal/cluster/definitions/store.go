@@ -150,6 +150,11 @@ func (s *store) sum(kind string) (_ string, n int) {
 	return string(sum[:]), n
 }
 
+func (s *store) hasTombstones(kind string) (has bool) {
+	s.read(kind, func(k *storedKind) { has = len(k.gone)+len(k.retired) > 0 })
+	return has
+}
+
 func (s *store) bucketSums(kind string) *bucketSums {
 	sums := new(bucketSums)
 	s.read(kind, func(k *storedKind) { *sums = k.bucketSums })

@@ -73,8 +73,14 @@ func (c *Catalog) replacements(t Table) Votes {
 // survey returns the votes on the entries of t. partner, if not nil, is a node that has just given the answer heard.
 func (c *Catalog) survey(ctx context.Context, t Table, partner *model.NodeView, heard Message) Votes {
 	sums := c.sums(func(k *Kind, _ int) bool { return k.Config != nil && len(t[k.Name]) > 0 })
+	mine, answers := c.askVoters(ctx, sums, t, partner)
+	return collectVotes(t, mine, append(answers, heard))
+}
+
+// askVoters returns the answers of all voters but partner, this node included. mine has the entries that go with sums.
+func (c *Catalog) askVoters(ctx context.Context, sums map[string]string, t Table, partner *model.NodeView) (mine Table, answers []Message) {
 	if len(sums) == 0 {
-		return nil
+		return nil, nil
 	}
 	mine, only := Table{}, map[string]*bucketSet{}
 	for kind := range sums {
@@ -83,7 +89,7 @@ func (c *Catalog) survey(ctx context.Context, t Table, partner *model.NodeView, 
 	}
 	nodes := slices.DeleteFunc(others(c.o.View()), func(n *model.NodeView) bool { return partner != nil && n.ID == partner.ID })
 	slices.SortFunc(nodes, func(a, b *model.NodeView) int { return cmp.Compare(a.ID.String(), b.ID.String()) })
-	answers := peers.Each(nodes[:min(len(nodes), maxVoters)], func(n *model.NodeView) Message {
+	answers = peers.Each(nodes[:min(len(nodes), maxVoters)], func(n *model.NodeView) Message {
 		if !n.Catalog {
 			return Message{}
 		}
@@ -93,7 +99,10 @@ func (c *Catalog) survey(ctx context.Context, t Table, partner *model.NodeView, 
 		}
 		return a
 	})
-	answers = append(answers, heard, Message{Standing: Member, Votes: c.replacements(t)})
+	return mine, append(answers, Message{Standing: Member, Votes: c.replacements(t)})
+}
+
+func collectVotes(t, mine Table, answers []Message) Votes {
 	votes := Votes{}
 	for at, e := range t.all() {
 		var cast []Entry
@@ -164,26 +173,4 @@ func (v Votes) edits(at key, e Entry, withUnread bool) (values []Value) {
 	}
 	slices.SortFunc(values, func(a, b Value) int { return cmp.Compare(a.Text, b.Text) })
 	return values
-}
-
-// Export returns the definitions that may go to another cluster, with the values that are in force.
-func (c *Catalog) Export(ctx context.Context) Table {
-	shared := Table{}
-	for at, e := range c.Table().all() {
-		k := c.Kind(at.kind)
-		if k == nil || k.Scope == nil || k.Released(e) || e.isReset() {
-			continue
-		}
-		if k.Scope(at.name)&(Shared|NotExported) == Shared && (e.ForAll() || c.o.Syncs()) {
-			shared.Put(at.kind, at.name, e)
-		}
-	}
-	votes := c.survey(ctx, shared, nil, Message{})
-	exported := Table{}
-	for at, e := range shared.all() {
-		if v, _ := c.Kind(at.kind).tally(e, votes[at]); !v.Gone {
-			exported.Put(at.kind, at.name, v.entry())
-		}
-	}
-	return exported
 }

@@ -148,3 +148,36 @@ func TestForgottenTombstoneSparesALaterUser(t *testing.T) {
 		a.has("[bob:on] []")
 	})
 }
+
+func TestExportDoesNotFetchTombstones(t *testing.T) {
+	inWorld(t, 2, false, func(w *world, a, b *node) {
+		manyDeletions("user", a, b)
+		time.Sleep(round / 2)
+		b.entries.put(key{"user", "still-spreading"}, Entry{Count: b.nowMs(), Node: "n+", Text: "on"})
+
+		w.do(func() { a.sentBytes, b.sentBytes = 0, 0 })
+		a.Export(w.t.Context())
+		w.do(func() {
+			if bytes := a.sentBytes + b.sentBytes; bytes > 10_000 {
+				w.t.Errorf("an export exchanges %d bytes", bytes)
+			}
+		})
+	})
+}
+
+func TestExportHasADeletedUserThatMostNodesDefineAgain(t *testing.T) {
+	inWorld(t, 3, false, func(w *world, a, b *node) {
+		a.set(ProxyPort, "alice", "off")
+		a.set(ProxyPort, "alice", "")
+		for i, want := range []string{"", "on"} {
+			time.Sleep(round)
+			w.nodes[1+i].set(OrdinaryPort, "alice", "on")
+			time.Sleep(round)
+			for _, n := range []*node{a, b} {
+				if got := n.Export(w.t.Context())["user"]["alice"].Text; got != want {
+					w.t.Errorf("with %d of 3 nodes, the export has %q, want %q", i+1, got, want)
+				}
+			}
+		}
+	})
+}
