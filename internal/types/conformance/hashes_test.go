@@ -149,7 +149,7 @@ func TestOnlyMapsStopSharingTheirNames(t *testing.T) {
 	}
 
 	create("map")
-	for i := range 2 {
+	for i := range 4 {
 		k.run.do("HDEL", "map", word(i))
 		k.run.do("HINCRBY", "map", word(100+i), "1")
 	}
@@ -157,13 +157,13 @@ func TestOnlyMapsStopSharingTheirNames(t *testing.T) {
 		t.Error("a hash whose names keep changing still has a list")
 	}
 
-	create("a")
-	create("b")
-	for i := range 10 {
-		k.run.do("HSET", "a", word(100+i), "v")
-		k.run.do("HSET", "b", word(100+i), "v")
+	for _, job := range []string{"a", "b"} {
+		create(job)
+		for i := range 10 {
+			k.run.do("HSET", job, word(100+i), "v")
+		}
+		k.run.do("HDEL", job, word(0))
 	}
-	k.run.do("DEL", "b")
 	if lists, _ := k.Names.Size(); lists != 1 {
 		t.Errorf("records that change alike leave %d lists, want 1", lists)
 	}

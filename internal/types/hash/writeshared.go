@@ -26,7 +26,7 @@ func setShared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 		field, value := pairs[0], pairs[1]
 		i, _ := r.Names.Index(field)
 		if i < 0 && len(pairs) == 2 && r.Len() < maxFields && r.Fits(field, value, maxBytes) && isRecordName(field) {
-			insertShared(c, o, &r, field, value)
+			insertShared(o, &r, field, value)
 			return 1
 		}
 		if i < 0 || r.Len() > maxFields || !r.Replace(o, i, value, maxBytes) {
@@ -46,13 +46,7 @@ func setShared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 	return added
 }
 
-func insertShared(c *command.Ctx, o *store.Obj, r *row.Row, field, value []byte) {
-	if servesAsMap(o) {
-		unshare(o)
-		setOwn(c, o, field, value, 0)
-		return
-	}
-
+func insertShared(o *store.Obj, r *row.Row, field, value []byte) {
 	d, old := row.NewDraft(false), r.Names
 	r.Insert(o, field, value, o.Layout() == sharedSorted, &d.Names)
 	changeNames(o, old, d.Names)
@@ -110,15 +104,18 @@ func changeNames(o *store.Obj, old, names fieldnames.List) {
 	table.AddSaved(a, saving(id, len(names.Lens), len(names.Text))-saving(id, len(old.Lens), len(old.Text)))
 
 	ref, misses := table.Acquire(a, names, nil), row.Misses(v)
+	if len(names.Lens) < len(old.Lens) {
+		misses++
+	}
 	table.Release(a, row.Ref(v))
 	row.SetRef(v, ref)
 	if table.References(ref) == 1 {
-		row.SetMisses(v, misses+1)
+		row.SetMisses(v, misses)
 	}
 }
 
-// servesAsMap reports whether a hash keeps changing to names that no other has. It is faster with its own names, and
-// about as large.
+// servesAsMap reports whether a hash keeps losing fields while no other has its names. It is faster with its own
+// names, and about as large. Additions do not count, because jobs get many, and a long row takes them faster than a listpack.
 func servesAsMap(o *store.Obj) bool {
 	v := o.Bytes()
 	return row.Misses(v) == row.MaxMisses && o.DB().Store().Names.References(row.Ref(v)) == 1

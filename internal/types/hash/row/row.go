@@ -60,7 +60,7 @@ func Ref(v []byte) mem.Ref {
 // MaxMisses is the most that Misses can count. It fills the bits that an aligned reference leaves free.
 const MaxMisses = 3
 
-// Misses returns how many changes, one after the other, have given v names that no other hash had.
+// Misses returns how many fields v has lost since a change last gave it the names of another hash.
 func Misses(v []byte) int { return int(v[0] & MaxMisses) }
 
 // SetMisses sets that count, after SetRef.
