@@ -66,6 +66,11 @@ func (f *Follower) Stalled(stream *Timeline, now time.Time) bool {
 	return min(now.Sub(f.advancedAt), stream.Age(f.offset, now)) > stalledAfter
 }
 
+// Late reports whether the follower is busy and advancing, but clearly behind. It may or may not be catching up.
+func (f *Follower) Late(now time.Time) bool {
+	return f.standing != keepingUp && now.Sub(f.advancedAt) <= stalledAfter
+}
+
 // Share returns the run time to which writers should be held. It falls as the lag grows, so the lag settles
 // where the follower keeps pace: at outrunLag, if it is as fast as one core here.
 func (f *Follower) Share(now time.Time) Share {

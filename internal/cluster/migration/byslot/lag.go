@@ -18,21 +18,20 @@ type targetLag struct {
 	mu         sync.Mutex
 	stream     upkeep.Timeline
 	target     upkeep.Follower
-	drainUntil time.Time // the hand-over waits for the target until then; zero unless it is outrun after the snapshot
+	drainUntil time.Time // the hand-over waits for the target until then; zero unless it is late after the snapshot
 	over       bool
 }
 
 // drainPatience is how long a hand-over waits for that. A slow target may never get close.
 const drainPatience = 10 * time.Second
 
-// lookAtLag runs at each tick. A target that does not say how far it is cannot be judged (see exporter.lag).
+// lookAtLag runs at each tick. Only a Skein target ever says that it is busy.
 func (x *exporter) lookAtLag() {
 	if x.shared.Load() == nil {
 		return
 	}
 
-	reports := !x.toValkey() && (x.channels == nil || x.channels.caughtUpAt.Load() != 0)
-	x.late.update(x.streamed.Load(), x.acked.Load(), x.state(), reports && x.m.o.Settings().SlowWriters, time.Now())
+	x.late.update(x.streamed.Load(), x.acked.Load(), x.state(), x.m.o.Settings().SlowWriters, time.Now())
 }
 
 func (l *targetLag) update(sent, acked int64, state State, maySlow bool, now time.Time) {
@@ -46,15 +45,16 @@ func (l *targetLag) update(sent, acked int64, state State, maySlow bool, now tim
 	l.stream.Forget(acked)
 	l.target.Report(&l.stream, acked, maySlow && l.busy.Load(), now)
 
-	share := l.target.Share(now)
 	switch {
-	case share == upkeep.Unlimited:
+	case !l.target.Late(now):
 		l.drainUntil = time.Time{}
-	case state != Snapshotting: // to keep pace is no longer enough
+	case state == WaitingToPause && l.drainUntil.IsZero():
+		l.drainUntil = now.Add(drainPatience)
+	}
+
+	share := l.target.Share(now)
+	if share != upkeep.Unlimited && state != Snapshotting { // to keep pace is no longer enough
 		share = upkeep.LeastShare
-		if state == WaitingToPause && l.drainUntil.IsZero() {
-			l.drainUntil = now.Add(drainPatience)
-		}
 	}
 	l.brake.Limit(l.slots, share)
 }
@@ -63,7 +63,7 @@ func (l *targetLag) update(sent, acked int64, state State, maySlow bool, now tim
 func (l *targetLag) draining(now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.target.Share(now) != upkeep.Unlimited && (l.drainUntil.IsZero() || now.Before(l.drainUntil))
+	return l.target.Late(now) && (l.drainUntil.IsZero() || now.Before(l.drainUntil))
 }
 
 // release lets writers run at full speed, for good.

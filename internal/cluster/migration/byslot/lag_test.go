@@ -80,3 +80,16 @@ func TestTargetReportsChangesOfItsEffort(t *testing.T) {
 		}
 	}
 }
+
+func TestPauseWaitsForALateTargetThatIsNotJudgedYet(t *testing.T) {
+	l := targetLag{brake: new(upkeep.Brake), slots: &upkeep.Slots{1}}
+	l.busy.Store(true)
+	now := time.Unix(1000, 0)
+	l.update(100, 0, Snapshotting, true, now)
+
+	now = now.Add(2 * time.Second)
+	l.update(200, 1, Replicating, true, now)
+	if !l.draining(now) || l.brake.On() {
+		t.Errorf("draining %v, slowed %v; want only the first", l.draining(now), l.brake.On())
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -142,6 +143,10 @@ const (
 // ackEvery is the time between two ACKs that ask for the pause.
 const ackEvery = 5 * time.Millisecond
 
+// applyStep is by how many bytes the acknowledged offset advances. A whole block of costly writes can take so
+// long that the target seems to have stalled.
+const applyStep = 4 << 10
+
 // connect opens the main channel and asks the source for the slots.
 func (p *puller) connect() (err error) {
 	i, m := p.i, p.i.m
@@ -233,14 +238,15 @@ func (p *puller) run() {
 		if ended {
 			return
 		}
-		if data != nil {
-			p.applyStream(data)
-			if buffered > 0 {
-				buffered = max(buffered-int64(len(data)), 0)
-			}
+		for piece := range slices.Chunk(data, applyStep) {
+			p.applyStream(piece)
+			p.ackIfDue()
 		}
-		p.ackIfDue()
+		if buffered > 0 {
+			buffered = max(buffered-int64(len(data)), 0)
+		}
 		if data == nil {
+			p.ackIfDue()
 			select {
 			case <-p.inbox.arrived:
 			case <-tick.C:
