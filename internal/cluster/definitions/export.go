@@ -11,7 +11,8 @@ func (c *Catalog) Export(ctx context.Context) Table {
 	shared := Table{}
 	add := func(at key, e Entry) (added bool) {
 		_, had := shared[at.kind][at.name]
-		if added = !had && c.exports(at, e); added {
+		added = !had && c.exports(at, e)
+		if added {
 			shared.Put(at.kind, at.name, e)
 		}
 		return added
