@@ -18,6 +18,7 @@ var headlines = []struct{ part, row, label string }{
 	{"everyday", "Light GET", "CPU time per `GET` at 1,000 requests a second, µs"},
 	{"everyday", "Three nodes, light SET", "CPU time per `SET` at 1,000 a second on three nodes with TLS, confirmed by both replicas, µs"},
 	{"memory", "64-byte string", "Resident bytes per key with a 64-byte value"},
+	{"memory", "Hash, BullMQ job", "Resident bytes per waiting BullMQ job"},
 	{"connections", "Unused connection", "Resident bytes per unused connection"},
 	{"save", "Peak resident MB", "Peak memory during `BGSAVE` under writes, MB"},
 	{"tails", "Full sync", "p99.9 `GET` latency at the start of a full sync, ms"},
