@@ -32,6 +32,7 @@ type Message struct {
 	sentMs uint64 // by its clock
 
 	only         map[string]*bucketSet // by kind: limits the entries of the answer, and its votes on others than tombstones
+	votesOnly    bool                  // the answer needs no entries
 	wantsBuckets bool
 	buckets      map[string]*bucketSums // of the limited kinds that differ
 	wantsListed  bool
@@ -118,6 +119,8 @@ func (c *Catalog) Answer(q Message) (Message, error) {
 		k, differs, only := c.Kind(kind), sum != q.Sums[kind], q.only[kind]
 		if differs {
 			a.Sums[kind] = sum
+		}
+		if differs && !q.votesOnly {
 			a.Entries[kind] = c.entriesIn(k, only)
 		}
 		if differs && only != nil && q.wantsBuckets {

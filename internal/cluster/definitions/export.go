@@ -28,7 +28,7 @@ func (c *Catalog) Export(ctx context.Context) Table {
 	sums := c.sums(func(k *Kind, _ int) bool {
 		return k.Config != nil && (len(shared[k.Name]) > 0 || c.entries.hasTombstones(k.Name))
 	})
-	mine, answers := c.askVoters(ctx, sums, shared, nil)
+	mine, answers := c.askVoters(ctx, Message{Sums: sums}, shared, nil)
 	votes, more := collectVotes(shared, mine, answers), false
 	for _, a := range answers {
 		for at := range a.Votes {

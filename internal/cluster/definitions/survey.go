@@ -72,28 +72,54 @@ func (c *Catalog) replacements(t Table) Votes {
 
 // survey returns the votes on the entries of t. partner, if not nil, is a node that has just given the answer heard.
 func (c *Catalog) survey(ctx context.Context, t Table, partner *model.NodeView, heard Message) Votes {
-	sums := c.sums(func(k *Kind, _ int) bool { return k.Config != nil && len(t[k.Name]) > 0 })
-	mine, answers := c.askVoters(ctx, sums, t, partner)
+	if c.hasAny(func(k *Kind, _ int) bool { return k.Config != nil && len(t[k.Name]) > smallKind }) {
+		// Every member asks on behalf of a new node, and while changes go on, every voter would send all its entries.
+		_, answers := c.askVoters(ctx, Message{Sums: c.votedSums(t), votesOnly: true}, t, partner)
+		t = withVotes(t, append(answers, heard))
+	}
+	mine, answers := c.askVoters(ctx, Message{Sums: c.votedSums(t)}, t, partner)
 	return collectVotes(t, mine, append(answers, heard))
 }
 
-// askVoters returns the answers of all voters but partner, this node included. mine has the entries that go with sums.
-func (c *Catalog) askVoters(ctx context.Context, sums map[string]string, t Table, partner *model.NodeView) (mine Table, answers []Message) {
-	if len(sums) == 0 {
+// votedSums returns the checksums of the kinds in t on which nodes vote.
+func (c *Catalog) votedSums(t Table) map[string]string {
+	return c.sums(func(k *Kind, _ int) bool { return k.Config != nil && len(t[k.Name]) > 0 })
+}
+
+// withVotes returns the entries of t on which one of the answers has a vote of any sort.
+func withVotes(t Table, answers []Message) Table {
+	cast, voted := Votes{}, Table{}
+	for _, a := range answers {
+		maps.Copy(cast, a.Votes)
+	}
+	for at, e := range t.all() {
+		if len(cast[at])+len(cast[editsOf(at)])+len(cast[unreadOf(at)]) > 0 {
+			voted.Put(at.kind, at.name, e)
+		}
+	}
+	return voted
+}
+
+// askVoters limits q to the buckets of t, and returns the answers of all voters but partner, this node included.
+// mine has the entries that go with q.Sums.
+func (c *Catalog) askVoters(ctx context.Context, q Message, t Table, partner *model.NodeView) (mine Table, answers []Message) {
+	if len(q.Sums) == 0 {
 		return nil, nil
 	}
-	mine, only := Table{}, map[string]*bucketSet{}
-	for kind := range sums {
-		only[kind] = t[kind].buckets()
-		mine[kind] = c.entries.in(kind, only[kind])
+	mine, q.only = Table{}, map[string]*bucketSet{}
+	for kind := range q.Sums {
+		q.only[kind] = t[kind].buckets()
+		mine[kind] = c.entries.in(kind, q.only[kind])
 	}
+	q.WantsVotes, q.HungAfter = true, surveyTime
+
 	nodes := slices.DeleteFunc(others(c.o.View()), func(n *model.NodeView) bool { return partner != nil && n.ID == partner.ID })
 	slices.SortFunc(nodes, func(a, b *model.NodeView) int { return cmp.Compare(a.ID.String(), b.ID.String()) })
 	answers = peers.Each(nodes[:min(len(nodes), maxVoters)], func(n *model.NodeView) Message {
 		if !n.Catalog {
 			return Message{}
 		}
-		a, err := c.ask(ctx, n, Message{Sums: sums, only: only, WantsVotes: true, HungAfter: surveyTime})
+		a, err := c.ask(ctx, n, q)
 		if err != nil || a.Refusal != "" {
 			return Message{}
 		}

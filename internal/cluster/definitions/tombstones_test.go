@@ -181,3 +181,23 @@ func TestExportHasADeletedUserThatMostNodesDefineAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestLargeSurveyFetchesOnlyWhatHasVotes(t *testing.T) {
+	inWorld(t, 3, false, func(w *world, a, b *node) {
+		a.set(ProxyPort, "alice", "off")
+		manyDeletions("user", w.nodes...)
+		b.set(OrdinaryPort, "alice", "on")
+		time.Sleep(round / 2)
+		for _, n := range w.nodes[1:] {
+			n.entries.put(key{"user", "still-spreading"}, Entry{Count: n.nowMs(), Node: "n+", Text: "on"})
+		}
+
+		w.do(func() { a.sentBytes = 0 })
+		votes := a.survey(w.t.Context(), a.Table(), nil, Message{})
+		w.do(func() {
+			if len(votes) != 1 || len(votes[key{"user", "alice"}]) != 3 || a.sentBytes > 20_000 {
+				w.t.Errorf("%d bytes bring the votes %v, want one of each node on alice", a.sentBytes, votes)
+			}
+		})
+	})
+}

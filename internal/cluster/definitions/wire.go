@@ -21,7 +21,7 @@ const (
 )
 
 func (m *Message) flags() map[string]*bool {
-	return map[string]*bool{"buckets": &m.wantsBuckets, "listed": &m.wantsListed, "unsaved": &m.unsaved}
+	return map[string]*bool{"buckets": &m.wantsBuckets, "listed": &m.wantsListed, "unsaved": &m.unsaved, "votes": &m.votesOnly}
 }
 
 // encodeRows returns the entries and those fields as one text.
