@@ -4,7 +4,7 @@ import "slices"
 
 // A kind is a set of values that are made from one template. A database may have hundreds, so that each is too
 // rare to win a trial. The learner recognizes one directly: much of what a value's dictionary lacks has occurred
-// under several other keys, and last in one single value. Long values share much of a mere vocabulary by chance, so
+// under several other keys, and last in one single value. Long values share many words by chance, so
 // for them the last two values must agree.
 
 // sightings remembers anchors of about the last thousand samples.

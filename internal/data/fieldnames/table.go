@@ -21,7 +21,7 @@ import (
 //
 //	| references 22 bits | number of names 10 bits |
 //
-// It is this small so that a hash whose list nobody shares takes no more memory than with its own names.
+// It is this small so that a hash whose list nobody shares takes about as much memory as with its own names.
 const (
 	headBytes = 4
 	countBits = 10
