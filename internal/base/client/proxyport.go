@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/skeindb/skein/internal/base/resp"
 )
 
 // ErrProxyPort says that an address is a proxy port, and that the cluster behind it cannot be reached.
@@ -20,8 +18,9 @@ func (c *Conn) ProxyNode() (map[string]string, error) {
 		info, err = c.Info("server")
 	}
 	if err == nil && info["skein_version"] != "" && info["redis_mode"] == "standalone" { // 0.4.0 has no INFO proxy
-		var v resp.Reply
-		if v, err = c.Ask(ReplyTime, "CONFIG", "GET", "cluster-enabled"); len(v.Elems) == 2 && v.Elems[1].Text() == "yes" {
+		var hides bool
+		hides, err = c.hidesClusterMode()
+		if hides {
 			return map[string]string{"run_id": info["run_id"], "port": info["tcp_port"], "tls_port": info["tcp_port"]}, nil
 		}
 	}
@@ -29,6 +28,17 @@ func (c *Conn) ProxyNode() (map[string]string, error) {
 		err = nil
 	}
 	return nil, err
+}
+
+// hidesClusterMode reports whether INFO denies the cluster mode that the node is configured for. An ordinary port
+// never does, even if it gives Sentinel clients the redis_mode standalone.
+func (c *Conn) hidesClusterMode() (bool, error) {
+	info, err := c.Info("cluster")
+	if err != nil || info["cluster_enabled"] == "1" {
+		return false, err
+	}
+	v, err := c.Ask(ReplyTime, "CONFIG", "GET", "cluster-enabled")
+	return len(v.Elems) == 2 && v.Elems[1].Text() == "yes", err
 }
 
 // Resolve returns the ordinary port of the cluster node whose proxy port is at addr. For any other

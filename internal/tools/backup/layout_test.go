@@ -175,6 +175,7 @@ func TestServerThatMayLackDataIsNotBackedUp(t *testing.T) {
 		{false, false, "role:master\r\nmaster_recovering:yes", "a replica may have newer data"},
 		{true, false, "role:master\r\nredis_mode:cluster", errNowCluster.Error()},
 		{true, false, "role:master\r\nserver_mode:cluster", errNowCluster.Error()},
+		{true, false, "role:master\r\nskein_version:0.8.0\r\nredis_mode:standalone\r\ncluster_enabled:1", errNowCluster.Error()},
 		{false, true, "", errNoPrimary.Error()},
 	} {
 		synctest.Test(t, func(t *testing.T) {

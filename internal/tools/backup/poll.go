@@ -208,6 +208,9 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 		c.revision = dataset.RevisionOf(server)
 		// Other servers would spend their turn waiting for repl-diskless-sync-delay.
 		c.local = server["skein_version"] != "" && isLocal(c.conn)
+		if !p.r.cluster && server["skein_version"] != "" { // for Sentinel clients, a cluster node may report the mode standalone
+			maps.Copy(server, client.Fields(ask("INFO", "cluster")))
+		}
 		if a.err == nil && !p.r.cluster && p.r.Follow {
 			a.err = p.checkStandalone(addr, c.conn, server)
 		}
@@ -251,7 +254,7 @@ var errNowCluster = errors.New("belongs to a cluster now")
 // checkStandalone keeps one shard from passing for all the data, after a server has restarted in cluster mode.
 func (p *poller) checkStandalone(addr string, c *client.Conn, server map[string]string) error {
 	node, err := c.ProxyNode()
-	if node != nil || cmp.Or(server["redis_mode"], server["server_mode"]) == "cluster" {
+	if node != nil || cmp.Or(server["redis_mode"], server["server_mode"]) == "cluster" || server["cluster_enabled"] == "1" {
 		if err = fmt.Errorf("%s %w", addr, errNowCluster); addr == p.r.seed {
 			p.r.fail(err)
 		}
