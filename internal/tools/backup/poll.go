@@ -14,7 +14,6 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/dataset"
-	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 type replyError = resp.ReplyError
@@ -284,37 +283,9 @@ func (p *poller) queryData(a *answer, c *contact) (err error) {
 		}
 	}
 	a.keys = c.keys
-	return p.queryDefinitions(a.addr, c)
-}
 
-// queryDefinitions asks for the cluster's definitions once a second, and once more before the backup stops.
-// It asks one node only, so that a change which is still spreading does not seem to come and go.
-func (p *poller) queryDefinitions(addr string, c *contact) error {
-	r := p.r
-	r.mu.Lock()
-	due := r.cluster && len(r.streams) > 0 && r.streams[0].addr == addr && !c.noExport && time.Since(r.exported) >= time.Second
-	r.mu.Unlock()
-	if !due {
-		return nil
-	}
-	all, err := transfer.Export(func(args ...string) (resp.Reply, error) {
-		v, err := c.conn.Ask(askTime, args...)
-		c.noExport = client.HasCode(err, "ERR", "NOPERM")
-		return v, err
-	})
-	switch {
-	case client.HasCode(err, "NOPERM"):
-		r.notify("the cluster's shared settings are not saved. That needs the rights to run CLUSTER DEFINITIONS, CONFIG SET and ACL SETUSER")
-	case c.noExport, client.Refused(err): // the last ones stay
-	case err != nil:
-		return fmt.Errorf("%s: CLUSTER DEFINITIONS: %w", addr, err)
-	default:
-		if !r.Users {
-			all = transfer.WithoutSecrets(all)
-		}
-		r.mu.Lock()
-		r.definitions, r.exported = transfer.FormatDefinitions(all), time.Now()
-		r.mu.Unlock()
+	if addr, last := p.r.definitionSource(); addr == a.addr && last.IsZero() && p.r.cluster {
+		return p.r.readDefinitions(addr, c, last)
 	}
 	return nil
 }

@@ -183,6 +183,9 @@ func (r *recorder) record(ctx context.Context, c *committer, nodes []client.Node
 	}
 	r.mu.Unlock()
 	r.workers.Go(func() { newPoller(r, nodes).run(work) })
+	if r.cluster {
+		r.workers.Go(func() { r.followDefinitions(work) })
+	}
 	if r.Follow {
 		r.workers.Go(func() { (&upkeep{r: r}).run(work) })
 	}
