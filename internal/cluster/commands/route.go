@@ -107,7 +107,7 @@ func (r *router) route(q *route.Query) string {
 	var target *model.NodeView
 	importing := false
 	plain := !isPrimary && !q.ReadOnly && r.Standalone() // clients of a standalone server send no READONLY
-	readOnly := q.ReadOnly || plain && !q.MayWrite && !q.Write
+	readOnly := q.ReadOnly || (plain && !q.MayWrite && !q.Write && !q.Leaving)
 	if isPrimary || readOnly {
 		if owner == top {
 			target = v.MigratingTo(slot)

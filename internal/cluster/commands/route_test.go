@@ -186,3 +186,14 @@ func configWith(set redirectSettings) *config.Config {
 	}
 	return c
 }
+
+func TestLeavingNodeOfOneShardRedirectsReads(t *testing.T) {
+	v := routeView(t, true, false)
+	v.Voters.Mode, v.Sole = model.VotersAuto, v.Owner(5)
+	r := &router{cl: &Cluster{bus: new(bus.Bus), opt: Options{Config: config.New()}}, v: v}
+	for leaving, want := range map[bool]string{false: "", true: "MOVED 5 10.0.0.1:7001"} {
+		if got := r.Route(&route.Query{Slot: 5, Leaving: leaving}); got != want {
+			t.Errorf("with Leaving %v, a read gets %q, want %q", leaving, got, want)
+		}
+	}
+}

@@ -170,6 +170,7 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, w
 		return existing, missing
 	}
 	q.ClusterAware = s.hasTrait(traitClusterAware) || s.dispatch.Load() != nil
+	q.Leaving = t.gates&gate.Leaving != 0 && s.hasTrait(traitClusterAware)
 	q.MayWrite = q.MayWrite && !s.hidesErrors(spec) // a standalone replica runs a script up to its first write
 	reply = v.Router.Route(&q)
 	if q.HangUp {

@@ -84,6 +84,8 @@ type Query struct {
 	Asking   bool // the client sent ASKING, or the command carries it
 	// ClusterAware: the client has sent CLUSTER, SENTINEL or READONLY.
 	ClusterAware bool
+	// Leaving: this node has handed over and gets no more writes, and the client can follow a redirect.
+	Leaving bool
 	// LeaseOver: this primary was paused and may have been replaced (lease.go), so it serves
 	// only what it would while the cluster is down.
 	LeaseOver bool
