@@ -17,7 +17,7 @@ func (m Memory) above(percent int64) bool { return m.Limit > 0 && m.Used > m.Lim
 const (
 	roomy    = 50 // so low that a squeeze itself does not get there
 	tight    = 90
-	full     = 99
+	full     = 100
 	overfull = 102 // more than a cache that evicts, or its replica, ever takes
 )
 
@@ -27,7 +27,7 @@ const (
 type squeeze struct {
 	mu         sync.Mutex // a leaf
 	state      squeezeState
-	overflowed bool // the data has reached the limit during a load
+	overflowed bool // the data has exceeded the limit during a load
 }
 
 type squeezeState uint8

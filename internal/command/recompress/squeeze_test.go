@@ -37,3 +37,13 @@ func TestWhenStringsAreSqueezed(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadWaitsForASqueezeOnlyIfItsDataDoesNotFit(t *testing.T) {
+	for used, optional := range map[int64]bool{950: true, 999: true, 1001: false} {
+		var q squeeze
+		q.observe(compress.NewSet(nil), Memory{used, 1000}, true, false)
+		if !q.pending() || q.optional() != optional {
+			t.Errorf("with %d of 1000 bytes: pending %v, optional %v", used, q.pending(), q.optional())
+		}
+	}
+}
