@@ -202,7 +202,7 @@ func (r *Repl) replconf(c *command.Ctx) {
 		}
 		return
 	}
-	p := r.peerOf(s)
+	p, reply := r.peerOf(s), "OK"
 	for i := 1; i+1 < len(c.Argv); i += 2 {
 		if command.Word(c.Arg(i), "ack") { // never answered
 			p.readAck(c.Argv[i+1:])
@@ -238,6 +238,8 @@ func (r *Repl) replconf(c *command.Ctx) {
 				p.unsharded = true
 			case replclient.Observer:
 				p.observer = true
+			case wideCursorsCapa:
+				p.wideCursors, reply = true, wideCursorsReply
 			case overflowCapa:
 				p.overflows = true
 			case redisCapa:
@@ -302,7 +304,7 @@ func (r *Repl) replconf(c *command.Ctx) {
 			return
 		}
 	}
-	c.OK()
+	c.Simple(reply)
 }
 
 // readAck takes the words after REPLCONF ACK: an offset, and options with their values.

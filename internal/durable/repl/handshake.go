@@ -43,6 +43,8 @@ func (l *link) handshake(s *Settings) (*replclient.Sync, error) {
 	var capa []string
 	if l.r.o.Cluster != nil {
 		capa = append(capa, replclient.Unsharded)
+	} else {
+		capa = append(capa, wideCursorsCapa)
 	}
 	if s.RDBChannel {
 		capa = append(capa, redisCapa)
@@ -66,6 +68,7 @@ func (l *link) handshake(s *Settings) (*replclient.Sync, error) {
 	if err := l.introduce(s, step{args: replclient.Capabilities(capa...)}, node...); err != nil {
 		return nil, err
 	}
+	l.f.narrowCursors.Store(!l.wideCursors)
 	return l.psync()
 }
 
@@ -99,6 +102,8 @@ func (l *link) introduce(s *Settings, capa step, more ...step) error {
 		switch text, err := replclient.Line(l); {
 		case text == "":
 			return fmt.Errorf("repl: answer to %s: %w", st.args[0], err)
+		case text == "+"+wideCursorsReply:
+			l.wideCursors = true
 		case text[0] != '-':
 		case strings.HasPrefix(text, "-WRONGNODE"):
 			return fmt.Errorf("%w: %s", errRefused, printable(text))

@@ -53,6 +53,7 @@ type peer struct {
 	rdbOnly       bool
 	noCompress    bool // it prefers a snapshot without LZF
 	unsharded     bool // it knows unsharded databases
+	wideCursors   bool // see cursors.go
 	observer      bool // a tool that reads the data and can never serve it, such as skein backup
 	filter        bool // wants only parts of the data set
 	wantFunctions bool // ... the function libraries

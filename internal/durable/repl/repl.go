@@ -218,6 +218,7 @@ type Repl struct {
 	pacing      bool      // a replica is far behind; used only by the ticking goroutine
 	slow        slowReplicas
 	lag         lagState
+	narrowUntil time.Time // see tickCursors
 }
 
 // New returns the replication of a node that is a primary. Start begins the work.
@@ -389,6 +390,7 @@ func (r *Repl) tick(now time.Time) {
 	r.tickSafe()
 	r.tickPace(&s, now)
 	r.tickLag(&s)
+	r.tickCursors(now)
 	r.tickBacklog(&s, now)
 	r.checkWaits()
 }
