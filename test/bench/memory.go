@@ -24,7 +24,7 @@ var dataSets = []struct {
 	{"8-byte string, expires", 1, "SET key:I V8 EX 100000"},
 	{"64-byte string, expires", 1, "SET key:I V64 EX 100000"},
 	{"1000-byte string, expires", 1, "SET key:I V1000 EX 100000"},
-	{"Hash, 10 fields", 10, "HSET key:K field:I V8"},
+	{"Hash, 10 fields with unique names", 10, "HSET key:K field:I V8"},
 	{"Hash, 100,000 fields", 100000, "HSET key:K field:I V8"},
 	{"Hash, BullMQ job", 1, `HSET bull:tasks:I name send_mail data V120 opts {"attempts":0} timestamp 1790000000000 delay 0 priority 0`},
 	{"Hash, customer record", 1, "HSET customer:I first_name V8 last_name V8 email V24 join_date 1790000000 age 42 street V16 city V8 postal_code 10115 country DE"},

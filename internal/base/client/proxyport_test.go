@@ -19,7 +19,7 @@ func TestStandaloneModeAloneIsNoSignOfAProxyPort(t *testing.T) {
 				switch {
 				case err != nil:
 					return
-				case string(request[0]) == "CONFIG":
+				case request.Elems[0].Text() == "CONFIG":
 					far.Write(resp.AppendCommandStrings(nil, "cluster-enabled", "yes"))
 				default:
 					fmt.Fprintf(far, "$%d\r\n%s\r\n", len(info), info)
