@@ -34,7 +34,8 @@ func (r *recorder) followDefinitions(ctx context.Context) {
 		}
 
 		err := r.followDefinitionsAt(ctx, addr)
-		if _, last = r.definitionSource(); err != nil && ctx.Err() == nil && !last.IsZero() && time.Since(last) > patience {
+		_, last = r.definitionSource()
+		if err != nil && ctx.Err() == nil && !last.IsZero() && time.Since(last) > patience {
 			r.warn(fmt.Errorf("read the cluster's shared settings: %w", err))
 		}
 	}
