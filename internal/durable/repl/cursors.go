@@ -13,7 +13,7 @@ const (
 	wideCursorsCapa  = "skein-wide-cursors"
 	wideCursorsReply = "OK " + wideCursorsCapa
 
-	// narrowCursorsTime outlasts a reconnect, because each change of the format starts running scans again.
+	// narrowCursorsTime outlasts a reconnect, because each change of the format makes a running SCAN repeat its slot.
 	narrowCursorsTime = time.Minute
 )
 

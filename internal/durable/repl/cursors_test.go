@@ -29,5 +29,8 @@ func TestCursorsAreNarrowOnlyBesideAnOlderServer(t *testing.T) {
 	eventually(t, "narrow cursors beside an older primary", replica.e.Env.NarrowCursors.Load, replica.infoText)
 
 	replica.client().do("REPLICAOF NO ONE")
+	if !replica.narrowAfter(0) {
+		t.Error("the format changes as soon as the older server is gone")
+	}
 	eventually(t, "wide cursors again", func() bool { return !replica.narrowAfter(2 * narrowCursorsTime) }, replica.infoText)
 }

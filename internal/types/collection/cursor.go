@@ -68,23 +68,24 @@ func (f Format) Decode(n uint64) Cursor {
 	return Cursor{ds.CursorOf(tag%(1<<f.TagBitsWithCount), f.TagBitsWithCount, place), int(tag>>f.TagBitsWithCount) + 1}
 }
 
-func formatFor(env *command.Env) Format {
-	if env.NarrowCursors.Load() {
-		return Narrow
+// DecodeCursor reads a client's cursor in either format, so a scan goes on when the node changes its format.
+func DecodeCursor(n uint64) Cursor {
+	switch {
+	case n < Narrow.End():
+		return Narrow.Decode(n)
+	case n < wide.End():
+		return wide.Decode(n)
 	}
-	return wide
-}
-
-// DecodeCursor reads a client's cursor.
-func DecodeCursor(env *command.Env, n uint64) Cursor {
-	if n >= wide.End() {
-		return Cursor{At: ds.CursorEnd}
-	}
-	return formatFor(env).Decode(n)
+	return Cursor{At: ds.CursorEnd}
 }
 
 // Encode returns the cursor for a client.
-func (k Cursor) Encode(env *command.Env) uint64 { return formatFor(env).Encode(k) }
+func (k Cursor) Encode(env *command.Env) uint64 {
+	if env.NarrowCursors.Load() {
+		return Narrow.Encode(k)
+	}
+	return wide.Encode(k)
+}
 
 // Advance calls walk, which visits about count elements and returns the next position, or 0 at the table's end. Each
 // restart makes it visit more, so that a small table is finished in one call.

@@ -62,7 +62,7 @@ func ParseScan(c *command.Ctx, t store.TypeID, o *store.Obj) (s Scan, ok bool) {
 			a.Syntax()
 		}
 	}
-	s.env, s.cursor, s.count = c.Env, DecodeCursor(c.Env, number), int(count)
+	s.env, s.cursor, s.count = c.Env, DecodeCursor(number), int(count)
 	if s.cursor.Restarts == MostRestarts {
 		a.Fail(ErrNoProgress)
 	}

@@ -61,7 +61,7 @@ func clusterScan(c *command.Ctx) {
 		return
 	}
 	number, ok := scanPosition(c.Argv[1])
-	pos := collection.DecodeCursor(c.Env, number)
+	pos := collection.DecodeCursor(number)
 	slot := int(c.Keys[0].Slot)
 	switch {
 	case !ok:
