@@ -390,7 +390,7 @@ lint-workflows: ## check .github/workflows with actionlint
 package-test: ## the packages in use: Debian with systemd, a container, a Helm chart, the guide for three machines; T=Debian selects
 	@scripts/package-tools.sh
 	if command -v dh >/dev/null; then deb=$$(GO=$(GO) scripts/deb.sh) && \
-		$(GO) test -C test -v -count=1 -timeout 20m -run '$(or $(T),ThreeMachines)' ./guides -deb "$(CURDIR)/$$deb"; fi
+		$(GO) test -C test -v -count=1 -timeout 20m -run '$(if $(filter .,$(T)),ThreeMachines,$(T))' ./guides -deb "$(CURDIR)/$$deb"; fi
 	cd test/package && PATH="$$PATH:$$HOME/.cache/skein-kubernetes/bin" $(GO) test -v -count=1 -timeout 45m -run '$(T)' .
 
 .PHONY: clean
