@@ -13,7 +13,7 @@ const (
 	wideCursorsCapa  = "skein-wide-cursors"
 	wideCursorsReply = "OK " + wideCursorsCapa
 
-	// narrowCursorsTime outlasts a reconnect, because each change of the format makes a running SCAN repeat its slot.
+	// narrowCursorsTime outlasts a reconnect, after which a scan may go on at the older server.
 	narrowCursorsTime = time.Minute
 )
 

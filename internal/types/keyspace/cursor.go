@@ -27,22 +27,35 @@ const (
 	// gatheredBit precedes a narrow cursor. In the others, it is flipped in the tag, so a cursor from before
 	// is that of another table.
 	gatheredBit = 1 << (ds.PlaceBits + ds.LeastTagBits)
+
+	// A narrow number ends with its place, so it is a multiple of narrowStep. The other formats skip those
+	// multiples, which lets a scan go on when the node changes its format.
+	narrowStep = 1 << store.RoundBits
 )
+
+// skipNarrow returns the nth number that is no multiple of narrowStep, or 0 for 0.
+func skipNarrow(n uint64) uint64 {
+	if n == 0 {
+		return 0
+	}
+	return n + (n-1)/(narrowStep-1)
+}
 
 func decodeScanCursor(c *command.Ctx, n uint64) (k scanCursor) {
 	slot, rest := store.SplitCursor(n)
 	k.slot = slot
+	wide := rest - rest/narrowStep // undoes skipNarrow
 	switch {
-	case rest >= fine.End()+coarse.End():
+	case wide >= fine.End()+coarse.End():
 		k.At = 2 * ds.CursorEnd // beyond the end, and without store.AfterGather
 		return k
-	case c.Env.NarrowCursors.Load():
+	case rest%narrowStep == 0:
 		k.Cursor, k.gathered = collection.Narrow.Decode(rest&^gatheredBit), rest&gatheredBit != 0
 		return k
-	case rest >= fine.End():
-		k.Cursor = coarse.Decode(rest - fine.End())
+	case wide >= fine.End():
+		k.Cursor = coarse.Decode(wide - fine.End())
 	default:
-		k.Cursor = fine.Decode(rest)
+		k.Cursor = fine.Decode(wide)
 	}
 
 	k.gathered = k.At != 0 && c.DB.Gathered()
@@ -63,9 +76,9 @@ func (k scanCursor) encode(env *command.Env) uint64 {
 	case env.NarrowCursors.Load():
 		return store.CursorOf(k.slot, collection.Narrow.Encode(k.Cursor)|mark)
 	case k.At != 0 && k.At%(1<<coarse.RoundBits) == 0:
-		return store.CursorOf(k.slot, fine.End()+coarse.Encode(marked))
+		return store.CursorOf(k.slot, skipNarrow(fine.End()+coarse.Encode(marked)))
 	}
-	return store.CursorOf(k.slot, fine.Encode(marked))
+	return store.CursorOf(k.slot, skipNarrow(fine.Encode(marked)))
 }
 
 // advance is collection.Cursor.Advance for a walk that takes the cursors of package store, and may leave the slot.
