@@ -239,7 +239,10 @@ func (r *Repl) replconf(c *command.Ctx) {
 			case replclient.Observer:
 				p.observer = true
 			case wideCursorsCapa:
-				p.wideCursors, reply = true, wideCursorsReply
+				p.wideCursors = true
+				if !r.olderAbove() {
+					reply = wideCursorsReply
+				}
 			case overflowCapa:
 				p.overflows = true
 			case redisCapa:
@@ -315,7 +318,7 @@ func (p *peer) readAck(words [][]byte) {
 	}
 	fack := int64(-1)
 	safe := int64(-1)
-	busy := false
+	busy, olderBelow := false, false
 	for words = words[1:]; len(words) >= 2; words = words[2:] {
 		switch n, err := strconv.ParseUint(string(words[1]), 10, 64); {
 		case err != nil:
@@ -327,8 +330,11 @@ func (p *peer) readAck(words [][]byte) {
 			p.alive(n)
 		case command.Word(words[0], "skein-busy"):
 			busy = n == 1
+		case command.Word(words[0], narrowWord):
+			olderBelow = n == 1
 		}
 	}
+	p.olderBelow.Store(olderBelow)
 	p.ack(off, fack, busy)
 	p.confirm(off, fack, safe)
 }

@@ -403,6 +403,9 @@ func (l *link) ack(off int64) {
 	if life := l.r.safe.state.Load().Life; life != l.life.Swap(life) { // others ignore this word
 		option("SKEIN-LIFE")
 		b = resp.AppendBulk(b, strconv.AppendUint(nil, life, 10))
+	} else if l.r.cursors.olderBelow.Load() {
+		option(narrowWord)
+		b = resp.AppendBulkInt(b, 1)
 	}
 	l.word = b
 	l.writeLocked(b)

@@ -45,19 +45,22 @@ type peer struct {
 	ackAt   clock.Stamp  // when that, or any sign of life, last arrived
 	sentAt  clock.Stamp  // of the last write that succeeded
 
+	olderBelow atomic.Bool // its last ACK had narrowWord
+
 	// These fields are guarded by r.mu.
 	port          int    // that the replica listens on
 	ip            string // announced; "" for the connection's
 	eof           bool   // accepts a snapshot of unknown length
 	psync2        bool
 	rdbOnly       bool
-	noCompress    bool // it prefers a snapshot without LZF
-	unsharded     bool // it knows unsharded databases
-	wideCursors   bool // see cursors.go
-	observer      bool // a tool that reads the data and can never serve it, such as skein backup
-	filter        bool // wants only parts of the data set
-	wantFunctions bool // ... the function libraries
-	psync         bool // it sent PSYNC, not SYNC
+	noCompress    bool      // it prefers a snapshot without LZF
+	unsharded     bool      // it knows unsharded databases
+	wideCursors   bool      // see cursors.go
+	observer      bool      // a tool that reads the data and can never serve it, such as skein backup
+	filter        bool      // wants only parts of the data set
+	wantFunctions bool      // ... the function libraries
+	psync         bool      // it sent PSYNC, not SYNC
+	toldNarrow    time.Time // when narrowPing was last sent for it
 	nodeID        string
 	life          uint64 // of its data, with safe writes
 	version       int    // 0xMMmmpp as it sent, in Valkey's numbering; 0: none sent

@@ -218,7 +218,7 @@ type Repl struct {
 	pacing      bool      // a replica is far behind; used only by the ticking goroutine
 	slow        slowReplicas
 	lag         lagState
-	narrowUntil time.Time // see tickCursors
+	cursors     cursorState
 }
 
 // New returns the replication of a node that is a primary. Start begins the work.
