@@ -171,6 +171,7 @@ func (g *Graph) Drop(id ID) {
 // A covered one keeps a shrinking graph from thinning out, but displaces no link, and leaves room for better ones.
 func (g *Graph) adopt(id ID, level int, others []ID) {
 	const considered = 64 // bounds the work where M is large
+	const spareLinks = 2
 	v, links := g.Vector(id), g.Links(id, level)
 	var near []Match
 	for _, other := range others {
@@ -183,8 +184,8 @@ func (g *Graph) adopt(id ID, level int, others []ID) {
 		return
 	}
 
-	i := slices.IndexFunc(near, func(m Match) bool { return !g.covered(m, links) && g.makeRoom(m.ID, level, m.Distance, false) })
-	if i < 0 && len(links) < g.Room(level)*3/4 {
+	i := g.firstUncovered(near, links, level)
+	if i < 0 && len(links) < g.Room(level)-spareLinks {
 		i = slices.IndexFunc(near, func(m Match) bool { return len(g.Links(m.ID, level)) < g.Room(level) })
 	}
 	if i >= 0 {
@@ -193,4 +194,19 @@ func (g *Graph) adopt(id ID, level int, others []ID) {
 	if len(g.Links(id, level)) < int(g.M)/2 {
 		g.connect(id, level, near)
 	}
+}
+
+// firstUncovered returns the index of the nearest match that is not covered by links and has made room for one, or -1.
+// Testing them all would double the cost of a deletion. It tests the nearest, and the farthest, which may lie in another cluster.
+func (g *Graph) firstUncovered(near []Match, links []ID, level int) int {
+	const eachEnd = 4
+	for i, m := range near {
+		if i >= eachEnd && i < len(near)-eachEnd {
+			continue
+		}
+		if !g.covered(m, links) && g.makeRoom(m.ID, level, m.Distance, false) {
+			return i
+		}
+	}
+	return -1
 }

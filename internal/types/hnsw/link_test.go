@@ -56,31 +56,53 @@ func TestGraphDoesNotDecayWithTurnover(t *testing.T) {
 	}
 }
 
+func anywhere(g *Graph, r *rand.Rand) Vector {
+	x := make([]float32, g.Dim)
+	for i := range x {
+		x[i] = float32(r.NormFloat64())
+	}
+	return g.Encode(x)
+}
+
 func TestShrinkingGraphKeepsItsRecall(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		vector func(*Graph, *rand.Rand) Vector
+		least  float64
+	}{
+		{"vectors on a few topics", nearATopic, 0.99},
+		{"vectors without clusters", anywhere, 0.87},
+	} {
+		if got := recallAfterShrinking(t, tt.vector); got < tt.least {
+			t.Errorf("%s: the recall is %.3f, want at least %.2f", tt.name, got, tt.least)
+		}
+	}
+}
+
+// recallAfterShrinking deletes three quarters of a graph, and returns the share of nearest neighbours that searches find.
+func recallAfterShrinking(t *testing.T, vector func(*Graph, *rand.Rand) Vector) float64 {
 	const nodes, left, queries, nearest = 4000, 1000, 200, 10
 	g, r := emptyGraph(t), rand.New(rand.NewPCG(1, 2))
 	var live []ID
 	for range nodes {
-		live = append(live, g.Add(nearATopic(g, r), nil, r.Uint64(), 100))
+		live = append(live, g.Add(vector(g, r), nil, r.Uint64(), 100))
 	}
 	for _, id := range live[left:] {
 		g.Delete(id)
 	}
 
-	missed := queries * nearest
+	found := 0
 	for range queries {
-		v, exact := nearATopic(g, r), []Match{}
+		v, exact := vector(g, r), []Match{}
 		for _, id := range live[:left] {
 			exact = append(exact, g.match(v, id))
 		}
 		slices.SortFunc(exact, byDistance)
 		for _, m := range g.Search(Query{Vector: v, Effort: nearest}) {
 			if slices.Contains(exact[:nearest], m) {
-				missed--
+				found++
 			}
 		}
 	}
-	if missed > queries*nearest/100 {
-		t.Errorf("%d of %d nearest neighbours are missed", missed, queries*nearest)
-	}
+	return float64(found) / (queries * nearest)
 }
