@@ -77,10 +77,11 @@ func setUnshared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 		hashConvert(o, len(pairs)/2)
 	}
 
-	reserved := false
+	reserved, recordNames := false, true
 	for i := 0; i < len(pairs); i += 2 {
 		if setOwn(c, o, pairs[i], pairs[i+1], 0) {
 			added++
+			recordNames = recordNames && isRecordName(pairs[i])
 			if added == 1 {
 				reserved = collection.Reserve(o, pairs[i+2:])
 			}
@@ -89,7 +90,7 @@ func setUnshared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 	if reserved {
 		o.Shrink()
 	}
-	if added > 1 {
+	if added > 1 && recordNames { // share would find the other name only at the end of the hash
 		share(o)
 	}
 	return added
