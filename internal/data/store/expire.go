@@ -110,6 +110,16 @@ type ExpireCursor struct {
 // time. It waits less if a quarter of the keys will have expired before.
 const looksPerMilli = 100
 
+// dueKeys is room for the expired keys of one bucket. It is reused, because a step often finds only one or two.
+type dueKeys [64]Obj
+
+func (st *Store) takeDueKeys() *dueKeys {
+	if due, ok := st.dueKeys.Get().(*dueKeys); ok {
+		return due
+	}
+	return new(dueKeys)
+}
+
 // ExpireStep continues a sweep of the slot for expired keys and for hashes with expired
 // fields. It calls expire for about max of them at most, and reports whether the sweep of
 // the slot is complete. expire deletes the key or fields; if there are many fields, it
@@ -118,15 +128,17 @@ func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expir
 	s := db.slot(slot)
 	h := db.st.Heap
 	stripe := &db.st.stripes[StripeOf(slot)]
+	due := db.st.takeDueKeys()
+	defer db.st.dueKeys.Put(due)
+
 	if c.sweep == 0 {
-		if done, ok := db.expireUpcoming(slot, now, max, expire); ok {
+		if done, ok := db.expireUpcoming(slot, now, max, due, expire); ok {
 			return done
 		}
 		c.soon = newSoonest(int(s.n.Load()))
 		stripe.sweep = stripe.sweep%math.MaxUint32 + 1
 		c.sweep, stripe.noted = stripe.sweep, 0
 	}
-	var due [64]Obj
 	for n := 0; n < max; {
 		k, more := 0, false
 		db.touchBucket(&s.dict, c.pos)

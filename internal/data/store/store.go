@@ -80,6 +80,8 @@ type Store struct {
 	lazy   lazyFreer
 	access accessSettings
 
+	dueKeys sync.Pool // of *dueKeys
+
 	published  published
 	lazyDelete atomic.Bool
 	farLinks   atomic.Bool

@@ -203,6 +203,24 @@ func TestExpireSweep(t *testing.T) {
 	}
 }
 
+// Writers pay for these steps, and in a small slot each deletes only a key or two.
+func TestExpireStepDoesNotAllocate(t *testing.T) {
+	db := newTest(t, 1).DB(0)
+	for i := range 20 {
+		put(db, fmt.Sprintf("{x}%d", i), "v", int64(100+10*i))
+	}
+	slot, now, c := hashslot.Slot([]byte("{x}")), int64(90), new(ExpireCursor)
+	deleted := 0
+	expire := func(o *Obj) { db.Delete(o); deleted++ }
+	allocs := testing.AllocsPerRun(19, func() {
+		now += 10
+		db.ExpireStep(slot, now, c, 100, expire)
+	})
+	if allocs != 0 || deleted != 20 {
+		t.Errorf("each step allocates %v times, and all delete %d of 20 keys", allocs, deleted)
+	}
+}
+
 // Goal: the bounds of groups hide no slot that is due.
 // Method: keys get times, lose them and are swept at random; NextDue is compared with a look at every slot.
 func TestNextDue(t *testing.T) {

@@ -166,7 +166,7 @@ func (db *DB) setUpcoming(slot uint16, keys []upcomingKey, horizon int64) {
 }
 
 // expireUpcoming is ExpireStep from the slot's list. If ok is false, the slot needs a sweep.
-func (db *DB) expireUpcoming(slot uint16, now int64, max int, expire func(o *Obj)) (done, ok bool) {
+func (db *DB) expireUpcoming(slot uint16, now int64, max int, room *dueKeys, expire func(o *Obj)) (done, ok bool) {
 	all := db.upcoming.Load()
 	if all == nil || all.horizon[slot] == 0 {
 		return false, false
@@ -177,7 +177,7 @@ func (db *DB) expireUpcoming(slot uint16, now int64, max int, expire func(o *Obj
 	}
 	keys := all.keys[slot]
 	for ; max > 0 && len(keys) > 0 && keys[len(keys)-1].at <= now; max-- {
-		db.expireHash(slot, keys[len(keys)-1].hash, now, expire)
+		db.expireHash(slot, keys[len(keys)-1].hash, now, room, expire)
 		keys = keys[:len(keys)-1]
 	}
 	horizon := all.horizon[slot]
@@ -189,8 +189,7 @@ func (db *DB) expireUpcoming(slot uint16, now int64, max int, expire func(o *Obj
 }
 
 // expireHash calls expire for the keys with that hash whose time has come.
-func (db *DB) expireHash(slot uint16, hash uint64, now int64, expire func(o *Obj)) {
-	var room [2]Obj
+func (db *DB) expireHash(slot uint16, hash uint64, now int64, room *dueKeys, expire func(o *Obj)) {
 	found := room[:0]
 	var p ds.Probe
 	for db.slot(slot).dict.Probe(db.st.Heap, hash, &p); p.Next(); {
