@@ -238,10 +238,10 @@ func (r *Repl) replconf(c *command.Ctx) {
 				p.unsharded = true
 			case replclient.Observer:
 				p.observer = true
-			case wideCursorsCapa:
-				p.wideCursors = true
-				if !r.olderAbove() {
-					reply = wideCursorsReply
+			case wideWord:
+				p.readsWide = true
+				if r.chosenCursorsLocked(r.clock.Now()) == wideCursors { // otherwise it stays untold, since the backlog may have an older PING
+					p.cursors, reply = wideCursors, wideReply
 				}
 			case overflowCapa:
 				p.overflows = true

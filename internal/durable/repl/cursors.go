@@ -6,41 +6,74 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
 )
 
 // A scan may go on at any server with the same data, and releases up to 0.7.0 take a wide cursor for the end. A cluster
-// node learns of such nodes on the bus. A standalone server learns of its own primary and replicas in the handshake.
-// News of an older replica goes up to the first primary in the ACKs, and from there to all replicas in the stream.
+// node learns of such nodes on the bus. Among standalone servers, the primary at the top chooses the format. News of an
+// older replica goes up to it in the ACKs. Its choice comes down in the handshake, and in a PING when it changes.
 
 const (
-	// wideCursorsCapa is a word of REPLCONF capa. A primary that knows it, like all servers above it, replies wideCursorsReply.
-	wideCursorsCapa  = "skein-wide-cursors"
-	wideCursorsReply = "OK " + wideCursorsCapa
+	// wideWord is a word of REPLCONF capa. A primary that knows it replies wideReply while cursors may be wide.
+	wideWord  = "skein-wide-cursors"
+	wideReply = "OK " + wideWord
 
-	// narrowWord is the option of an ACK, and the argument of a PING, that reports an older replica.
+	// narrowWord is the option of an ACK that reports an older replica. Both words are also arguments of that PING.
 	narrowWord = "skein-narrow-cursors"
 
-	// narrowCursorsTime outlasts a reconnect of the older server, and the time between two such PINGs.
+	// narrowCursorsTime outlasts a reconnect of the older server.
 	narrowCursorsTime = time.Minute
-	narrowPingEvery   = narrowCursorsTime / 3
 )
 
-var narrowPing = resp.AppendCommandStrings(nil, "PING", narrowWord)
+// cursorFormat is what a replica has been told.
+type cursorFormat int32
+
+const (
+	untold cursorFormat = iota
+	narrowCursors
+	wideCursors
+)
 
 // cursorState is what a standalone server knows of older servers with its data.
 type cursorState struct {
 	olderBelow  atomic.Bool // among its replicas, or theirs
-	pinged      atomic.Bool // narrowPing has come since the last tick
-	narrowUntil time.Time   // guarded by Repl.mu
+	narrowUntil time.Time   // for a primary; guarded by Repl.mu
 }
 
-// olderAbove reports whether this server's primary, or one above that, may be an older one.
-func (r *Repl) olderAbove() bool { return r.IsReplica() && r.follower.Load().narrowCursors.Load() }
+// toldCursors is the choice that a follower has last heard. It outlasts the link, since scans go on during an outage.
+type toldCursors struct{ format atomic.Int32 }
+
+func (t *toldCursors) load() cursorFormat   { return cursorFormat(t.format.Load()) }
+func (t *toldCursors) store(f cursorFormat) { t.format.Store(int32(f)) }
+
+// hear takes the argument of a PING, and reports whether it names a format.
+func (t *toldCursors) hear(word []byte) bool {
+	switch {
+	case command.Word(word, narrowWord):
+		t.store(narrowCursors)
+	case command.Word(word, wideWord):
+		t.store(wideCursors)
+	default:
+		return false
+	}
+	return true
+}
 
 // leadsToOlderLocked reports whether a replica, or one below it, may be an older one. Redis sends no version.
 func (p *peer) leadsToOlderLocked() bool {
-	older := p.isCopyLocked() && !p.isSide && p.version != 0 && !p.wideCursors
+	older := p.isCopyLocked() && !p.isSide && p.version != 0 && !p.readsWide
 	return older || p.olderBelow.Load()
+}
+
+// chosenCursorsLocked returns the format that the primary at the top has chosen.
+func (r *Repl) chosenCursorsLocked(now time.Time) cursorFormat {
+	switch {
+	case r.IsReplica():
+		return r.follower.Load().cursors.load()
+	case now.Before(r.cursors.narrowUntil):
+		return narrowCursors
+	}
+	return wideCursors
 }
 
 // tickCursors selects the format of a standalone server's cursors.
@@ -51,28 +84,32 @@ func (r *Repl) tickCursors(now time.Time) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := &r.cursors
-	below, pinged := slices.ContainsFunc(r.peers, (*peer).leadsToOlderLocked), c.pinged.Swap(false)
-	c.olderBelow.Store(below)
-	if below || pinged || r.olderAbove() {
-		c.narrowUntil = now.Add(narrowCursorsTime)
+	below := slices.ContainsFunc(r.peers, (*peer).leadsToOlderLocked)
+	r.cursors.olderBelow.Store(below)
+	if below || (r.IsReplica() && r.chosenCursorsLocked(now) == narrowCursors) { // a replica may be promoted
+		r.cursors.narrowUntil = now.Add(narrowCursorsTime)
 	}
-	r.e.Env.NarrowCursors.Store(now.Before(c.narrowUntil))
 
-	if below && !r.IsReplica() && !r.e.Gates.Load().OffsetFixed() {
-		r.pingNarrowLocked(now)
+	chosen := r.chosenCursorsLocked(now)
+	r.e.Env.NarrowCursors.Store(below || chosen != wideCursors)
+	if !r.IsReplica() && !r.e.Gates.Load().OffsetFixed() {
+		r.announceCursorsLocked(chosen)
 	}
 }
 
-// pingNarrowLocked sends narrowPing if a replica that has wide cursors is due to hear it.
-func (r *Repl) pingNarrowLocked(now time.Time) {
+// announceCursorsLocked sends the PING if a replica that understands it has yet to hear the choice.
+func (r *Repl) announceCursorsLocked(chosen cursorFormat) {
 	due := false
 	for _, p := range r.peers {
-		if p.wideCursors && p.state == peerOnline && now.Sub(p.toldNarrow) >= narrowPingEvery {
-			p.toldNarrow, due = now, true
+		if p.readsWide && p.state == peerOnline && p.cursors != chosen {
+			p.cursors, due = chosen, true
 		}
 	}
-	if due {
-		r.Append(narrowPing)
+
+	switch {
+	case due && chosen == wideCursors:
+		r.Append(resp.AppendCommandStrings(nil, "PING", wideWord))
+	case due:
+		r.Append(resp.AppendCommandStrings(nil, "PING", narrowWord))
 	}
 }

@@ -2,7 +2,6 @@ package repl
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 )
@@ -27,7 +26,10 @@ func TestCursorsAreNarrowOnlyBesideAnOlderServer(t *testing.T) {
 	older := newFakePrimary(t)
 	replica.client().do(fmt.Sprint("REPLICAOF 127.0.0.1 ", older.port))
 	older.accept().shake(replica.port)
-	eventually(t, "narrow cursors beside an older primary", replica.e.Env.NarrowCursors.Load, replica.infoText)
+	eventually(t, "the handshake", func() bool { return replica.repl.follower.Load().cursors.load() == narrowCursors }, replica.infoText)
+	if !replica.narrowAfter(0) {
+		t.Error("cursors are wide beside an older primary")
+	}
 
 	replica.client().do("REPLICAOF NO ONE")
 	if !replica.narrowAfter(0) {
@@ -51,20 +53,28 @@ func TestAllServersOfATreeHearOfAnOlderOne(t *testing.T) {
 
 	asReplica(left, "REPLCONF capa eof capa psync2 version 9.1.2").send("PSYNC ? -1\r\n")
 	eventually(t, "narrow cursors two levels above an older replica", primary.e.Env.NarrowCursors.Load, primary.infoText)
-	for _, n := range []*node{right, belowRight, follow(primary)} {
+	for _, n := range []*node{right, belowRight} {
 		eventually(t, "narrow cursors in another branch", n.e.Env.NarrowCursors.Load, n.infoText)
+		if !n.narrowAfter(2 * narrowCursorsTime) {
+			t.Error("a replica that hears nothing more returns to wide cursors")
+		}
+	}
+	for _, n := range []*node{follow(primary), follow(right)} {
+		if !n.e.Env.NarrowCursors.Load() {
+			t.Error("a new replica begins with wide cursors")
+		}
 	}
 
 	left.client().do("CLIENT KILL TYPE replica")
-	for _, n := range []*node{left, primary, right, belowRight} {
-		eventually(t, "no older replica", func() bool { return !n.repl.cursors.olderBelow.Load() }, n.infoText)
+	eventually(t, "no older replica", func() bool { return !primary.repl.cursors.olderBelow.Load() }, primary.infoText)
+	primary.repl.mu.Lock()
+	primary.repl.cursors.narrowUntil = time.Time{}
+	primary.repl.mu.Unlock()
+	for _, n := range []*node{primary, left, right, belowRight} {
+		eventually(t, "wide cursors again", func() bool { return !n.e.Env.NarrowCursors.Load() }, n.infoText)
 	}
 
-	older := newFakePrimary(t)
-	left.client().do(fmt.Sprint("REPLICAOF 127.0.0.1 ", older.port))
-	older.accept().shake(left.port)
-	eventually(t, "an older primary", left.repl.olderAbove, left.infoText)
-	if got := left.client().do("REPLCONF capa " + wideCursorsCapa); strings.Contains(got, wideCursorsCapa) {
-		t.Errorf("below an older primary, a replica's replica is told %q", got)
-	}
+	silent := newFakePrimary(t)
+	left.client().do(fmt.Sprint("REPLICAOF 127.0.0.1 ", silent.port))
+	eventually(t, "narrow cursors before the handshake", left.e.Env.NarrowCursors.Load, left.infoText)
 }

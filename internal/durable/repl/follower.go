@@ -48,7 +48,7 @@ type follower struct {
 	lastIO    clock.Stamp // of the last byte from the primary
 	downSince clock.Stamp // zero: never was up, or is up
 
-	narrowCursors atomic.Bool // the primary has not confirmed wideCursorsCapa
+	cursors toldCursors
 
 	readTo atomic.Int64 // place in the stream up to which it has been read
 
@@ -207,7 +207,7 @@ type link struct {
 	life      atomic.Uint64   // of this node's data, as the primary was told
 	effort    upkeep.Effort   // not reported with safe writes, for which writers wait anyway
 
-	wideCursors bool // the primary has confirmed wideCursorsCapa
+	wideCursors bool // the primary has sent wideReply
 }
 
 // LoggedIn is what Options.Dial returns if it has logged in to the primary, so that no password is sent.

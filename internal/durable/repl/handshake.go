@@ -44,7 +44,7 @@ func (l *link) handshake(s *Settings) (*replclient.Sync, error) {
 	if l.r.o.Cluster != nil {
 		capa = append(capa, replclient.Unsharded)
 	} else {
-		capa = append(capa, wideCursorsCapa)
+		capa = append(capa, wideWord)
 	}
 	if s.RDBChannel {
 		capa = append(capa, redisCapa)
@@ -68,7 +68,13 @@ func (l *link) handshake(s *Settings) (*replclient.Sync, error) {
 	if err := l.introduce(s, step{args: replclient.Capabilities(capa...)}, node...); err != nil {
 		return nil, err
 	}
-	l.f.narrowCursors.Store(!l.wideCursors)
+
+	format := narrowCursors
+	if l.wideCursors {
+		format = wideCursors
+	}
+	l.f.cursors.store(format)
+	l.r.tickCursors(l.r.clock.Now()) // before clients see that the link is up
 	return l.psync()
 }
 
@@ -102,7 +108,7 @@ func (l *link) introduce(s *Settings, capa step, more ...step) error {
 		switch text, err := replclient.Line(l); {
 		case text == "":
 			return fmt.Errorf("repl: answer to %s: %w", st.args[0], err)
-		case text == "+"+wideCursorsReply:
+		case text == "+"+wideReply:
 			l.wideCursors = true
 		case text[0] != '-':
 		case strings.HasPrefix(text, "-WRONGNODE"):

@@ -53,15 +53,15 @@ type peer struct {
 	eof           bool   // accepts a snapshot of unknown length
 	psync2        bool
 	rdbOnly       bool
-	noCompress    bool      // it prefers a snapshot without LZF
-	unsharded     bool      // it knows unsharded databases
-	wideCursors   bool      // see cursors.go
-	observer      bool      // a tool that reads the data and can never serve it, such as skein backup
-	filter        bool      // wants only parts of the data set
-	wantFunctions bool      // ... the function libraries
-	psync         bool      // it sent PSYNC, not SYNC
-	toldNarrow    time.Time // when narrowPing was last sent for it
+	noCompress    bool // it prefers a snapshot without LZF
+	unsharded     bool // it knows unsharded databases
+	readsWide     bool // cursors; see cursors.go
+	observer      bool // a tool that reads the data and can never serve it, such as skein backup
+	filter        bool // wants only parts of the data set
+	wantFunctions bool // ... the function libraries
+	psync         bool // it sent PSYNC, not SYNC
 	nodeID        string
+	cursors       cursorFormat
 	life          uint64 // of its data, with safe writes
 	version       int    // 0xMMmmpp as it sent, in Valkey's numbering; 0: none sent
 	state         peerState
