@@ -171,7 +171,6 @@ func (g *Graph) Drop(id ID) {
 // A covered one keeps a shrinking graph from thinning out, but displaces no link, and leaves room for better ones.
 func (g *Graph) adopt(id ID, level int, others []ID) {
 	const considered = 64 // bounds the work where M is large
-	const spareLinks = 2
 	v, links := g.Vector(id), g.Links(id, level)
 	var near []Match
 	for _, other := range others {
@@ -185,7 +184,8 @@ func (g *Graph) adopt(id ID, level int, others []ID) {
 	}
 
 	i := g.firstUncovered(near, links, level)
-	if i < 0 && len(links) < g.Room(level)-spareLinks {
+	spare := min(2, g.Room(level)/8)
+	if i < 0 && len(links) < g.Room(level)-spare {
 		i = slices.IndexFunc(near, func(m Match) bool { return len(g.Links(m.ID, level)) < g.Room(level) })
 	}
 	if i >= 0 {
