@@ -59,6 +59,9 @@ func TestAllServersOfATreeHearOfAnOlderOne(t *testing.T) {
 			t.Error("a replica that hears nothing more returns to wide cursors")
 		}
 	}
+	if syncs := primary.repl.Stats.Full.Load() + primary.repl.Stats.PartialOK.Load(); syncs != 2 {
+		t.Errorf("two replicas synced %d times, so they heard of it only when they connected again", syncs)
+	}
 	for _, n := range []*node{follow(primary), follow(right)} {
 		if !n.e.Env.NarrowCursors.Load() {
 			t.Error("a new replica begins with wide cursors")
