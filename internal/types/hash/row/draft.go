@@ -65,18 +65,22 @@ func (d *Draft) add(name []byte, e ds.Elem) {
 	if d.sorted {
 		i, at = d.Names.Place(name)
 	}
-	off := d.offset(i)
+	tag, size := tagOf(e)
+	off, end := d.offset(i), len(d.data)
 	d.Names.Lens = append(d.Names.Lens, byte(len(name)))
 	d.Names.Text = append(d.Names.Text, name...)
-	d.tags = append(d.tags, 0)
+	d.tags = append(d.tags, tag)
+	d.data = slices.Grow(d.data, size)[:end+size]
 	if i < d.Len()-1 {
 		copy(d.Names.Lens[i+1:], d.Names.Lens[i:])
 		d.Names.Lens[i] = byte(len(name))
 		copy(d.Names.Text[at+len(name):], d.Names.Text[at:])
 		copy(d.Names.Text[at:], name)
 		copy(d.tags[i+1:], d.tags[i:])
+		d.tags[i] = tag
+		copy(d.data[off+size:], d.data[off:end])
 	}
-	d.put(i, off, 0, e)
+	encode(d.data[off:off+size], tag, e)
 }
 
 // put replaces the value of field i, which takes old bytes at off.

@@ -21,17 +21,15 @@ func (d *Draft) LoadListpack(lp ds.LP) (longest int) {
 			name, off = lp.Get(off).Text(digits[:]), lp.After(off)
 		}
 
-		if from, to := lp.ShortText(off); to != 0 && !d.sorted {
-			d.Names.Lens = append(d.Names.Lens, byte(len(name)))
-			d.Names.Text = append(d.Names.Text, name...)
-			d.tags = append(d.tags, byte(to-from))
-			d.data = append(d.data, lp[from:to]...)
-			off, longest = to+1, max(longest, to-from)
-			continue
+		var value ds.Elem
+		if from, to := lp.ShortText(off); to != 0 {
+			value.Str, off = lp[from:to], to+1
+		} else {
+			value, off = lp.Get(off), lp.After(off)
 		}
-		value := lp.Get(off)
+
 		d.add(name, value)
-		off, longest = lp.After(off), max(longest, value.Len())
+		longest = max(longest, value.Len())
 	}
 	return longest
 }

@@ -187,6 +187,7 @@ func elemOf(text []byte) ds.Elem {
 	return ds.Elem{Str: text}
 }
 
+// tagOf returns the tag of a value, and the size of its data. No other function may make a tag.
 func tagOf(e ds.Elem) (tag byte, size int) {
 	switch {
 	case !e.IsInt && len(e.Str) < tagInt:
