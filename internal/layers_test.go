@@ -206,6 +206,7 @@ const layers = `
 	testport:
 	testredis:
 	testseed:
+	testsettings:
 	testvalues:
 	parttest: model step membership
 	fakepeer: model testlimit wire
