@@ -47,9 +47,9 @@ func All() []Directive {
 		directive("huge-pages", onOff, StartupOnly|NotInRedis),
 		directive("io-uring", onOff, StartupOnly|NotInRedis),
 
-		// These count something at each command or change.
-		directive("key-memory-histograms", onOff, NotInRedis), // Redis cannot turn it on at run time
-		directive("cluster-slot-stats-enabled", onOff, 0),
+		// These count something at each command or change. Redis cannot turn the first two on at run time.
+		directive("key-memory-histograms", onOff, NotInRedis),
+		directive("cluster-slot-stats-enabled", "yes no cpu net", NotInRedis),
 		directive("latency-tracking", onOff, 0),
 
 		directive("rdbcompression", onOff, 0),
