@@ -20,7 +20,7 @@ const layerFolders = `
 	command: pubsub tracking watch monitor route hotkeys clientinfo gate upkeep engine expire evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
 	search: search/*
-	durable: role insync changelog snapshot persist aof aside repl ack
+	durable: role insync provenance changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy proxy/lease proxy/link proxy/owner unshard
 	tools: dbrule terminal cmdline status health prompt saving balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset keywriter transfer backup restorer inspect
 	server: netio alarm uring tlsconf network web process memlimit confcheck dataload shutdown embedded
@@ -77,14 +77,15 @@ const layers = `
 	# side of the data
 	insync:
 	role:
-	model: hashslot reasons
+	provenance:
+	model: hashslot provenance reasons
 	step: model
 	membership: model step
 	slots: model step membership
 	quorum: model step membership reasons
-	recovery: model step membership reasons
-	safewrites: model step membership slots recovery reasons
-	eligibility: model step membership
+	recovery: model step membership provenance reasons
+	safewrites: model step membership slots recovery provenance reasons
+	eligibility: model step membership provenance
 	protocol: model step membership slots quorum recovery safewrites reasons eligibility
 	wire: model
 	linkauth:
@@ -139,7 +140,7 @@ const layers = `
 	persist: command config disk engine gate rdb snapshot stats store
 	aof: procs changelog command config disk engine gate clock persist rdb resp snapshot stats store
 	repl: upkeep client replclient changelog command engine gate insync clock rdb resp role snapshot stats store
-	aside: aof changelog config disk clock rdb snapshot stats store
+	aside: aof changelog config disk clock provenance rdb snapshot stats store
 	ack: aof engine repl
 
 	# the cluster around its state machine
@@ -199,7 +200,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine gate function persist repl stats store
 
 	# the composition root
-	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine gate expire evict peers fanout courier proxy proxy/owner unshard function journal logfmt mem memlimit migration/bykey clock procs rawio netio network nodelogin observe persist process rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine gate expire evict peers fanout courier proxy proxy/owner unshard function journal logfmt mem memlimit migration/bykey clock procs rawio netio network nodelogin observe persist process provenance rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testlimit:

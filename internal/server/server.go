@@ -62,6 +62,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/aside"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
+	"github.com/skeindb/skein/internal/durable/provenance"
 	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/search/ft"
@@ -478,7 +479,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	stopCtx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	onDisk, unsaved := s.shutdown.Finish()
-	newest := !s.repl.IsReplica() && (!s.changes.InRecovery() || s.aside.Complete()) // no replica can be ahead
+	newest := !s.repl.IsReplica() && (!s.changes.InRecovery() || s.aside.Origin() == provenance.Complete) // no replica can be ahead
 	s.closeServices()
 	s.aside.Stopped(s.aof.OnDisk(), onDisk && newest)
 	return errors.Join(unsaved, s.closeClients(stopCtx))

@@ -1,5 +1,7 @@
 package model
 
+import "github.com/skeindb/skein/internal/durable/provenance"
+
 // Settings are the directives that the machine obeys, and switches for behaviour in which
 // Redis and Valkey differ. DefaultSettings returns the documented defaults;
 // Machine.Configure changes them at run time.
@@ -106,10 +108,8 @@ type Settings struct {
 	DataOffset uint64
 	// TruncatedLife is a life whose files are known to lack writes that were synced; 0: none.
 	TruncatedLife uint64
-	// RestoredFiles says that the node has loaded data files that it has not written itself.
-	RestoredFiles bool
-	// CompleteFiles says that the node has loaded the files that it left at a clean shutdown as a primary.
-	CompleteFiles bool
+	// DataOrigin says where the data that the node has loaded at its start comes from.
+	DataOrigin provenance.Origin
 	// NoPersistence says that the node has neither save points nor an append-only file.
 	NoPersistence bool
 	// SafeMixed lets primaries serve without safe writes while some voters do not have them.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 func shareHealth(_ int, s *model.Settings) { s.ShareHealth, s.WatchPrimary = true, true }
@@ -110,7 +111,9 @@ func TestElectionAfterAPowerCut(t *testing.T) {
 		{"the first has more", func(w *world) { w.peers[1].offset++ }, 1},
 		{"the second has more", func(w *world) { w.peers[2].offset++ }, 2},
 		{"snapshots only", func(w *world) { w.peers[1].logs, w.peers[2].logs = false, false }, -1},
-		{"restored files", func(w *world) { w.peers[1].cfg.RestoredFiles, w.peers[2].cfg.RestoredFiles = true, true }, -1},
+		{"restored files", func(w *world) {
+			w.peers[1].cfg.DataOrigin, w.peers[2].cfg.DataOrigin = provenance.Restored, provenance.Restored
+		}, -1},
 		{"the better copy cannot be vouched for", func(w *world) { w.peers[1].logs, w.peers[1].offset = false, 200 }, -1},
 		{"the only copy stopped long before", func(w *world) {
 			w.peers[2].status.Unsynced = true

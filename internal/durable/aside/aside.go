@@ -62,6 +62,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/provenance"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
@@ -76,12 +77,12 @@ type Options struct {
 
 // Keeper decides which files of one node are set aside. It implements persist.Guard and aof.Guard.
 type Keeper struct {
-	o        Options
-	drops    atomic.Int64 // how often the data in memory was dropped for a full sync
-	restored atomic.Bool  // see Restored
-	complete atomic.Bool  // see Complete
-	expired  atomic.Bool  // all keys had expired before the latest full sync
-	wg       sync.WaitGroup
+	o       Options
+	drops   atomic.Int64          // how often the data in memory was dropped for a full sync
+	start   atomic.Pointer[start] // nil until Loaded
+	settled atomic.Bool           // see Settled
+	expired atomic.Bool           // all keys had expired before the latest full sync
+	wg      sync.WaitGroup
 
 	// deleting is held while a copy is made before keys are deleted, so that a second deletion which
 	// relies on that copy waits for it. It is taken before mu.
@@ -94,10 +95,15 @@ type Keeper struct {
 	// Why the present files are at risk; nil: the next save or rewrite continues them.
 	rdbRisk, aofRisk *risk
 	own              ownFiles
-	backup           changelog.Point // of the loaded data, if that may be a backup
-	unchecked        changelog.Point // of the loaded data, if this primary would not have noticed a backup
-	shortLog         bool            // the append-only file that was loaded had far fewer keys than the present RDB file
-	oldLog           bool            // the append-only file on disk was not loaded, so saves leave it behind
+	found            provenance.Files // what the stamps have shown so far; only Open and Loaded use it
+	shortLog         bool             // the append-only file that was loaded had far fewer keys than the present RDB file
+	oldLog           bool             // the append-only file on disk was not loaded, so saves leave it behind
+}
+
+// start describes the data that the node has loaded at its start. It is immutable.
+type start struct {
+	origin provenance.Origin
+	point  changelog.Point
 }
 
 // risk describes files whose data the node has dropped from memory. It is immutable.
@@ -152,11 +158,10 @@ type FullSync struct {
 // pointToReach returns the point that the new data must include to make the present data needless.
 // It is zero if no history can do that.
 func (k *Keeper) pointToReach(s FullSync) changelog.Point {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	p := k.o.Data.Changes.DataPoint()
-	restored := p == k.backup // because it lacks the later writes
-	doubtful := p == k.unchecked || k.o.Data.Changes.HasOwnWrites()
+	p, loaded := k.o.Data.Changes.DataPoint(), k.start.Load()
+	asLoaded := loaded != nil && p == loaded.point
+	restored := asLoaded && loaded.origin.MayBeBackup() // because it lacks the later writes
+	doubtful := (asLoaded && loaded.origin == provenance.Unverified) || k.o.Data.Changes.HasOwnWrites()
 	if restored || doubtful && s.Keys >= 0 && farMore(k.keys(), s.Keys) {
 		return changelog.Point{}
 	}

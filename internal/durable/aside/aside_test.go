@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
+	"github.com/skeindb/skein/internal/durable/provenance"
 	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
@@ -302,8 +303,9 @@ func TestRestartedNodeKnowsWhetherItsFilesAreItsOwn(t *testing.T) {
 			}
 			n.k.Stopped(log, true)
 			tt.meanwhile(n)
-			if restart(n); n.k.Complete() != tt.complete || n.k.Restored() != tt.restored {
-				t.Errorf("%s, with the log %v: complete = %v, restored = %v", tt.name, log.Names, n.k.Complete(), n.k.Restored())
+			restart(n)
+			if got := n.k.Origin(); (got == provenance.Complete) != tt.complete || (got == provenance.Restored) != tt.restored {
+				t.Errorf("%s, with the log %v: the files are %v", tt.name, log.Names, got)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/durable/aof"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 // A node remembers which files it has written or loaded. It can then tell when someone else has put
@@ -108,8 +109,9 @@ func (k *Keeper) Open(log aof.Files, fromLog bool) {
 		s.separate(at)
 	}
 	k.imports.find(k.importPlace())
+	k.found = provenance.NotRefuted
 	if text, err := disk.ReadFile(k.o.FS, k.stampPath()); err != nil || json.Unmarshal(text, &k.own) != nil {
-		k.own = ownFiles{unknown: true}
+		k.own, k.found = ownFiles{unknown: true}, provenance.NoStamps
 	}
 	k.oldLog = len(log.Names) > 0 && !fromLog
 	if k.own.Manifest == nil && !k.own.Complete {
@@ -117,13 +119,15 @@ func (k *Keeper) Open(log aof.Files, fromLog bool) {
 	}
 	switch manifest, parts := k.logStamps(log); {
 	case !fromLog || manifest == nil:
-		k.complete.Store(k.own.Complete && k.own.Manifest == nil && k.stampOf(k.rdbPath()).sameContent(k.own.RDB))
+		if k.own.Manifest == nil && k.stampOf(k.rdbPath()).sameContent(k.own.RDB) {
+			k.found = provenance.AsLeft
+		}
 	case k.own.Manifest == nil:
 	case manifest.replaces(k.own.Manifest) || k.own.Log != nil && !slices.EqualFunc(parts, k.own.Log, (*stamp).sameContent):
-		k.restored.Store(true)
+		k.found = provenance.Replaced
 		return
-	default:
-		k.complete.Store(k.own.Complete)
+	case k.own.Complete:
+		k.found = provenance.AsLeft
 	}
 	k.own.forgetShutdown()
 	k.writeStamp(true)
@@ -135,13 +139,12 @@ func (k *Keeper) Loaded(log aof.Files) {
 	defer k.mu.Unlock()
 	now := k.stampOf(k.rdbPath())
 	loaded := len(log.Names) == 0 || now.sameContent(k.stampOf(filepath.Join(log.Dir, log.Names[0])))
-	unstamped := k.own.unknown && k.o.Config.ClusterEnabled.Get() && !k.o.Data.Engine.View().Replica
 	switch {
 	case now == nil:
 		k.own = ownFiles{}
 	case loaded:
 		if !k.own.unknown && now.replaces(k.own.RDB) {
-			k.restored.Store(true)
+			k.found = provenance.Replaced
 		}
 		read := k.o.Data.Progress.Status()
 		k.own = ownFiles{RDB: now, Keys: int(read.Keys + read.Expired), Unlogged: k.own.Unlogged && k.oldLog}
@@ -152,41 +155,44 @@ func (k *Keeper) Loaded(log aof.Files) {
 		k.o.Log.Warn("Someone else has written the RDB file, and it was not loaded, because there is an append-only file. "+
 			"To restore from it, stop the server with SHUTDOWN NOSAVE and move the directory of the append-only file away", "file", k.rdbPath(), "directory", log.Dir)
 	}
-	if k.restored.Load() || unstamped {
-		k.backup, k.own.backup = k.o.Data.Changes.DataPoint(), loaded
-	} else if !k.complete.Load() && !k.o.Data.Changes.OfReplica() {
-		k.unchecked = k.o.Data.Changes.DataPoint()
-	}
+
+	origin := provenance.Find(provenance.Evidence{Files: k.found, Cluster: k.o.Config.ClusterEnabled.Get(), Replica: k.o.Data.Changes.OfReplica()})
+	k.start.Store(&start{origin, k.o.Data.Changes.DataPoint()})
+	k.own.backup = loaded && origin.MayBeBackup()
 	k.shortLog = !loaded && farMore(k.own.rdbKeys(), k.keys())
-	if !k.restored.Load() && !k.own.unknown {
+	if origin != provenance.Restored && !k.own.unknown {
 		k.writeStamp(false)
 	}
 }
 
-// Restored reports whether the node has loaded files that someone else has put in place. It is valid
-// after Loaded. A restart before Settled does not change the answer.
-func (k *Keeper) Restored() bool { return k.restored.Load() }
-
-// Complete reports whether the node has loaded the very files that it left at a clean shutdown as a primary,
-// with all its writes. It is valid after Open.
-func (k *Keeper) Complete() bool { return k.complete.Load() }
+// Origin returns where the loaded data comes from. It is valid after Loaded. Files count as restored, also
+// through a restart, until Settled.
+func (k *Keeper) Origin() provenance.Origin {
+	s := k.start.Load()
+	if s == nil || (s.origin == provenance.Restored && k.settled.Load()) {
+		return provenance.Unverified
+	}
+	return s.origin
+}
 
 // Settled is called when the node begins to use the loaded data, which is its own from then on.
 func (k *Keeper) Settled() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.restored.Swap(false) {
+	restored := k.Origin() == provenance.Restored
+	k.settled.Store(true)
+	if restored {
 		k.own.forgetShutdown()
 		k.writeStamp(true)
 	}
 }
 
-// Stopped is called after a clean shutdown, with the append-only file that the node leaves. complete is
-// what Complete is to return after the next start.
+// Stopped is called after a clean shutdown, with the append-only file that the node leaves. complete says
+// that the files have all writes of a primary.
 func (k *Keeper) Stopped(log aof.Files, complete bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.o.Config.ClusterEnabled.Get() || k.restored.Load() || k.own.unknown {
+	if !k.o.Config.ClusterEnabled.Get() || k.Origin() == provenance.Restored || k.own.unknown {
 		return
 	}
 	if k.o.Config.AppendOnly.Get() {

@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/durable/aof"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 // Release 0.4.0 stamps only the manifest of an append-only file.
@@ -24,8 +25,9 @@ func TestStampOfRelease040(t *testing.T) {
 			}
 		}
 		k := New(Options{Config: cfg, FS: disk.OS{}})
-		if k.Open(aof.Files{Dir: dir, Names: []string{"base", "manifest"}}, true); k.Restored() != restored || k.Complete() {
-			t.Errorf("with the manifest %q: restored = %v, complete = %v", content, k.Restored(), k.Complete())
+		k.Open(aof.Files{Dir: dir, Names: []string{"base", "manifest"}}, true)
+		if (k.found == provenance.Replaced) != restored || k.found == provenance.AsLeft {
+			t.Errorf("with the manifest %q: the stamps show %d", content, k.found)
 		}
 	}
 }

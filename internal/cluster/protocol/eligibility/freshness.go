@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/protocol/membership"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 // A restarted replica does not know for how long its primary went on without it. In a cluster with a
@@ -61,7 +62,7 @@ func (fr *Freshness) Stale() bool {
 }
 
 func (fr *Freshness) vouchedFor() bool {
-	if !slices.Contains(fr.current, fr.self.ID) || fr.env.Cfg.RestoredFiles || fr.self.Primary == nil {
+	if !slices.Contains(fr.current, fr.self.ID) || fr.env.Cfg.DataOrigin == provenance.Restored || fr.self.Primary == nil {
 		return false
 	}
 	count := 0

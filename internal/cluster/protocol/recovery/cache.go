@@ -14,10 +14,8 @@ func (gd *Guard) HasLeftover() bool {
 	return gd.env.Cfg.NoPersistence && gd.loaded.HasKeys && gd.env.Local.PrimaryLinkAge < 0 && gd.env.Local.Position.Offset == gd.loaded.Offset
 }
 
-// ignoresLeftover reports whether a replica has only such data, and self has started empty, as it is meant to.
-// If self has loaded a snapshot too, the newer one is the better.
 func (gd *Guard) ignoresLeftover(a *replicaAnswer) bool {
-	return a.Leftover && gd.env.Cfg.NoPersistence && !gd.state.Own.HasKeys
+	return gd.own().ignoresLeftover(&a.ReplicaStatus)
 }
 
 // watchPrimary records that self's primary accepts connections. The link alone does not show that, because

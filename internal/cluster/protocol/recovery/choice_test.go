@@ -6,6 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/protocol/membership"
 	"github.com/skeindb/skein/internal/cluster/protocol/parttest"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 type reach bool
@@ -50,7 +51,10 @@ func TestRestartedPrimaryKeepsTheNewestCopy(t *testing.T) {
 		b := parttest.New("ars", membership.Neighbours{})
 		b.Replicate('r', 'a')
 		b.Replicate('s', 'a')
-		if b.Env.Cfg.RestoredFiles = tt.restored; !tt.empty {
+		if tt.restored {
+			b.Env.Cfg.DataOrigin = provenance.Restored
+		}
+		if !tt.empty {
 			b.Keys[0] = 1
 		}
 		if tt.flagged {

@@ -2,20 +2,16 @@
 //
 // A primary may come back with less data than its replicas have. If it served them, they would
 // replace their data with its own. So with LostDataGuard it serves neither clients nor replicas
-// until it has compared positions with its replicas:
+// until it has compared positions with its replicas. One function, in decide.go, takes the origin of the
+// loaded data and what the replicas have said, and returns one of four actions:
 //
-//   - If no replica is ahead, the primary serves.
-//   - If one is ahead, the primary asks it to take over. That is an election like any other, in
-//     which the voters do not need to see the primary as failed.
-//   - If the replica that is furthest ahead must not be promoted without an operator, the primary
-//     waits and says which command to send.
-//   - It also waits if its files were put in place by someone else, and the replicas that are ahead
-//     have restarted too. That is how a backup is restored, and a failover would undo it.
-//   - A replica that does not answer is given a few seconds, counted from when the primary can
-//     reach a majority. One that is ahead counts until the cluster agrees that it has failed.
-//   - A replica that loads newer files is awaited while it makes progress. Any other load is awaited until a
-//     deadline (loading.go), and not at all after a clean shutdown.
-//   - Without persistence, an empty primary ignores a snapshot that a replica has found at its start (cache.go).
+//   - Serve, if no replica has data that must be kept.
+//   - Wait. A replica that does not answer is given a few seconds, counted from when the primary can reach
+//     a majority. One that is ahead counts until the cluster agrees that it has failed. For a load, see loading.go.
+//   - Hand over. That is an election like any other, in which the voters do not need to see the primary as failed.
+//   - Ask an operator, and say which commands end the wait.
+//
+// Guard (recovery.go) gathers the answers, keeps the times and carries out the action.
 //
 // Positions travel over the bus. For a replica that does not answer there, such as
 // Redis, the driver uses a client connection (ProbeReplica, PromoteReplica). If that is refused,

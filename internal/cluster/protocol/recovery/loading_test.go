@@ -6,6 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/protocol/membership"
 	"github.com/skeindb/skein/internal/cluster/protocol/parttest"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 // The primary has loaded offset 100. The replica's load advances for a time, and never ends.
@@ -25,7 +26,10 @@ func TestPrimaryWaitsWhileNewerFilesAreLoaded(t *testing.T) {
 	} {
 		b := parttest.New("ar", membership.Neighbours{})
 		b.Replicate('r', 'a')
-		b.Keys[0], b.Env.Cfg.CompleteFiles = 1, tt.complete
+		b.Keys[0] = 1
+		if tt.complete {
+			b.Env.Cfg.DataOrigin = provenance.Complete
+		}
 		var guard Guard
 		guard.Init(&b.Env, &b.Out, &b.Members.Table, &b.Members.Links, Neighbours{Majority: healthy{}, Voters: healthy{}, Copies: healthy{}})
 		guard.Start(model.Position{ID: "A", Offset: 100, Changed: 100})

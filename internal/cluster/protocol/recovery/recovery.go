@@ -1,13 +1,14 @@
 package recovery
 
 import (
-	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/protocol/step"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 // Guard keeps a restarted primary from serving until it knows that no replica has newer data.
@@ -116,62 +117,15 @@ func (gd *Guard) Tick() {
 	}
 	gd.askReplicas()
 
-	var best, manual, awaited *node // ahead and promotable; ahead and not promotable; without an answer
-	loading := false
-	for _, r := range gd.self.Replicas {
-		a := gd.answerOf(r)
-		switch {
-		case a == nil:
-			if rc.MajorityAt == 0 || gd.env.Since(rc.MajorityAt) < gd.ReplicaWait(r) {
-				awaited = cmp.Or(awaited, r)
-				loading = loading || gd.env.Since(rc.Began) < gd.ReplicaWait(r)
-			}
-		case a.Loading:
-			if gd.awaitsLoad(a) {
-				awaited, loading = r, true
-			} else if rc.MajorityAt == 0 { // self cannot serve yet anyway
-				awaited = cmp.Or(awaited, r)
-			}
-		case !gd.isNewer(a):
-		case a.NoFailover || r.Is(model.FlagNoFailover) || gd.env.Cfg.RestoredFiles && a.Restarted || a.MissedWrites && rc.Own.HasKeys: // self may have those writes
-			if manual == nil || a.Ahead(&rc.answers[manual].Position) {
-				manual = r
-			}
-		case best == nil || a.Ahead(&rc.answers[best].Position) || r == rc.successor && !rc.answers[best].Ahead(&a.Position):
-			best = r
-		}
-	}
-	if best != nil && manual != nil && !rc.answers[manual].MissedWrites && rc.answers[manual].Ahead(&rc.answers[best].Position) {
-		best = nil // its promotion would destroy the newest copy
-	}
-	rc.behind = best != nil || manual != nil
+	v := decide(gd.own(), gd.reports())
+	rc.behind = v.behind
 	switch {
-	case awaited != nil && rc.successor == nil:
-		reason := reasonAsking
-		if a := gd.answerOf(awaited); a != nil && gd.awaitsLoad(a) {
-			reason = model.Because(reasons.ReplicaLoading, "this primary has restarted and waits until replica %s has loaded its data, which may be newer. %s", gd.nodes.NameOf(awaited), serveAnyway)
-		} else if !loading {
-			code := reasons.PrimariesUnreachable
-			if gd.voters.Listed() {
-				code = reasons.RestartedWithoutVoters
-			}
-			reason = model.Because(code, "this primary has restarted and can reach neither a majority of the %s nor replica %s, whose data may be newer", gd.voters.Noun(), gd.nodes.NameOf(awaited))
-		}
-		gd.showRecovery(loading || rc.behind, reason, awaited)
-	case best != nil:
-		gd.askToTakeOver(best)
-	case manual != nil && gd.env.Cfg.RestoredFiles:
-		gd.showRecovery(true, gd.RestoredReason(manual, true), manual)
-	case manual != nil:
-		why := "has cluster-replica-no-failover yes"
-		if !rc.answers[manual].NoFailover && !manual.Is(model.FlagNoFailover) {
-			why = "has missed writes"
-		}
-		has := "has"
-		if rc.answers[manual].overAt == 0 {
-			has = "may have" // its offset also counts PINGs
-		}
-		gd.showRecovery(true, model.Because(reasons.ReplicaNewer, "replica %s %s newer data than this restarted primary, but %s. %s", gd.nodes.NameOf(manual), has, why, operatorChoice), manual)
+	case v.action == wait:
+		gd.await(gd.self.Replicas[v.replica])
+	case v.action == handOver:
+		gd.askToTakeOver(gd.self.Replicas[v.replica])
+	case v.action == askOperator:
+		gd.askOperator(gd.self.Replicas[v.replica], v.cause)
 	case rc.successor != nil && gd.env.Since(rc.promotedAt) <= HandOverTime: // it may still win
 	case gd.env.Since(rc.Began) < min(ListenTime, gd.env.Cfg.StartDelay):
 		gd.showRecovery(false, reasonAsking, nil)
@@ -183,10 +137,81 @@ func (gd *Guard) Tick() {
 	}
 }
 
+// own returns what the decision needs to know about self.
+func (gd *Guard) own() *restarted {
+	cfg := &gd.env.Cfg
+	return &restarted{Position: gd.state.Own, origin: cfg.DataOrigin, hasSlots: gd.self.SlotCount > 0,
+		noPersistence: cfg.NoPersistence, handingOver: gd.state.successor != nil}
+}
+
+// reports returns what the decision needs to know about each replica, in the order of self.Replicas.
+func (gd *Guard) reports() []report {
+	rc := gd.state
+	all := make([]report, len(gd.self.Replicas))
+	for i, r := range gd.self.Replicas {
+		switch a := gd.answerOf(r); {
+		case a != nil && !a.Loading:
+			all[i] = report{ReplicaStatus: a.ReplicaStatus, asked: r == rc.successor}
+			all[i].NoFailover = a.NoFailover || r.Is(model.FlagNoFailover)
+		case a != nil && gd.awaitsLoad(a):
+			all[i].contact = loading
+		case rc.MajorityAt == 0: // self cannot serve yet anyway
+			all[i].contact = silent
+		case a == nil && gd.env.Since(rc.MajorityAt) < gd.ReplicaWait(r):
+			all[i].contact = silent
+		default:
+			all[i].contact = givenUp
+		}
+	}
+	return all
+}
+
+// await shows that self waits for the position of a replica.
+func (gd *Guard) await(r *node) {
+	rc := gd.state
+	if a := gd.answerOf(r); a != nil && gd.awaitsLoad(a) {
+		gd.showRecovery(true, model.Because(reasons.ReplicaLoading, "this primary has restarted and waits until replica %s has loaded its data, which may be newer. %s", gd.nodes.NameOf(r), serveAnyway), r)
+		return
+	}
+
+	due := func(r *node) bool { return gd.answerOf(r) == nil && gd.env.Since(rc.Began) < gd.ReplicaWait(r) }
+	if slices.ContainsFunc(gd.self.Replicas, due) {
+		gd.showRecovery(true, reasonAsking, r)
+		return
+	}
+
+	code := reasons.PrimariesUnreachable
+	if gd.voters.Listed() {
+		code = reasons.RestartedWithoutVoters
+	}
+	gd.showRecovery(rc.behind, model.Because(code, "this primary has restarted and can reach neither a majority of the %s nor replica %s, whose data may be newer", gd.voters.Noun(), gd.nodes.NameOf(r)), r)
+}
+
+// askOperator shows that self waits for a choice between its data and that of a replica.
+func (gd *Guard) askOperator(r *node, why cause) {
+	if gd.env.Cfg.DataOrigin == provenance.Restored {
+		gd.showRecovery(true, gd.RestoredReason(r, true), r)
+		return
+	}
+
+	has, but := "has", "has cluster-replica-no-failover yes"
+	if why == missedWrites {
+		but = "has missed writes"
+	}
+	if gd.state.answers[r].overAt == 0 {
+		has = "may have" // its offset also counts PINGs
+	}
+	gd.showRecovery(true, model.Because(reasons.ReplicaNewer, "replica %s %s newer data than this restarted primary, but %s. %s", gd.nodes.NameOf(r), has, but, operatorChoice), r)
+}
+
 // isNewer reports whether a replica has data that self must not overwrite.
 func (gd *Guard) isNewer(a *replicaAnswer) bool {
-	return !a.Unsynced && !gd.ignoresLeftover(a) && a.Ahead(&gd.state.Own) && (gd.self.SlotCount > 0 || a.HasKeys)
+	action, _ := row(gd.own(), &report{ReplicaStatus: a.ReplicaStatus})
+	return action != serve
 }
+
+// filesComplete reports whether self has loaded the files that it left at a clean shutdown, with all its writes.
+func (gd *Guard) filesComplete() bool { return gd.env.Cfg.DataOrigin == provenance.Complete }
 
 // logDoubt warns if self is about to serve although a replica may have data that self lacks.
 func (gd *Guard) logDoubt(r *node) {
@@ -196,7 +221,7 @@ func (gd *Guard) logDoubt(r *node) {
 		gd.out.Log(model.LevelWarn, "A replica does not answer, so this primary serves the data that it has loaded"+drops, r)
 	case gd.ignoresLeftover(a):
 		gd.out.Log(model.LevelWarn, "A replica without persistence has started from an old snapshot, which this primary ignores. A Skein replica keeps the file", r)
-	case a.Loading && gd.env.Cfg.CompleteFiles && !a.load.promised && !a.load.newer:
+	case a.Loading && gd.filesComplete() && !a.load.promised && !a.load.newer:
 		gd.out.Log(model.LevelInfo, "This primary was shut down with all its data, so it does not wait for a replica that is still loading", r)
 	case a.Loading:
 		gd.out.Log(model.LevelWarn, "A replica has not finished loading in time, so this primary serves the data that it has loaded"+drops, r)
@@ -241,7 +266,7 @@ func (gd *Guard) answerOf(r *node) *replicaAnswer {
 // ReplicaWait returns how long the recovery waits for the first answer of a replica.
 func (gd *Guard) ReplicaWait(r *node) model.Millis {
 	switch T := gd.env.Cfg.NodeTimeout; {
-	case gd.env.Cfg.CompleteFiles && !gd.env.Cfg.SafeWrites:
+	case gd.filesComplete() && !gd.env.Cfg.SafeWrites:
 	case r.Out != nil && r.Out.Up:
 		return min(max(T, MinReplicaWait), MaxConnectedWait)
 	case !gd.state.Own.HasKeys:

@@ -6,6 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/protocol/membership"
 	"github.com/skeindb/skein/internal/cluster/protocol/parttest"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 // healthy stands for a cluster with a majority and without safe writes.
@@ -72,7 +73,10 @@ func TestWaitForALoadingReplicaEnds(t *testing.T) {
 	} {
 		b := parttest.New("ar", membership.Neighbours{})
 		b.Replicate('r', 'a')
-		b.Keys[0], b.Env.Cfg.CompleteFiles, b.Env.Cfg.NoPersistence = tt.keys, tt.complete, tt.cache
+		b.Keys[0], b.Env.Cfg.NoPersistence = tt.keys, tt.cache
+		if tt.complete {
+			b.Env.Cfg.DataOrigin = provenance.Complete
+		}
 		var guard Guard
 		guard.Init(&b.Env, &b.Out, &b.Members.Table, &b.Members.Links, Neighbours{Majority: healthy{}, Voters: healthy{}, Copies: healthy{}})
 		guard.Start(model.Position{})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/protocol/recovery"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 // What a restart means for safe writes. Package recovery has the procedure without them.
@@ -397,7 +398,7 @@ func (cp *Copies) Comparing() bool {
 // HoldsRestoredFiles reports whether a primary with safe writes must not hand over, because its
 // files were restored while the whole shard was stopped.
 func (cp *Copies) HoldsRestoredFiles() bool {
-	if !cp.env.Cfg.RestoredFiles || !cp.recovery.Active() || cp.recovery.Progress().Declined || cp.shard.loose() {
+	if cp.env.Cfg.DataOrigin != provenance.Restored || !cp.recovery.Active() || cp.recovery.Progress().Declined || cp.shard.loose() {
 		return false
 	}
 	keptRunning := func(n *node) bool {
