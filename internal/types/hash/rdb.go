@@ -170,53 +170,54 @@ func namesOf(b *rdb.Builder) *fieldnames.Table { return b.Types().Layout(shared)
 func decodeTimed(b *rdb.Builder, v *rdb.Value) error {
 	l := &b.Limits
 	b.Set(listpackTTL, nil)
-	ds.LPInit(&b.Packed)
-	var t ds.TTLTable // takes over from b.Packed, whose insertions get slower as it grows
-	n, long := 0, false
-	for e := (rdb.Elem{}); b.Next(v, &e); {
+	ds.LPInit(&b.Packed) // in the order of the input, until the end
+	var t ds.TTLTable
+	n, long, distinct := 0, false, true
+	for e := (rdb.Elem{}); distinct && b.Next(v, &e); {
 		n++
 		long = long || max(len(e.Str), len(e.Value)) > l.HashValue
 		size := len(b.Packed.B) + len(e.Str) + len(e.Value)
-		if b.Layout() == listpackTTL && (n > l.HashEntries || !fitsPacked(n, size)) {
-			t = ds.InitTTLTable(b.Arena(), b.Header(hashtableTTL, ds.TTLTableHeader))
-			eachTriplet(b.Packed.B, func(field, value []byte, at int64) { t.Set(field, value, at) })
-		}
-		var added bool
-		if b.Layout() == listpackTTL {
-			added = ttlpack.Set(&b.Packed, e.Str, e.Value, e.ExpireAtMs)
-		} else {
-			added = t.Set(e.Str, e.Value, e.ExpireAtMs)
-		}
-		if !added {
-			v.Corrupt("field %q twice", e.Str)
-			return nil
-		}
-	}
-
-	if b.Layout() == hashtableTTL {
-		if n > l.HashEntries || long {
-			if t.Expiring() == 0 {
-				b.Set(hashtable, b.Inline()[:ds.TableHeader])
+		if b.Layout() == listpackTTL && (n > l.HashEntries || (long && !fitsPacked(n, size)) || !collection.Fits(b.Packed.B, &e)) {
+			if !b.Claim(v, size+n*rdb.ElementBytes) {
+				return nil // v has the error
 			}
-			return nil
+			t = ds.InitTTLTable(b.Arena(), b.Header(hashtableTTL, ds.TTLTableHeader))
+			eachTriplet(b.Packed.B, func(field, value []byte, at int64) { distinct = t.Set(field, value, at) && distinct })
 		}
-		ds.LPInit(&b.Packed)
-		t.Each(func(field, value []byte, at int64) bool { return ttlpack.Set(&b.Packed, field, value, at) })
-		b.Drop()
+		if b.Layout() == listpackTTL {
+			ttlpack.Append(&b.Packed, e.Str, e.Value, e.ExpireAtMs)
+		} else {
+			distinct = t.Set(e.Str, e.Value, e.ExpireAtMs) && distinct
+		}
 	}
 
 	switch {
 	case n == 0:
 		return rdb.ErrEmpty
+	case b.Layout() == listpackTTL:
+		distinct = buildTimed(b, v, n, long)
+	case t.Expiring() == 0:
+		b.Set(hashtable, b.Inline()[:ds.TableHeader])
+	}
+	if !distinct {
+		v.Corrupt("a field twice")
+	}
+	return nil
+}
+
+// buildTimed builds the hash of the n fields with times in b.Packed. long says that Redis would use a table.
+func buildTimed(b *rdb.Builder, v *rdb.Value, n int, long bool) (distinct bool) {
+	ttlpack.Sort(b.Packed.B)
+	switch {
 	case ttlpack.FirstTime(b.Packed.B) == 0:
 		ttlpack.DropTimes(&b.Packed)
-		buildListpack(b, v, b.Packed.B)
+		return buildListpack(b, v, b.Packed.B)
 	case long:
 		buildPacked(b, packedTTL, b.Packed.B, n)
 	default:
 		b.Set(listpackTTL, b.Packed.B)
 	}
-	return nil
+	return b.Distinct(b.Packed.B, n, 3)
 }
 
 // unpack moves the pairs of a listpack to a table. It returns false if a field is there twice.

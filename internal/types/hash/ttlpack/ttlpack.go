@@ -6,7 +6,12 @@
 // milliseconds.
 package ttlpack
 
-import "github.com/skeindb/skein/internal/data/ds"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/skeindb/skein/internal/data/ds"
+)
 
 // Find returns the positions of a field, its value and its time, each -1 if the
 // field is absent.
@@ -47,14 +52,61 @@ func Set(b ds.Buf, field, value []byte, at int64) (added bool) {
 			i = p.After(t)
 		}
 	}
+	insert(b, to, field, value, at)
+	return off < 0
+}
+
+// Append adds a field at the end, whatever its time, and without looking whether it is there already.
+// The caller must then call Sort.
+func Append(b ds.Buf, field, value []byte, at int64) {
+	insert(b, ds.LP(b.Bytes()).End(), field, value, at)
+}
+
+func insert(b ds.Buf, to int, field, value []byte, at int64) {
 	f, v, t := ds.LPEncode(field), ds.LPEncode(value), ds.LPEncodeInt(at)
 	nf, nv := f.Size(), v.Size()
-	p = b.Splice(to, 0, nf+nv+t.Size())
+	p := b.Splice(to, 0, nf+nv+t.Size())
 	f.Put(p[to:])
 	v.Put(p[to+nf:])
 	t.Put(p[to+nf+nv:])
 	ds.LPFixHeader(p, 3)
-	return off < 0
+}
+
+// span is where a field, its value and its time lie.
+type span struct {
+	from, to int
+	rank     uint64 // the time less one, so that "never" is the greatest
+}
+
+func spanAt(p ds.LP, off int) span {
+	time := p.After(p.After(off))
+	return span{off, p.After(time), uint64(p.Get(time).Int - 1)}
+}
+
+// Sort orders the fields by their times, and keeps the order of equal ones. It allocates only if something has to move.
+func Sort(p ds.LP) {
+	last := span{to: ds.LPHeader}
+	for last.to < p.End() {
+		next := spanAt(p, last.to)
+		if next.rank < last.rank {
+			reorder(p)
+			return
+		}
+		last = next
+	}
+}
+
+func reorder(p ds.LP) {
+	old, spans := slices.Clone(p), make([]span, 0, p.Count()/3)
+	for off := ds.LPHeader; off < p.End(); off = spans[len(spans)-1].to {
+		spans = append(spans, spanAt(p, off))
+	}
+	slices.SortFunc(spans, func(a, b span) int { return cmp.Or(cmp.Compare(a.rank, b.rank), a.from-b.from) })
+
+	to := ds.LPHeader
+	for _, s := range spans {
+		to += copy(p[to:], old[s.from:s.to])
+	}
 }
 
 // Delete removes a field with its value and time.
