@@ -38,6 +38,14 @@ func (b *Bus) CheckSetSlot(cmd model.SetSlot, mayWait bool) error {
 	}
 }
 
+// AwaitDeletion waits until the keys are gone that this node is deleting because it has lost the slot. An import would
+// take them for the rest of an interrupted move, and accept no others. The caller must hold no slot locks.
+func (b *Bus) AwaitDeletion(slot int) {
+	if b.AwaitView() == nil {
+		b.apply.wait(func() bool { return !b.apply.dropping.Has(slot) })
+	}
+}
+
 // PrepareImport waits a moment until a primary without slots has been confirmed by the others and
 // has its replicas in the in-sync set. It would refuse the first keys otherwise.
 func (b *Bus) PrepareImport() {

@@ -92,6 +92,9 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 		replyOK(c, cl.bus.HandSlot(cmd, time.Duration(timeout)*time.Millisecond, c.MayBlock))
 		return
 	}
+	if cmd.Action == model.SlotImporting && c.MayBlock {
+		cl.bus.AwaitDeletion(cmd.Slot)
+	}
 	if v.Safe.Idle && cmd.Action == model.SlotImporting && c.MayBlock && me.Flags.Has(model.FlagPrimary) {
 		cl.bus.PrepareImport()
 	}
