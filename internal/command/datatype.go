@@ -14,8 +14,8 @@ type DataType interface {
 	Commands() []*Spec
 }
 
-// RestorePropagator is a DataType whose values with expiring elements have no DUMP payload that both
-// Redis and Valkey accept. The RESTORE of such a value is propagated as commands.
+// RestorePropagator is a DataType with values that have no DUMP payload that all servers accept: those with
+// expiring elements, and streams with a borderline element (ds.Backlens). The RESTORE of such a value is propagated as commands.
 type RestorePropagator interface {
 	// PropagateRestore appends the commands that create v under key to the change log.
 	PropagateRestore(c *Ctx, key []byte, v *rdb.Value)

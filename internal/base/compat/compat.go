@@ -39,6 +39,20 @@ func VersionNumber(version string) (n int) {
 	return n
 }
 
+// The first releases that read only the short backlens in a listpack (ds.Backlens), as VersionNumber returns them.
+const (
+	ShortBacklensRedis  = 0x080800
+	ShortBacklensValkey = 0x090100
+)
+
+// NeedsShortBacklens reports whether the server with these fields of INFO is such a release, or a later one.
+func NeedsShortBacklens(info map[string]string) bool {
+	if info["skein_version"] != "" {
+		return false
+	}
+	return VersionNumber(info["redis_version"]) >= ShortBacklensRedis || VersionNumber(info["valkey_version"]) >= ShortBacklensValkey
+}
+
 // SubscribeDeniesOOM reports whether a Redis version refuses new subscriptions while it is out of
 // memory. Redis 8.8 does; Redis 8.0 and Valkey do not.
 func SubscribeDeniesOOM(version string) bool { return VersionNumber(version) >= VersionNumber("8.8.0") }

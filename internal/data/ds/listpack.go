@@ -484,8 +484,7 @@ func lpUntrustedEntryLen(b []byte) (e, head int) {
 }
 
 // lpBacklenSize returns how many bytes the backlen of an element of e bytes takes. Each
-// limit is one less than 7-bit groups would allow, because all files and peers count that
-// way.
+// limit is one less than 7-bit groups would allow (LongBacklens).
 func lpBacklenSize(e int) int {
 	switch {
 	case e <= 127:

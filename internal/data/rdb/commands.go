@@ -66,6 +66,7 @@ const commandBuffer = 64 << 10
 // first error of its output.
 type CommandWriter struct {
 	out      io.Writer
+	each     func(args ...[]byte) // if set, it gets the commands instead of out
 	err      error
 	buf      []byte
 	commands int
@@ -77,6 +78,14 @@ type CommandWriter struct {
 	elements int
 }
 
+// EachCommand calls fn with each command that creates v under a key that does not exist. The arguments are
+// valid during the call.
+func EachCommand(codec Codec, key []byte, v *Value, fn func(args ...[]byte)) {
+	w := &CommandWriter{each: fn}
+	codec.Rewrite(w, key, v)
+	w.endBatch()
+}
+
 // Put writes one command, after the one that Add is building.
 func (w *CommandWriter) Put(args ...[]byte) {
 	w.endBatch()
@@ -85,6 +94,10 @@ func (w *CommandWriter) Put(args ...[]byte) {
 
 func (w *CommandWriter) put(args [][]byte) {
 	w.commands++
+	if w.each != nil {
+		w.each(args...)
+		return
+	}
 	if w.buf = resp.AppendCommand(w.buf, args...); len(w.buf) >= commandBuffer {
 		w.flush()
 	}

@@ -149,12 +149,12 @@ func FuzzValue(f *testing.F) {
 			if err != nil {
 				return
 			}
-			again := AppendStream(nil, stream, TypeStream3, true)
+			again := AppendStream(nil, stream, TypeStream3, store.EncodeOptions{Compress: true})
 			back, err := buildStream(t, st, open(t, AppendDumpFooter(append([]byte{byte(TypeStream3)}, again...), 0)))
 			if err != nil {
 				t.Fatalf("a stream written again: %v", err)
 			}
-			if twice := AppendStream(nil, back, TypeStream3, true); !bytes.Equal(twice, again) {
+			if twice := AppendStream(nil, back, TypeStream3, store.EncodeOptions{Compress: true}); !bytes.Equal(twice, again) {
 				t.Fatalf("written\n%x, then\n%x", again, twice)
 			}
 			return

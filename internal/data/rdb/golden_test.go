@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // describe renders a value as one line, in the order of its elements.
@@ -281,7 +283,7 @@ func TestEncodeGolden(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := AppendDumpFooter(AppendStream([]byte{p[0]}, st, v.Type(), false), 0)
+		got := AppendDumpFooter(AppendStream([]byte{p[0]}, st, v.Type(), store.EncodeOptions{}), 0)
 		if !bytes.Equal(got, p) {
 			t.Errorf("stream of type %d written as\n%x, want\n%x", p[0], got, p)
 		}

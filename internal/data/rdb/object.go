@@ -1,12 +1,15 @@
 package rdb
 
 import (
+	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
 // TypeOf returns the type with which the value of o is written. Layouts choose one that every
 // server since Redis 7.0 reads, unless no such server can hold the value or opt allows more.
-func TypeOf(o *store.Obj, opt store.EncodeOptions) Type { return Type(o.Impl().RDBType(opt)) }
+func TypeOf(o *store.Obj, opt store.EncodeOptions) Type {
+	return Type(o.Impl().RDBType(o.Bytes(), opt))
+}
 
 // AppendBody appends the body that goes with TypeOf. It allocates only to grow dst. The caller
 // holds the lock of o's slot, as for all functions in this file.
@@ -37,10 +40,11 @@ type RecordOptions struct {
 	Compress bool   // LZF where it pays
 	Second   uint32 // the present second, for how long or often keys were used (store.AccessKind)
 	Valkey   bool   // write hashes with fields that expire as Valkey 9 reads them
+	Backlens ds.Backlens
 }
 
 func (r *RecordOptions) encode() store.EncodeOptions {
-	return store.EncodeOptions{Compress: r.Compress, Valkey: r.Valkey}
+	return store.EncodeOptions{Compress: r.Compress, Valkey: r.Valkey, Backlens: r.Backlens}
 }
 
 // AppendRecord appends the key that o is on, with its value.

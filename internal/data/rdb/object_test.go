@@ -652,7 +652,7 @@ func TestStreamLengthIsCounted(t *testing.T) {
 		st.SetTotals(wrong)
 		f := AppendSelectDB(AppendHeader(nil, 10), 0)
 		f = AppendKey(f, &Key{Name: []byte("s"), IdleSec: NoIdle, Freq: NoFreq}, TypeStream2, false)
-		f = append(AppendStream(f, st, TypeStream2, false), opEOF, 0, 0, 0, 0, 0, 0, 0, 0)
+		f = append(AppendStream(f, st, TypeStream2, store.EncodeOptions{}), opEOF, 0, 0, 0, 0, 0, 0, 0, 0)
 		into := newStore(t)
 		stats, err := Load(NewReader(bytes.NewReader(f)), into, &LoadOptions{Limits: store.DefaultLimits()})
 		if err != nil || stats.Recounted != off*off {
@@ -676,7 +676,7 @@ func TestStreamLengthIsChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, wrong := range []bool{false, true} {
-		v := open(t, AppendDumpFooter(AppendStream([]byte{byte(TypeStream2)}, st, TypeStream2, false), 0))
+		v := open(t, AppendDumpFooter(AppendStream([]byte{byte(TypeStream2)}, st, TypeStream2, store.EncodeOptions{}), 0))
 		v.RefuseWrongLength()
 		if _, err := v.Stream(); (err != nil) != wrong {
 			t.Errorf("length wrong: %v, error: %v", wrong, err)

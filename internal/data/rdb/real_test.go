@@ -279,7 +279,7 @@ func TestRealServerStreams(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", k, err)
 		}
-		if got := AppendDumpFooter(AppendStream(p[:1:1], st, Type(p[0]), false), 0); !bytes.Equal(got, p) {
+		if got := AppendDumpFooter(AppendStream(p[:1:1], st, Type(p[0]), store.EncodeOptions{}), 0); !bytes.Equal(got, p) {
 			t.Errorf("%s: written again as\n%x, want\n%x", k, got, p)
 		}
 		if n, _ := strconv.ParseUint(do(t, c, "xlen", k), 10, 64); uint64(st.Len()) != n {

@@ -68,6 +68,7 @@ type source struct {
 	templates  *templates // nil if the version has none
 	exact      bool       // a stream whose length is wrong is an error
 	recounted  int        // streams whose length was wrong
+	borderline bool       // see Value.HadBorderline
 	what       string
 	err        error
 	text       [20]byte     // integer strings

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // StreamID is the id of an entry.
@@ -205,7 +206,7 @@ func readStreamNode(s *source, w *nodeWalk, node func(key StreamID, lp []byte)) 
 		s.skipString()
 		return
 	}
-	lp := s.str()
+	lp := s.listpack(s.str())
 	if s.err != nil {
 		return
 	}
@@ -353,19 +354,22 @@ func (st *Stream) AddGroups(to ds.Stream) {
 
 // AppendStream appends the body of s in the layout of type t, which is
 // TypeStream2 or a later one that can hold all of s.
-func AppendStream(dst []byte, s ds.Stream, t Type, compress bool) []byte {
+func AppendStream(dst []byte, s ds.Stream, t Type, opt store.EncodeOptions) []byte {
 	dst = AppendLen(dst, uint64(s.NodeCount()))
 	s.Nodes(func(base StreamID, node []byte) bool {
-		dst = AppendStreamNode(dst, base, node, compress)
+		dst = AppendStreamNode(dst, base, node, opt)
 		return true
 	})
-	return AppendStreamRest(dst, s, t, compress)
+	return AppendStreamRest(dst, s, t, opt.Compress)
 }
 
 // AppendStreamNode appends one node of a stream.
-func AppendStreamNode(dst []byte, base StreamID, node []byte, compress bool) []byte {
+func AppendStreamNode(dst []byte, base StreamID, node []byte, opt store.EncodeOptions) []byte {
+	if opt.Backlens != ds.LongBacklens {
+		node, _ = ds.LPWithBacklens(node, opt.Backlens)
+	}
 	dst = appendRawID(AppendLen(dst, 16), base)
-	return AppendString(dst, node, compress)
+	return AppendString(dst, node, opt.Compress)
 }
 
 // AppendStreamRest appends what follows the nodes.

@@ -145,7 +145,7 @@ func (v *Value) readFields() {
 
 // openListpack reads a listpack, points v.lp at it, and returns its number of elements. It returns 0 after an error.
 func (v *Value) openListpack() int {
-	blob := v.s.str()
+	blob := v.s.listpack(v.s.str())
 	if err := ds.ValidateLP(blob); err != nil {
 		v.s.corrupt("%v", err)
 		return 0

@@ -112,6 +112,9 @@ func (v *Value) enter(blob []byte) {
 	if s.err != nil {
 		return
 	}
+	if v.info.pack == packListpack {
+		blob = s.listpack(blob)
+	}
 	v.blob, v.inBlob, v.single = blob, false, false
 	var n int
 	var err error

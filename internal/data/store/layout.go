@@ -62,7 +62,7 @@ type Layout interface {
 	Digest(d *Digest, a ds.Arena, v []byte)
 
 	// RDBType returns the rdb.Type with which Encode and BeginRead write the value.
-	RDBType(opt EncodeOptions) uint8
+	RDBType(v []byte, opt EncodeOptions) uint8
 	// Encode appends the value's body in the RDB format. It allocates only to grow dst.
 	Encode(dst []byte, a ds.Arena, v []byte, opt EncodeOptions) []byte
 	// Big reports whether Encode would hold the slot's lock for too long, which is about a
@@ -97,6 +97,8 @@ type EncodeOptions struct {
 	Compress bool // use LZF where it pays
 	Valkey   bool // the reader is Valkey 9
 	RDB11    bool // the reader understands version 11 of the format
+	// Backlens is the form in which the reader needs the listpacks of streams.
+	Backlens ds.Backlens
 	// Unlinked leaves out the names of other keys (IndexedLayout), as DUMP does.
 	Unlinked bool
 	Key      []byte // some formats repeat the key in the value

@@ -90,7 +90,7 @@ func describe(o *store.Obj) string {
 			add("%s", it.Elem().Append(nil))
 		}
 	case "stream":
-		add("%s", hex.EncodeToString(rdb.AppendStream(nil, ds.OpenStream(a, v), rdb.TypeStream2, false)))
+		add("%s", hex.EncodeToString(rdb.AppendStream(nil, ds.OpenStream(a, v), rdb.TypeStream2, store.EncodeOptions{})))
 	default:
 		add("%s", v)
 	}

@@ -114,6 +114,7 @@ func (p *peer) nameMain(id int64) bool {
 	}
 	main := r.peers[i]
 	p.isSide, p.way, p.version, p.unsharded = true, redisWay, main.version, main.unsharded
+	p.product = cmp.Or(p.product, main.product)
 	p.other, main.other = main, p
 	return true
 }

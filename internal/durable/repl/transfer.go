@@ -162,26 +162,6 @@ func (r *Repl) pause(d time.Duration) {
 	}
 }
 
-// dialect reports whether to write the next snapshot in Valkey's dialect, which is
-// decided by the replica that has waited longest. all reports that the dialects do not
-// differ now, since no hash has fields that expire and no slots are on their way here;
-// then the snapshot serves all who wait. The caller holds the global lock.
-func (r *Repl) dialect(imports []rdb.SlotImport) (valkey, all bool) {
-	all = len(imports) == 0
-	for i := range r.e.Store.DBs() {
-		all = all && r.e.Store.DB(i).HashesWithTTL() == 0
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var first *peer
-	for _, p := range r.peers {
-		if p.state == peerWaitStart && (first == nil || p.asked.Before(first.asked)) {
-			first = p
-		}
-	}
-	return first != nil && first.version >= readsValkey9, all
-}
-
 // compressionWanted reports whether a replica waits that has not sent REPLCONF rdb-no-compress.
 func (r *Repl) compressionWanted() bool {
 	r.mu.Lock()
@@ -213,12 +193,14 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 			return
 		}
 		imports := r.data.SlotImports.Save()
-		valkey, all := r.dialect(imports)
+		d, all := r.dialect(imports)
 		s.Compress = s.Compress && r.compressionWanted()
-		if snap, c, err = r.data.Begin(s.Compress, valkey, func() bool { return r.ctx.Err() != nil || t.abandoned() }); err != nil {
+		records := rdb.RecordOptions{Compress: s.Compress, Valkey: d.valkey, Backlens: d.backlens}
+		snap, c, err = r.data.Begin(records, func() bool { return r.ctx.Err() != nil || t.abandoned() })
+		if err != nil {
 			return
 		}
-		if valkey {
+		if d.valkey {
 			c.Imports(imports)
 		}
 		r.cuts.Add(1) // before the states are read: see Confirm
@@ -230,7 +212,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 			if p.state != peerWaitStart {
 				continue
 			}
-			if !all && valkey != (p.version >= readsValkey9) {
+			if own := p.dialectLocked(); own.backlens != d.backlens || (!all && own.valkey != d.valkey) {
 				p.asked = p.asked.Add(-s.DisklessDelay) // the next snapshot is for it, without delay
 				continue
 			}

@@ -87,7 +87,9 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 		}
 	}
 	d.Changes.Cut(func() {
-		if snap, col, err = d.Begin(o.Compress, o.Version == rdb.ValkeyVersion, func() bool { return o.Undelayed || ctx.Err() != nil }); err != nil {
+		records := rdb.RecordOptions{Compress: o.Compress, Valkey: o.Version == rdb.ValkeyVersion}
+		snap, col, err = d.Begin(records, func() bool { return o.Undelayed || ctx.Err() != nil })
+		if err != nil {
 			return
 		}
 		if info.Origin = d.Changes.Origin(); !o.AOFBase {
@@ -123,9 +125,10 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 // Begin starts a snapshot of the keys and the function libraries. The caller has the store's turn
 // for snapshots, and is within a cut of the change log. SaveDelay is skipped once cancelled
 // returns true.
-func (d *Dataset) Begin(compress, valkey bool, cancelled func() bool) (*store.Snapshot, *rdb.Collector, error) {
+func (d *Dataset) Begin(records rdb.RecordOptions, cancelled func() bool) (*store.Snapshot, *rdb.Collector, error) {
 	e := d.Engine
-	col := rdb.NewCollector(e.Store, rdb.RecordOptions{Compress: compress, Second: uint32(e.Now() / 1000), Valkey: valkey})
+	records.Second = uint32(e.Now() / 1000)
+	col := rdb.NewCollector(e.Store, records)
 	snap, err := e.Store.BeginSnapshot(col)
 	if err != nil {
 		return nil, nil, err

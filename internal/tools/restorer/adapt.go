@@ -15,6 +15,9 @@ const maxPayload = 256 << 20
 // a hash's fields. Redis and Valkey cannot read each other's format of those; Skein reads both.
 func (t *target) adapt(k *dataset.Key, shiftMs int64) (_ *dataset.Key, whole bool, err error) {
 	whole = k.Type == rdb.TypeString || len(k.Body) <= maxPayload
+	if !t.allSkein && rdb.HasBorderline(k.Type, k.Body) {
+		whole = false // only some releases of Redis and Valkey read this body
+	}
 	if !k.Type.HasFieldTTLs() {
 		return k, whole, nil
 	}

@@ -90,7 +90,7 @@ func (slicedLayout) Digest(d *store.Digest, arena ds.Arena, v []byte) {
 	})
 }
 
-func (slicedLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeArray) }
+func (slicedLayout) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeArray) }
 
 func (slicedLayout) Encode(dst []byte, arena ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	a := open(arena, v)

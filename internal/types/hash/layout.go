@@ -35,9 +35,17 @@ func (listpackLayout) Digest(d *store.Digest, _ ds.Arena, v []byte) {
 	}
 }
 
-func (listpackLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeHashListpack) }
+func (listpackLayout) RDBType(v []byte, _ store.EncodeOptions) uint8 {
+	if ds.LP(v).HasBorderline() {
+		return uint8(rdb.TypeHash)
+	}
+	return uint8(rdb.TypeHashListpack)
+}
 
-func (listpackLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {
+func (listpackLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
+	if ds.LP(v).HasBorderline() {
+		return packedLayout{}.Encode(dst, a, v, opt)
+	}
 	return rdb.AppendString(dst, v, opt.Compress)
 }
 
@@ -58,7 +66,7 @@ func (tableLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 	}
 }
 
-func (tableLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeHash) }
+func (tableLayout) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeHash) }
 
 func (tableLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	t := ds.OpenTable(a, v)

@@ -70,7 +70,7 @@ func (sharedLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 	}
 }
 
-func (l sharedLayout) RDBType(store.EncodeOptions) uint8 {
+func (l sharedLayout) RDBType([]byte, store.EncodeOptions) uint8 {
 	if l.id == shared {
 		return uint8(rdb.TypeHashListpack)
 	}
@@ -123,7 +123,7 @@ func (l packedLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, _ *sto
 	l.names.AddSaved(to, saving(packed, l.Len(a, v), 0))
 }
 
-func (packedLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeHash) }
+func (packedLayout) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeHash) }
 
 func (l packedLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	dst = rdb.AppendLen(dst, uint64(l.Len(a, v)))
@@ -158,7 +158,9 @@ func (l packedTTLLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, _ *
 	l.names.AddSaved(to, saving(packedTTL, l.Len(a, v), 0))
 }
 
-func (packedTTLLayout) RDBType(opt store.EncodeOptions) uint8 { return tableTTLLayout{}.RDBType(opt) }
+func (packedTTLLayout) RDBType(v []byte, opt store.EncodeOptions) uint8 {
+	return tableTTLLayout{}.RDBType(v, opt)
+}
 
 func (l packedTTLLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	base := ttlpack.FirstTime(v)

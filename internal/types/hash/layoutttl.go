@@ -28,21 +28,18 @@ func (listpackTTLLayout) Digest(d *store.Digest, _ ds.Arena, v []byte) {
 	eachTriplet(v, func(field, value []byte, at int64) { digestField(d, field, value, at) })
 }
 
-func (listpackTTLLayout) RDBType(opt store.EncodeOptions) uint8 {
-	if opt.Valkey {
-		return uint8(rdb.TypeHashValkey)
+func (listpackTTLLayout) RDBType(v []byte, opt store.EncodeOptions) uint8 {
+	if opt.Valkey || ds.LP(v).HasBorderline() {
+		return packedTTLLayout{}.RDBType(v, opt)
 	}
 	return uint8(rdb.TypeHashListpackEx)
 }
 
-func (listpackTTLLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {
-	lp := ds.LP(v)
-	if !opt.Valkey {
-		return rdb.AppendString(rdb.AppendMs(dst, ttlpack.FirstTime(lp)), v, opt.Compress)
+func (listpackTTLLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
+	if opt.Valkey || ds.LP(v).HasBorderline() {
+		return packedTTLLayout{}.Encode(dst, a, v, opt)
 	}
-	dst = rdb.AppendLen(dst, uint64(lp.Count()/3))
-	eachTriplet(lp, func(field, value []byte, at int64) { dst = appendTimedField(dst, field, value, at, 0, opt) })
-	return dst
+	return rdb.AppendString(rdb.AppendMs(dst, ttlpack.FirstTime(v)), v, opt.Compress)
 }
 
 func (listpackTTLLayout) NextExpiry(_ ds.Arena, v []byte) int64 { return ttlpack.FirstTime(ds.LP(v)) }
@@ -94,7 +91,7 @@ func (tableTTLLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 	})
 }
 
-func (tableTTLLayout) RDBType(opt store.EncodeOptions) uint8 {
+func (tableTTLLayout) RDBType(_ []byte, opt store.EncodeOptions) uint8 {
 	if opt.Valkey {
 		return uint8(rdb.TypeHashValkey)
 	}

@@ -29,7 +29,7 @@ type flatLayout struct{ store.Inline }
 func (flatLayout) Info() store.LayoutInfo                       { return store.LayoutInfo{ID: flat, Encoding: "raw"} }
 func (flatLayout) Len(ds.Arena, []byte) int                     { return 1 }
 func (flatLayout) Digest(d *store.Digest, _ ds.Arena, v []byte) { d.Mix(withoutMarks(v)) }
-func (flatLayout) RDBType(store.EncodeOptions) uint8            { return uint8(rdb.TypeModule) }
+func (flatLayout) RDBType([]byte, store.EncodeOptions) uint8    { return uint8(rdb.TypeModule) }
 
 func (flatLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	return rdb.AppendModuleEnd(rdb.AppendItemString(rdb.AppendModuleID(dst, typeName, encodingText), v, opt.Compress))

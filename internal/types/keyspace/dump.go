@@ -183,9 +183,10 @@ func restore(c *command.Ctx) {
 		c.CountTTL(1)
 	}
 	c.Overwrote(c.DB, c.Arg(1), old, o.Type())
-	if p := propagatorOf(c, o); p != nil {
+	portable := !c.LogOn || (rdb.Portable(c.Arg(3)) && !value.HadBorderline())
+	if p := propagatorOf(c, o, value); p != nil && !portable {
 		propagateAsCommands(c, p, at)
-	} else if payload, same := commonPayload(c, o); at != ttl || !same || opt.ticket != 0 {
+	} else if payload, same := commonPayload(c, o, portable); at != ttl || !same || opt.ticket != 0 {
 		argv := append(make([][]byte, 0, len(argv)+1), argv...)
 		argv[2], argv[3] = strconv.AppendInt(nil, at, 10), payload
 		if !opt.absolute {
@@ -224,22 +225,20 @@ func payloadName(t rdb.Type) string {
 // commonPayload returns the payload with which a RESTORE that has made the value of o is
 // propagated, and whether that is the one it came with. Redis 8 and Valkey 9 give every
 // payload a version that the other one and older servers refuse, whatever its content.
-func commonPayload(c *command.Ctx, o *store.Obj) (payload []byte, same bool) {
-	payload = c.Arg(3)
-	if !c.LogOn || rdb.Portable(payload) {
-		return payload, true
+func commonPayload(c *command.Ctx, o *store.Obj, portable bool) (payload []byte, same bool) {
+	if portable {
+		return c.Arg(3), true
 	}
 	return rdb.AppendDump(nil, o, true), false
 }
 
-// propagatorOf returns the type of the restored value o if the RESTORE must be propagated as
-// commands, and nil if a payload will do.
-func propagatorOf(c *command.Ctx, o *store.Obj) command.RestorePropagator {
-	payload := c.Arg(3)
-	if !c.LogOn || rdb.Portable(payload) || !o.FieldsExpire() {
+// propagatorOf returns the type of the value o, which was restored from v, if no payload of it suits all
+// servers. Otherwise it returns nil.
+func propagatorOf(c *command.Ctx, o *store.Obj, v *rdb.Value) command.RestorePropagator {
+	if !o.FieldsExpire() && (v.Kind() != rdb.KindStream || !v.HadBorderline()) {
 		return nil
 	}
-	p, _ := c.DB.Store().Types.Decoding(payload[0]).(command.RestorePropagator)
+	p, _ := c.DB.Store().Types.Decoding(c.Arg(3)[0]).(command.RestorePropagator)
 	return p
 }
 

@@ -31,10 +31,25 @@ func (listpackLayout) Digest(d *store.Digest, _ ds.Arena, v []byte) {
 	}
 }
 
-func (listpackLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeListQuicklist2) }
+func (listpackLayout) RDBType(v []byte, _ store.EncodeOptions) uint8 {
+	if ds.LP(v).HasBorderline() {
+		return uint8(rdb.TypeList)
+	}
+	return uint8(rdb.TypeListQuicklist2)
+}
 
 func (listpackLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {
-	return appendNode(rdb.AppendLen(dst, 1), v, false, opt)
+	p := ds.LP(v)
+	if !p.HasBorderline() {
+		return appendNode(rdb.AppendLen(dst, 1), v, false, opt)
+	}
+
+	var text [20]byte
+	dst = rdb.AppendLen(dst, uint64(p.Count()))
+	for it := p.Iter(); it.Next(); {
+		dst = rdb.AppendString(dst, it.Elem().Text(text[:]), opt.Compress)
+	}
+	return dst
 }
 
 // bigNodes is the number of nodes above which a list is read in pieces.
@@ -78,7 +93,9 @@ func (quicklistLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 	}
 }
 
-func (quicklistLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeListQuicklist2) }
+func (quicklistLayout) RDBType([]byte, store.EncodeOptions) uint8 {
+	return uint8(rdb.TypeListQuicklist2)
+}
 
 func (quicklistLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	q := quicklist.Open(a, v)

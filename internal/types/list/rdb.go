@@ -37,7 +37,7 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 			return nil
 		}
 		q := beginQuicklist(b)
-		pushAll(q, lp, fill)
+		q.PushAll(lp, fill)
 		q.Compress(b.Limits.ListCompress)
 		return nil
 	}
@@ -53,7 +53,7 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 			case quicklist.NodeFits(fill, len(data), ds.LP(data).Count()):
 				q.AppendPacked(data, fill)
 			default:
-				pushAll(q, data, fill)
+				q.PushAll(data, fill)
 			}
 			q.Compress(b.Limits.ListCompress) // as it grows: it may not fit otherwise
 		}
@@ -68,14 +68,6 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 
 func beginQuicklist(b *rdb.Builder) quicklist.List {
 	return quicklist.Init(b.Arena(), b.Header(linked, quicklist.HeaderSize))
-}
-
-func pushAll(q quicklist.List, lp ds.LP, fill int) {
-	var text [20]byte
-	for it := lp.Iter(); it.Next(); {
-		e := it.Elem()
-		q.PushTail(e.Text(text[:0]), fill)
-	}
 }
 
 // packSmall turns a list of one small node into a listpack.

@@ -200,11 +200,11 @@ func (Layout[E, F]) Info() store.LayoutInfo {
 	return store.LayoutInfo{ID: FirstLayout(f.Info().ID), Encoding: "raw", OwnsMemory: true}
 }
 
-func (Layout[E, F]) Len(_ ds.Arena, v []byte) int             { return As[Blocks[E]](v).Len() }
-func (Layout[E, F]) MemUsage(_ ds.Arena, v []byte, _ int) int { return As[Blocks[E]](v).Bytes() }
-func (Layout[E, F]) Free(a ds.Arena, v []byte)                { As[Blocks[E]](v).Free(a) }
-func (Layout[E, F]) Big(_ ds.Arena, v []byte) bool            { return As[Blocks[E]](v).Bytes() > BigBytes }
-func (Layout[E, F]) RDBType(store.EncodeOptions) uint8        { return uint8(rdb.TypeModule) }
+func (Layout[E, F]) Len(_ ds.Arena, v []byte) int              { return As[Blocks[E]](v).Len() }
+func (Layout[E, F]) MemUsage(_ ds.Arena, v []byte, _ int) int  { return As[Blocks[E]](v).Bytes() }
+func (Layout[E, F]) Free(a ds.Arena, v []byte)                 { As[Blocks[E]](v).Free(a) }
+func (Layout[E, F]) Big(_ ds.Arena, v []byte) bool             { return As[Blocks[E]](v).Bytes() > BigBytes }
+func (Layout[E, F]) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeModule) }
 
 func (Layout[E, F]) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, _ *store.Limits) {
 	copy(dst, v)

@@ -24,7 +24,7 @@ func (intsetLayout) Len(_ ds.Arena, v []byte) int { return ds.Intset(v).Len() }
 
 func (intsetLayout) Digest(d *store.Digest, _ ds.Arena, v []byte) { digestSmall(d, intset, v) }
 
-func (intsetLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeSetIntset) }
+func (intsetLayout) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeSetIntset) }
 
 func (intsetLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	return rdb.AppendString(dst, v, opt.Compress)
@@ -42,7 +42,7 @@ func (listpackLayout) Len(_ ds.Arena, v []byte) int { return ds.LP(v).Count() }
 
 func (listpackLayout) Digest(d *store.Digest, _ ds.Arena, v []byte) { digestSmall(d, listpack, v) }
 
-func (listpackLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeSet) }
+func (listpackLayout) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeSet) }
 
 func (listpackLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	lp := ds.LP(v)
@@ -82,7 +82,7 @@ func (tableLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 	}
 }
 
-func (tableLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeSet) }
+func (tableLayout) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeSet) }
 
 func (tableLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	t := ds.OpenTable(a, v)

@@ -24,10 +24,10 @@ func (compressedLayout) Info() store.LayoutInfo {
 	return store.LayoutInfo{ID: store.Compressed, Encoding: "raw", OwnsMemory: true}
 }
 
-func (compressedLayout) Len(_ ds.Arena, v []byte) int      { return compress.Len(v) }
-func (compressedLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeString) }
-func (compressedLayout) Big(_ ds.Arena, v []byte) bool     { return compress.Len(v) > bigString }
-func (l compressedLayout) Free(_ ds.Arena, v []byte)       { l.set.Free(v) }
+func (compressedLayout) Len(_ ds.Arena, v []byte) int              { return compress.Len(v) }
+func (compressedLayout) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeString) }
+func (compressedLayout) Big(_ ds.Arena, v []byte) bool             { return compress.Len(v) > bigString }
+func (l compressedLayout) Free(_ ds.Arena, v []byte)               { l.set.Free(v) }
 
 func (l compressedLayout) Copy(_ ds.Arena, dst []byte, _ ds.Arena, v []byte, _ *store.Limits) {
 	copy(dst, v)

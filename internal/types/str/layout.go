@@ -27,7 +27,7 @@ func (textLayout) Free(ds.Arena, []byte)                                        
 func (textLayout) Copy(_ ds.Arena, dst []byte, _ ds.Arena, v []byte, _ *store.Limits) { copy(dst, v) }
 func (textLayout) Relocate(ds.Arena, []byte, *ds.Mover) bool                          { return true }
 func (textLayout) Digest(d *store.Digest, _ ds.Arena, v []byte)                       { d.Mix(v) }
-func (textLayout) RDBType(store.EncodeOptions) uint8                                  { return uint8(rdb.TypeString) }
+func (textLayout) RDBType([]byte, store.EncodeOptions) uint8                          { return uint8(rdb.TypeString) }
 func (textLayout) Big(_ ds.Arena, v []byte) bool                                      { return len(v) > bigString }
 
 func (textLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {

@@ -80,10 +80,10 @@ func (treeLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 	}
 }
 
-func (l treeLayout) RDBType(opt store.EncodeOptions) uint8 { return uint8(l.format(opt)) }
+func (l treeLayout) RDBType(_ []byte, opt store.EncodeOptions) uint8 { return uint8(l.format(opt)) }
 
 func (l treeLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
-	return rdb.AppendStream(dst, ds.OpenStream(a, v), l.format(opt), opt.Compress)
+	return rdb.AppendStream(dst, ds.OpenStream(a, v), l.format(opt), opt)
 }
 
 func (treeLayout) Big(a ds.Arena, v []byte) bool { return ds.OpenStream(a, v).NodeCount() > bigNodes }
@@ -93,7 +93,7 @@ func (l treeLayout) BeginRead(a ds.Arena, v []byte, opt store.EncodeOptions, out
 	collection.BeginCount(out, s.NodeCount())
 	out.Tail(rdb.AppendStreamRest(nil, s, l.format(opt), opt.Compress))
 	return s.Read(func(base ds.StreamID, node []byte) {
-		out.Extend(rdb.AppendStreamNode(out.Buffer(), base, node, opt.Compress), len(node))
+		out.Extend(rdb.AppendStreamNode(out.Buffer(), base, node, opt), len(node))
 	})
 }
 

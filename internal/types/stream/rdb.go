@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
 )
@@ -20,6 +21,13 @@ func (Type) Rewrite(w *rdb.CommandWriter, key []byte, v *rdb.Value) {
 	if st, err := v.Stream(); err == nil {
 		rewrite(w, key, st)
 	}
+}
+
+var _ command.RestorePropagator = Type{}
+
+// PropagateRestore implements command.RestorePropagator.
+func (t Type) PropagateRestore(c *command.Ctx, key []byte, v *rdb.Value) {
+	rdb.EachCommand(t, key, v, c.Propagate)
 }
 
 // decode takes over the nodes unchanged. A stream without entries is a value too.

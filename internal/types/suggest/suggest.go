@@ -125,7 +125,7 @@ func (layout) Len(a ds.Arena, v []byte) int                    { return ds.OpenZ
 func (layout) MemUsage(a ds.Arena, v []byte, _ int) int        { return ds.OpenZSet(a, v).MemUsed() }
 func (layout) Free(a ds.Arena, v []byte)                       { ds.OpenZSet(a, v).Free() }
 func (layout) Relocate(a ds.Arena, v []byte, m *ds.Mover) bool { return ds.OpenZSet(a, v).Relocate(m) }
-func (layout) RDBType(store.EncodeOptions) uint8               { return uint8(rdb.TypeModule) }
+func (layout) RDBType([]byte, store.EncodeOptions) uint8       { return uint8(rdb.TypeModule) }
 func (l layout) Big(a ds.Arena, v []byte) bool                 { return l.Len(a, v) > collection.BigElements }
 
 func (layout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, _ *store.Limits) {

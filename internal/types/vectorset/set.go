@@ -163,8 +163,8 @@ func (layout) Info() store.LayoutInfo {
 	return store.LayoutInfo{ID: module.FirstLayout(TypeID), Encoding: "raw", OwnsMemory: true}
 }
 
-func (layout) Len(_ ds.Arena, v []byte) int      { return int(module.As[header](v).graph.Count) }
-func (layout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeModule) }
+func (layout) Len(_ ds.Arena, v []byte) int              { return int(module.As[header](v).graph.Count) }
+func (layout) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeModule) }
 
 func (layout) Big(_ ds.Arena, v []byte) bool {
 	return module.As[header](v).graph.Blocks.Bytes() > module.BigBytes

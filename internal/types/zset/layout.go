@@ -33,10 +33,25 @@ func (listpackLayout) Digest(d *store.Digest, _ ds.Arena, v []byte) {
 	}
 }
 
-func (listpackLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeZSetListpack) }
+func (listpackLayout) RDBType(v []byte, _ store.EncodeOptions) uint8 {
+	if ds.LP(v).HasBorderline() {
+		return uint8(rdb.TypeZSet)
+	}
+	return uint8(rdb.TypeZSetListpack)
+}
 
-func (listpackLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {
-	return rdb.AppendString(dst, v, opt.Compress)
+func (l listpackLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
+	p := ds.LP(v)
+	if !p.HasBorderline() {
+		return rdb.AppendString(dst, v, opt.Compress)
+	}
+
+	var text [20]byte
+	dst = rdb.AppendLen(dst, uint64(l.Len(a, v)))
+	for off := p.First(); off >= 0; off = p.Next(p.Next(off)) {
+		dst = appendMember(dst, p.Get(off).Text(text[:]), zpack.Score(p, p.Next(off)), opt)
+	}
+	return dst
 }
 
 // skiplistLayout is a large sorted set: a ds.ZSet. That is a B+ tree with a hash table, but clients know
@@ -70,7 +85,7 @@ func (skiplistLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 	}
 }
 
-func (skiplistLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeZSet) }
+func (skiplistLayout) RDBType([]byte, store.EncodeOptions) uint8 { return uint8(rdb.TypeZSet) }
 
 func (skiplistLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	// From the highest score down, as other servers do, since this is fastest for a

@@ -23,7 +23,8 @@ type conn struct {
 	db    int64  // selected database
 	timer *time.Timer
 
-	learnt, valkey bool // valkey: the target is a Valkey 9 or later
+	learnt bool
+	needs  form // the special forms of payloads that the target needs, once it has been asked
 }
 
 // unknownDB is the database of a connection that needs a SELECT.

@@ -28,7 +28,9 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // Options are what New needs.
@@ -251,9 +253,9 @@ func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (
 		t.scratch = rdb.AppendDump(t.scratch[:0], o, true)
 		t.body = t.restore(t.body, c.Arg(i), ttl, t.scratch)
 		t.args, t.keys = append(t.args, i), append(t.keys, c.Arg(i))
-		if o.FieldsExpire() {
-			t.scratch = rdb.AppendValkeyDump(t.scratch[:0], o, true)
-			t.others = append(t.others, other{from, len(t.body), t.restore(nil, c.Arg(i), ttl, t.scratch)})
+		if form, opt := specialForm(o, t.scratch); form != 0 {
+			t.scratch = rdb.AppendDumpFor(t.scratch[:0], o, opt)
+			t.others = append(t.others, other{form, from, len(t.body), t.restore(nil, c.Arg(i), ttl, t.scratch)})
 		}
 	}
 	if len(t.args) == 0 {
@@ -295,6 +297,17 @@ func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (
 		c.OK()
 	}
 	return nil
+}
+
+// specialForm returns the form, if any, that some servers need instead of o's usual payload, and how to write it.
+func specialForm(o *store.Obj, payload []byte) (form, store.EncodeOptions) {
+	switch {
+	case o.FieldsExpire():
+		return valkeyTTLs, store.EncodeOptions{Compress: true, Valkey: true}
+	case rdb.DependsOnBacklens(payload):
+		return shortBacklens, store.EncodeOptions{Compress: true, Backlens: ds.ShortBacklens}
+	}
+	return 0, store.EncodeOptions{}
 }
 
 // deleteAccepted deletes the keys that the target has accepted. It skips those that have

@@ -5,18 +5,17 @@ import (
 	"errors"
 	"net"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
 // transfer is one conversation with a target:
 //
-//	-> INFO server                    if fields of a hash expire: Valkey 9 wants them
-//	                                  in a form of its own
+//	-> INFO server                    if a value has no payload that all servers read
 //	-> AUTH [user] password           if asked for
 //	-> SELECT db                      unless the connection is on it already
 //	-> RESTORE key ttl payload [REPLACE]   for each key
@@ -47,17 +46,26 @@ type transfer struct {
 	errText  string // the first error
 }
 
-// other is a RESTORE command in Valkey 9's format, which replaces body[from:to] for such a target.
+// form is a set of special forms of payloads.
+type form uint8
+
+const (
+	valkeyTTLs    form = 1 << iota // hashes with fields that expire, for Valkey 9
+	shortBacklens                  // streams with a borderline element (ds.Backlens)
+)
+
+// other is a RESTORE command in a special form, which replaces body[from:to] for a target that needs it.
 type other struct {
+	form     form
 	from, to int
 	restore  []byte
 }
 
-// pieces returns the body in the form for this target.
-func (t *transfer) pieces(valkey bool) (all [][]byte) {
+// pieces returns the body for a target that needs these forms.
+func (t *transfer) pieces(needs form) (all [][]byte) {
 	at := 0
 	for _, o := range t.others {
-		if valkey {
+		if needs&o.form != 0 {
 			all = append(all, t.body[at:o.from], o.restore)
 			at = o.to
 		}
@@ -65,8 +73,8 @@ func (t *transfer) pieces(valkey bool) (all [][]byte) {
 	return append(all, t.body[at:])
 }
 
-// learn finds out whether the target is a Valkey 9. A target that does not say is treated
-// as a Redis, and refuses what it cannot read.
+// learn finds out which forms the target needs. A target that does not say is treated
+// as Redis 8.0.
 func (t *transfer) learn(c *conn, auth []byte) error {
 	if c.learnt {
 		return nil
@@ -82,9 +90,13 @@ func (t *transfer) learn(c *conn, auth []byte) error {
 		return err
 	}
 	c.learnt = true
-	major, _, _ := strings.Cut(client.Fields(info.Text())["valkey_version"], ".")
-	n, _ := strconv.Atoi(major)
-	c.valkey = info.Err() == nil && n >= 9
+	fields := client.Fields(info.Text())
+	if compat.VersionNumber(fields["valkey_version"]) >= compat.VersionNumber("9.0.0") {
+		c.needs |= valkeyTTLs
+	}
+	if compat.NeedsShortBacklens(fields) {
+		c.needs |= shortBacklens
+	}
 	return nil
 }
 
@@ -169,7 +181,7 @@ func (t *transfer) talk(c *conn) (answered bool, errText string, err error) {
 		head = resp.AppendCommandStrings(head, "SELECT", strconv.FormatInt(t.r.db, 10))
 		prelude++
 	}
-	for _, b := range append([][]byte{head}, t.pieces(c.valkey)...) {
+	for _, b := range append([][]byte{head}, t.pieces(c.needs)...) {
 		for len(b) > 0 {
 			n := min(len(b), chunk)
 			c.SetWriteDeadline(time.Now().Add(t.r.timeout))

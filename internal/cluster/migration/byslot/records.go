@@ -1,6 +1,7 @@
 package byslot
 
 import (
+	"fmt"
 	"strconv"
 	"sync"
 
@@ -16,6 +17,7 @@ import (
 type records struct {
 	second func() uint32 // the current time, in the form in which key accesses are recorded
 	valkey bool          // the target is a Valkey
+	redis  bool          // the target is a Redis
 	many   bool          // there are several databases
 
 	mu      sync.Mutex
@@ -41,6 +43,37 @@ func (r *records) Record(db int, o *store.Obj) {
 	} else {
 		r.payload = rdb.AppendDump(r.payload[:0], o, false)
 	}
+	if r.many && (len(r.buf) == 0 || db != r.db) { // the log may have selected another database between two buffers
+		r.buf, r.db = resp.AppendCommandStrings(r.buf, "SELECT", strconv.Itoa(db)), db
+	}
+	r.addDictionary(db, o)
+
+	if (r.valkey || r.redis) && rdb.DependsOnBacklens(r.payload) {
+		r.addCommands(o)
+	} else {
+		r.addRestore(o, now)
+	}
+	if cap(r.payload) > keepBuffer {
+		r.payload = nil
+	}
+	r.keys++
+}
+
+// addCommands adds the value in r.payload as the commands that create it. Neither protocol tells the target's version.
+func (r *records) addCommands(o *store.Obj) {
+	v, err := rdb.OpenDump(new(rdb.Reader), r.payload)
+	if err != nil {
+		panic(fmt.Sprintf("byslot: a payload that was just written: %v", err))
+	}
+	codec := o.DB().Store().Types.Decoding(r.payload[0]).(rdb.Codec)
+	rdb.EachCommand(codec, o.Key(), v, func(args ...[]byte) { r.buf = resp.AppendCommand(r.buf, args...) })
+	if at := o.ExpireAt(); at != 0 {
+		r.buf = resp.AppendCommandStrings(r.buf, "PEXPIREAT", string(o.Key()), strconv.FormatInt(at, 10))
+	}
+}
+
+// addRestore adds the RESTORE of r.payload.
+func (r *records) addRestore(o *store.Obj, now uint32) {
 	// Idle times are sent whatever the eviction policy is: the target may have another.
 	freq := -1
 	idle := int64(0)
@@ -49,10 +82,6 @@ func (r *records) Record(db int, o *store.Obj) {
 	} else {
 		idle = int64(o.IdleSeconds(now))
 	}
-	if r.many && (len(r.buf) == 0 || db != r.db) { // the log may have selected another database between two buffers
-		r.buf, r.db = resp.AppendCommandStrings(r.buf, "SELECT", strconv.Itoa(db)), db
-	}
-	r.addDictionary(db, o)
 	n := int64(5)
 	if idle > 0 || freq >= 0 {
 		n += 2
@@ -71,10 +100,6 @@ func (r *records) Record(db int, o *store.Obj) {
 		r.buf = resp.AppendBulkString(r.buf, "FREQ")
 		r.buf = resp.AppendBulkInt(r.buf, int64(freq))
 	}
-	if cap(r.payload) > keepBuffer {
-		r.payload = nil
-	}
-	r.keys++
 }
 
 // take returns what has accumulated and continues with the given empty buffer.

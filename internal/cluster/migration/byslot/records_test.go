@@ -9,6 +9,8 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types"
+	"github.com/skeindb/skein/internal/types/module/moduletest"
+	streamtype "github.com/skeindb/skein/internal/types/stream"
 )
 
 // How long or how often a key was used travels with it, whichever this node keeps.
@@ -49,6 +51,19 @@ func TestRecordsTellUse(t *testing.T) {
 		}
 		if got := strings.Join(words, " "); got != tt.want {
 			t.Errorf("kind %d: RESTORE ... %s, want %s", tt.kind, got, tt.want)
+		}
+	}
+}
+
+// No payload of such a stream suits all releases of Redis and Valkey, and a migration does not tell the target's.
+func TestBorderlineStreamGoesToOtherServersAsCommands(t *testing.T) {
+	k := moduletest.New(t, streamtype.Type{})
+	k.Do("XADD", "k", "1-1", "body", strings.Repeat("x", 16378))
+	for want, r := range map[string]*records{"RESTORE": {}, "XADD": {valkey: true}, "XSETID": {redis: true}} {
+		r.second = func() uint32 { return 1 }
+		r.Record(0, k.Find("k"))
+		if got := string(r.take(nil)); !strings.Contains(got, want) || strings.Contains(got, "RESTORE") != (want == "RESTORE") {
+			t.Errorf("valkey %v, redis %v: the commands begin with %.40q, want %s", r.valkey, r.redis, got, want)
 		}
 	}
 }

@@ -108,6 +108,7 @@ func (m *Mover) serve(c *command.Ctx, v *visitor, id []byte, ranges [][]byte) {
 	x.task, x.conn = t, newSessionConn(s)
 	if j.Redis {
 		x.channels = &channels{toRedis: v.job == "", opened: make(chan *sessionConn, 1), began: m.now().Mono}
+		x.recs.redis = x.channels.toRedis
 	}
 	t.job, t.step, t.state = &x.x.Job, x.step, x.x.taskState()
 	m.exports = append(m.exports, x)

@@ -193,9 +193,10 @@ func (q List) mustNotBeEmpty(r mem.Ref) mem.Ref {
 	return r
 }
 
-// packable encodes e, unless it is too large to share a node.
+// packable encodes e, unless it is too large to share a node. Nodes are saved as they are, so a
+// borderline element (ds.Backlens) gets a plain node too, which every server reads.
 func (q List) packable(e *ds.LPEncoded) bool {
-	if maxBytes, _ := NodeLimits(q.fill()); len(e.Body) > maxBytes {
+	if maxBytes, _ := NodeLimits(q.fill()); len(e.Body) > maxBytes || ds.IsBorderline(len(e.Body)) {
 		return false
 	}
 	e.Encode()
@@ -571,12 +572,24 @@ func (q List) AppendPacked(lp []byte, fill int) {
 	if c == 0 {
 		return
 	}
+	if ds.LP(lp).HasBorderline() {
+		q.PushAll(lp, fill)
+		return
+	}
 	r := q.link(q.tail(), 0, qlNodeHeader+len(lp))
 	n := q.node(r)
 	n.setUsed(len(lp))
 	n.setCount(c, false)
 	copy(n.data(), lp)
 	q.setLen(q.Len() + c)
+}
+
+// PushAll adds the elements of a listpack at the end, one by one.
+func (q List) PushAll(lp ds.LP, fill int) {
+	var text [20]byte
+	for it := lp.Iter(); it.Next(); {
+		q.PushTail(it.Elem().Text(text[:]), fill)
+	}
 }
 
 // AppendPlain adds one element as a plain last node, as a file has it.
