@@ -1,5 +1,5 @@
 // Package testvalues generates the kinds of string values that caches hold, for tests and benchmarks. Each
-// number gives another value, and always the same one.
+// number gives another value, and always the same one. limits.go has the sizes and numbers at which encodings change.
 package testvalues
 
 import (
