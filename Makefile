@@ -15,7 +15,7 @@ T ?= .
 # program's version of that library. Those in LIBRARY_TESTS start no processes.
 LIBRARY_TESTS := ./embedded ./migrate ./skeintest
 # The process tests of `make test`, which need no program but Skein.
-QUICK_TESTS := ./lifecycle ./smoke
+QUICK_TESTS := ./lifecycle ./routes ./smoke
 MODULES := . $(patsubst %/go.mod,%,$(wildcard test/go.mod test/*/go.mod test/bench/*/go.mod))
 
 # The compiler is faster if it collects its garbage less often. Its output is the same.
@@ -43,7 +43,7 @@ build: ## compile the optimized bin/skein, with a link by the name skein-server
 # All tests and linters compile with the same settings, so each package is compiled once. The profile
 # of `make build` would make the compiler repeat all of them. To compile faster, there is no debug
 # information, and the largest libraries are not optimized.
-TEST_TARGETS := test cover mutants sim-smoke smoke libraries style lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all arm64 compile compile-rest
+TEST_TARGETS := test cover mutants sim-smoke smoke routes libraries style lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all arm64 compile compile-rest
 TEST_GOFLAGS := $(GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false \
 	$(foreach owner,redis valkey-io chromedp aws,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
 $(TEST_TARGETS): export GOFLAGS := $(TEST_GOFLAGS)
@@ -75,7 +75,7 @@ test-all: tools test test-rest ## all kinds of tests in their short form, and li
 test-rest: tools e2e libraries mixed-smoke guides fault-smoke apps-smoke clients page sim-smoke lint
 
 # Each step runs even if an earlier one has failed.
-NIGHTLY := lint-all cross-all arm64 unit smoke sim-smoke bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small fault-one-machine fault-one-replica fault-overload mutants handover aof-kill kernel package-test upstream
+NIGHTLY := lint-all cross-all arm64 unit smoke routes sim-smoke bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small fault-one-machine fault-one-replica fault-overload mutants handover aof-kill kernel package-test upstream
 
 .PHONY: nightly
 nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
@@ -123,6 +123,10 @@ libraries:
 .PHONY: smoke
 smoke: test-bin
 	$(call PROCESS_TEST,test) $(SHORT) $(QUICK_TESTS)
+
+.PHONY: routes
+routes: test-bin ## values of every type and size along each route, under drawn settings; LONG=1 and PEERS=dir do more
+	PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(call PROCESS_TEST,test) $(SHORT) -timeout 2h ./routes
 
 .PHONY: e2e
 e2e: test-bin ## tests with real processes; T=Failover selects, LONG=1 runs the long form
