@@ -53,19 +53,23 @@ func (f *fieldChoice) has(field *schema.Field) bool {
 }
 
 func (s *Search) parseSearch(def *schema.Index, args [][]byte, dialect int) (_ *task, err error) {
-	call := &searchCall{options: query.Options{Dialect: dialect}, count: 10,
+	most := int(s.config.SearchMaxSearchResults.Get())
+	if most < 0 {
+		most = math.MaxInt
+	}
+	call := &searchCall{options: query.Options{Dialect: dialect}, count: min(10, most),
 		markup: query.Markup{Open: "<b>", Close: "</b>", Frags: 3, Len: 20, Separator: "... "}}
 	call.Def, call.timeoutMs, call.reply = def, -1, call.replyDocuments
 	r := &schema.Reader{Args: args[1:]}
 	for r.More() {
 		call.readOption(r)
 	}
-	switch most := int(s.config.SearchMaxSearchResults.Get()); {
+	switch {
 	case r.Err != nil:
 		return nil, r.Err
 	case call.count == 0 && call.offset > 0:
 		return nil, schema.Error("The `offset` of the LIMIT must be 0 when `num` is 0")
-	case most >= 0 && max(call.count, call.offset) > most:
+	case max(call.count, call.offset) > most:
 		return nil, schema.Errorf("LIMIT exceeds maximum of %d", most)
 	case (call.highlight.on || call.summarize.on) && def.NoHighlight:
 		return nil, schema.Error("Cannot use highlight/summarize because NOOFFSETS or NOHL was specified at index level")
