@@ -4,7 +4,6 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
 )
 
 // A goroutine for each connection would be put to sleep and woken for each request, and with a thousand
@@ -31,19 +30,23 @@ type loop struct {
 
 	watcher, workers sync.WaitGroup
 
+	polling sync.Mutex // held from taking reports until they are in the line, so that later ones cannot pass them; taken before mu
+
 	mu         sync.Mutex // guards what follows, and pending and busy of its sockets; only the lock of spread is taken under it
 	conns      []*Conn    // by descriptor; nil when the loop is closed.
 	read       line       // connections for which a round has read; they come first
 	unfinished line       // of them, those that wait for the end of the round (finish.go)
 	waiting    line       // the others
 	turns      uint       // of connections, so far
+	tickets    uint64     // the last one given; see socket.ticket
 	reading    bool       // a worker has round
 	outbox     *outbox    // nil: no reply waits
 	spare      *outbox    // an empty one, or nil
 	called     bool       // a worker is runnable that has not looked at the lines yet
 	away       bool       // the poller's goroutine is a worker at present
 	running    turnCounts
-	slowAt     time.Duration // when a turn last became slow
+	wary       wariness
+	patient    bool // for tests: no turn becomes slow
 	load       load
 	idle       []worker // the one that has worked last is at the end
 
@@ -130,6 +133,9 @@ func (l *loop) woken() {
 
 // poll puts the connections that the system reports into the line, in the order in which they became ready.
 func (l *loop) poll() {
+	l.polling.Lock()
+	defer l.polling.Unlock()
+
 	var room [128]report
 	for {
 		reports := l.poller.take(room[:])
@@ -157,11 +163,22 @@ func (l *loop) poll() {
 // note adds to the events of c, and sees to it that they are attended to. The caller holds mu.
 func (l *loop) note(c *Conn, ev events) {
 	k := c.sock
-	if k.pending |= ev; k.pending != 0 && !k.busy {
+	if k.pending == 0 || !k.busy {
+		l.giveTicket(k)
+	}
+
+	k.pending |= ev
+	if k.pending != 0 && !k.busy {
 		k.busy = true
 		l.waiting.push(c)
 		l.needWorker()
 	}
+}
+
+// giveTicket gives a socket the last place in the order of arrival. The caller holds mu.
+func (l *loop) giveTicket(k *socket) {
+	l.tickets++
+	k.ticket = l.tickets
 }
 
 // call makes sure that a worker is runnable; those that work may never come back. The caller holds mu.
@@ -270,7 +287,10 @@ func (l *loop) attend(c *Conn, inRound bool) {
 	case to != l:
 		l.move(c, to)
 	case k.pending != 0:
-		l.waiting.push(c)
+		if more != 0 || l.eager() {
+			l.giveTicket(k)
+		}
+		l.waiting.insert(c) // a client can answer a reply before the turn has ended
 	default:
 		k.busy = false
 	}
@@ -304,6 +324,21 @@ func (q *line) push(c *Conn) {
 		q.last.sock.next = c
 	}
 	q.last = c
+}
+
+// insert puts c before the connections that have a later ticket.
+func (q *line) insert(c *Conn) {
+	if q.last == nil || q.last.sock.ticket < c.sock.ticket {
+		q.push(c)
+		return
+	}
+
+	at := &q.first
+	for (*at).sock.ticket < c.sock.ticket {
+		at = &(*at).sock.next
+	}
+	c.sock.next, *at = *at, c
+	q.n++
 }
 
 func (q *line) pop() *Conn {

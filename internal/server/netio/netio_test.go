@@ -33,6 +33,7 @@ import (
 //	NEXT         a number that counts up for all connections
 //	STALL        holds its goroutine until the world's stall is closed
 //	WAIT         the same, but announced
+//	HOLD         holds its goroutine until the world's hold is closed
 type echo struct {
 	world  *world
 	c      *Conn
@@ -98,6 +99,8 @@ func (h *echo) run(args [][]byte) {
 		h.w.Int(h.world.next.Add(1))
 	case "STALL":
 		<-h.world.stall
+	case "HOLD":
+		<-h.world.hold
 	case "WAIT":
 		h.c.BeforeWait()
 		<-h.world.stall
@@ -184,6 +187,7 @@ type world struct {
 
 	next  atomic.Int64
 	stall chan struct{}
+	hold  chan struct{}
 }
 
 // last is the handler of the newest connection.
@@ -211,7 +215,7 @@ func (w *world) looped() bool { return len(w.s.loops) > 0 }
 
 func start(t *testing.T, o Options) *world {
 	t.Helper()
-	w := &world{t: t, stall: make(chan struct{})}
+	w := &world{t: t, stall: make(chan struct{}), hold: make(chan struct{})}
 	o.Open = func(c *Conn) Handler {
 		h := &echo{world: w, c: c, closed: make(chan struct{})}
 		w.mu.Lock()

@@ -22,10 +22,36 @@ func (s *Server) now() time.Duration { return time.Since(s.born) }
 // waryFor is how long a loop expects that whatever holds up a slow turn will hold up the next ones too.
 const waryFor = 20 * time.Millisecond
 
+// wariness follows the turns that have become slow in close succession. A turn that was slow long before them
+// does not count, or it would prolong the effect of each short delay.
+type wariness struct {
+	epoch uint32        // of the first of these turns
+	turns int           // how many of them are still running
+	at    time.Duration // when the last one became slow
+}
+
+func (w *wariness) lasts(now time.Duration) bool { return w.turns > 0 && now-w.at < waryFor }
+
+// add counts turns of an epoch that have become slow.
+func (w *wariness) add(turns int, epoch uint32, now time.Duration) {
+	if !w.lasts(now) {
+		*w = wariness{epoch: epoch}
+	}
+	w.turns += turns
+	w.at = now
+}
+
+// end is called when a slow turn of an epoch has ended.
+func (w *wariness) end(epoch uint32) {
+	if int32(epoch-w.epoch) >= 0 {
+		w.turns--
+	}
+}
+
 // eager reports whether each turn gets cover in advance: when all processors are needed, and while the loop is
 // wary. Turns then overlap, and lose their order. The caller holds mu.
 func (l *loop) eager() bool {
-	return l.s.alarm == nil || l.s.spread.full() || l.running.slow > 0 && l.s.now()-l.slowAt < waryFor
+	return l.s.alarm == nil || l.s.spread.full() || (l.wary.turns > 0 && l.wary.lasts(l.s.now()))
 }
 
 // cover makes sure that the loop goes on without the present worker. The caller holds mu.
@@ -54,6 +80,7 @@ func (l *loop) endTurn(k *socket) {
 		r.waiting--
 	case k.epoch != r.epoch:
 		r.slow--
+		l.wary.end(k.epoch)
 	default:
 		if r.quick--; r.quick == 0 {
 			l.quickSince.Store(0)
@@ -109,10 +136,10 @@ func (s *Server) inspect(now time.Duration) (running bool) {
 			continue
 		}
 		l.mu.Lock()
-		if r := &l.running; l.quickSince.CompareAndSwap(since, 0) {
+		if r := &l.running; !l.patient && l.quickSince.CompareAndSwap(since, 0) {
+			l.wary.add(r.quick, r.epoch, now)
 			l.load.addWorkers(-r.quick, now)
 			r.quick, r.slow, r.epoch = 0, r.slow+r.quick, r.epoch+1
-			l.slowAt = now
 			l.cover()
 		} else {
 			running = true

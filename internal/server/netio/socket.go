@@ -23,8 +23,9 @@ type socket struct {
 	// Guarded by loop.mu.
 	watched events // what the poller reports
 	pending events
-	busy    bool  // the connection is in a line or attended to; or not served yet, or no longer
-	next    *Conn // in its line
+	ticket  uint64 // its place in the order of arrival, which it gets with its first pending event
+	busy    bool   // the connection is in a line or attended to; or not served yet, or no longer
+	next    *Conn  // in its line
 	hungUp  bool
 	hangup  chan struct{} // see Conn.Hangup; mostly nil
 

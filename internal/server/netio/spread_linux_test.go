@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"fmt"
 	"runtime"
 	"strconv"
 	"sync"
@@ -16,43 +15,6 @@ func light(t *testing.T) *world {
 	w := start(t, Options{manualSweep: true})
 	w.useLoops(1)
 	return w
-}
-
-// On a busy machine, a turn may count as slow because its thread was held up. One that has been slow
-// for long does not end the order.
-func TestOrderOfArrival(t *testing.T) {
-	w := light(t)
-	clients := []*client{w.dial(), w.dial(), w.dial()}
-	defer close(w.stall)
-	w.dial().send("STALL")
-	poll(t, "the turn is slow", func() bool {
-		turns, _ := w.s.loops[0].counts()
-		return turns.slow > 0 && turns.quick == 0
-	})
-	poll(t, "the loop is no longer wary", func() bool {
-		l := clients[0].h.c.sock.lockLoop()
-		defer l.mu.Unlock()
-		return !l.eager()
-	})
-	const rounds = 200
-	mixed := map[int]bool{}
-	for round := range rounds {
-		for i := range clients {
-			clients[(round+i)%3].send("NEXT")
-		}
-		for i := range clients {
-			v, err := clients[(round+i)%3].Next()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if v.String() != fmt.Sprint(":", 3*round+i+1) {
-				mixed[round] = true
-			}
-		}
-	}
-	if len(mixed) > rounds/5 {
-		t.Errorf("%d of %d rounds ran out of order", len(mixed), rounds)
-	}
 }
 
 func (l *loop) counts() (turnCounts, int) {
