@@ -209,6 +209,7 @@ const layers = `
 	testseed:
 	testsettings:
 	testvalues:
+	testrecord: resp testsettings testvalues
 	parttest: model step membership
 	fakepeer: model testlimit wire
 	labtest: changelog clientcmd command config disk disk/disktest engine mem persist repl resp snapshot store testlimit types

@@ -10,6 +10,8 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testkit/testseed"
+	"github.com/skeindb/skein/internal/testkit/testsettings"
 	"github.com/skeindb/skein/internal/types/list"
 	"github.com/skeindb/skein/internal/types/list/quicklist"
 	"github.com/skeindb/skein/internal/types/set"
@@ -95,7 +97,8 @@ func choose(rnd *rand.Rand, word string) string {
 // TestRandomCollectionsAgainstRedis sends the same random commands to this code
 // and to redis-server, both with small limits, so that encodings change all the
 // time, and compares the replies and, where 7.0 has the same, the encodings. The
-// structures are checked as they go.
+// structures are checked as they go. Then this code alone draws its settings
+// again and again, which must not change any reply.
 func TestRandomCollectionsAgainstRedis(t *testing.T) {
 	conn := referenceServer(t, "--list-max-listpack-size", "4", "--zset-max-listpack-entries", "4", "--zset-max-listpack-value", "16",
 		"--hash-max-listpack-entries", "4", "--hash-max-listpack-value", "16", "--set-max-intset-entries", "6")
@@ -120,13 +123,13 @@ func TestRandomCollectionsAgainstRedis(t *testing.T) {
 			w.limits.ListSize, w.limits.ZSetEntries, w.limits.ZSetValue = 4, 4, 16
 			w.limits.HashEntries, w.limits.HashValue, w.limits.SetEntries, w.limits.SetIntset = 4, 16, 4, 6
 			w.c.Env.SetLimits(&w.limits)
-			rnd := rand.New(rand.NewPCG(7, uint64(len(tt.grammar)+tt.proto)))
+			rnd := rand.New(rand.NewPCG(testseed.Get(t), uint64(len(tt.grammar)+tt.proto)))
 			var history []string
 			rounds := 4000
 			if tt.name == "HyperLogLogs" {
 				rounds = 1000 // replies of 12 KB
 			}
-			for n := range rounds {
+			compare := func(n int) {
 				var argv [][]byte
 				for _, word := range strings.Fields(tt.grammar[rnd.IntN(len(tt.grammar))]) {
 					argv = append(argv, []byte(choose(rnd, word)))
@@ -155,6 +158,9 @@ func TestRandomCollectionsAgainstRedis(t *testing.T) {
 				if got != want {
 					t.Fatalf("command %d: %q\n got %s\nwant %s\nafter\n%s", n, argv, got, want, strings.Join(history[max(0, len(history)-15):], "\n"))
 				}
+			}
+			for n := range rounds {
+				compare(n)
 				if n%16 == 0 {
 					w.check()
 				}
@@ -167,6 +173,13 @@ func TestRandomCollectionsAgainstRedis(t *testing.T) {
 				if want, got := show(r, false), w.do("OBJECT", "ENCODING", z); got != want {
 					t.Errorf("encoding of %s: %s, want %s", z, got, want)
 				}
+			}
+
+			for n := range rounds / 2 {
+				if n%50 == 0 {
+					w.drawSettings(rnd, testsettings.Recorded)
+				}
+				compare(rounds + n)
 			}
 		})
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/testkit/testredis"
+	"github.com/skeindb/skein/internal/testkit/testsettings"
 )
 
 // A dialogue is a file testdata/*.txt, here or in the folder of a type, of requests and the
@@ -61,6 +62,8 @@ type harness struct {
 	c      command.Ctx
 	limits command.Limits
 	parked [][]byte // the command that blocked
+
+	settings, earlierSettings testsettings.Set // see drawSettings
 }
 
 func newHarness(t testing.TB) *harness {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/testkit/testseed"
+	"github.com/skeindb/skein/internal/testkit/testsettings"
 )
 
 // ask runs a command given as values of any kind and returns its reply.
@@ -35,24 +37,28 @@ func texts(r resp.Reply) []string {
 }
 
 // Random commands on hashes of any size do what they do to a Go map, and the
-// encoding changes exactly at the limits.
+// encoding changes exactly at the limits: first at small ones, then at drawn ones.
 func TestHashModel(t *testing.T) {
 	w := newHarness(t)
 	w.limits.HashEntries, w.limits.HashValue = 20, 30
 	w.c.Env.SetLimits(&w.limits)
-	rnd := rand.New(rand.NewPCG(1, 2))
-	for round := range 60 {
+	rnd := rand.New(rand.NewPCG(testseed.Get(t), 2))
+	for round := range 120 {
 		model, big := map[string]string{}, false
-		fields := 1 + rnd.IntN(60)
+		fields, longest := 1+rnd.IntN(60), 30
+		if round >= 60 {
+			w.drawSettings(rnd, 0)
+			longest = 1 + testsettings.Length(rnd, 300)
+		}
 		word := func(n int) string {
 			if rnd.IntN(3) == 0 {
 				return strconv.Itoa(rnd.IntN(n) - n/2)
 			}
-			return strings.Repeat("x", rnd.IntN(30)/(1+rnd.IntN(8))) + strconv.Itoa(rnd.IntN(n))
+			return strings.Repeat("x", rnd.IntN(longest)/(1+rnd.IntN(8))) + strconv.Itoa(rnd.IntN(n))
 		}
 		set := func(f, v string) {
 			model[f] = v
-			big = big || len(f) > 30 || len(v) > 30 || len(model) > 20
+			big = big || max(len(f), len(v)) > w.limits.HashValue || len(model) > w.limits.HashEntries
 		}
 		for step := range 300 {
 			f := word(fields)

@@ -11,6 +11,8 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testkit/testseed"
+	"github.com/skeindb/skein/internal/testkit/testsettings"
 	"github.com/skeindb/skein/internal/types/hash"
 	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
@@ -81,12 +83,10 @@ func (w *harness) dump(now int64) string {
 			}
 			var lines []string
 			switch {
-			case o.TypeInfo().ModuleEncodings != nil:
+			case o.TypeInfo().ModuleEncodings != nil, o.TypeInfo().Name == "string":
 				var d store.Digest
 				d.Value(o)
 				lines = append(lines, fmt.Sprintf("%x", d))
-			case o.TypeInfo().Name == "string":
-				lines = append(lines, string(o.Bytes()))
 			case o.TypeInfo().Name == "hash" && encoding(o) == "hashtable":
 				ds.OpenTable(o.Arena(), o.Bytes()).Each(func(f, v []byte) bool {
 					lines = append(lines, fmt.Sprintf("%s %s", f, v))
@@ -139,9 +139,10 @@ func (w *harness) dump(now int64) string {
 
 // Whatever the commands of all families are given, they reply exactly one value,
 // leave the memory sound, change nothing when they fail, and what they propagate
-// makes the same data of another keyspace.
+// makes the same data of another keyspace. In the second half, each of the two draws its
+// own settings again and again.
 func TestEffectsRebuildTheData(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(11, 12))
+	rnd := rand.New(rand.NewPCG(testseed.Get(t), 12))
 	w, replica := newHarness(t), newHarness(t)
 	replica.c.Expire = command.ExpireIgnore
 	const skew = 3_600_000 // the replica's clock is not the primary's
@@ -171,6 +172,9 @@ func TestEffectsRebuildTheData(t *testing.T) {
 		rounds = 5000
 	}
 	for i := range rounds {
+		if i >= rounds/2 && i%100 == 0 {
+			[]*harness{w, replica}[rnd.IntN(2)].drawSettings(rnd, testsettings.Recorded)
+		}
 		if rnd.IntN(50) == 0 {
 			w.c.Now += int64(rnd.IntN(200))
 			replica.c.Now = w.c.Now + skew

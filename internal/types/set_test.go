@@ -12,17 +12,15 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/testkit/testseed"
 )
 
 // modelSet is a set with the encoding that Redis 7.2 would give it.
 type modelSet struct {
 	m   map[string]bool
 	enc string
+	*command.Limits
 }
-
-const (
-	modelIntset, modelListpack, modelValue = 12, 8, 20
-)
 
 func isInt(s string) bool {
 	n, err := strconv.ParseInt(s, 10, 64)
@@ -49,10 +47,10 @@ func (s *modelSet) add(m string) {
 	switch {
 	case s.enc == "hashtable":
 	case s.enc == "intset" && isInt(m):
-		if n > modelIntset {
+		if n > s.SetIntset {
 			s.enc = "hashtable"
 		}
-	case n > modelListpack || longest > modelValue:
+	case n > s.SetEntries || longest > s.SetValue:
 		s.enc = "hashtable"
 	default:
 		s.enc = "listpack"
@@ -67,21 +65,21 @@ func (s *modelSet) best() string {
 		longest = max(longest, len(m))
 	}
 	switch {
-	case ints && len(s.m) <= modelIntset:
+	case ints && len(s.m) <= s.SetIntset:
 		return "intset"
-	case len(s.m) <= modelListpack && longest <= modelValue:
+	case len(s.m) <= s.SetEntries && longest <= s.SetValue:
 		return "listpack"
 	}
 	return "hashtable"
 }
 
 // Random commands on sets, alone and together, do what they do to Go maps, and
-// the encodings are those of the limits.
+// the encodings are those of the limits: first of small ones, then of drawn ones.
 func TestSetModel(t *testing.T) {
 	w := newHarness(t)
-	w.limits.SetIntset, w.limits.SetEntries, w.limits.SetValue = modelIntset, modelListpack, modelValue
+	w.limits.SetIntset, w.limits.SetEntries, w.limits.SetValue = 12, 8, 20
 	w.c.Env.SetLimits(&w.limits)
-	rnd := rand.New(rand.NewPCG(3, 4))
+	rnd := rand.New(rand.NewPCG(testseed.Get(t), 4))
 	keys := []string{"a", "b", "c", "d"}
 	sets := map[string]*modelSet{}
 	word := func() string {
@@ -90,16 +88,21 @@ func TestSetModel(t *testing.T) {
 			return "w" + strconv.Itoa(rnd.IntN(12))
 		case 2:
 			if rnd.IntN(10) == 0 {
-				return strings.Repeat("y", modelValue+rnd.IntN(2))
+				return strings.Repeat("y", min(w.limits.SetValue, 5000)+rnd.IntN(2))
 			}
 		}
 		return strconv.Itoa(rnd.IntN(20) - 5 + rnd.IntN(2)*rnd.IntN(2)*1e6)
 	}
-	for step := range 20000 {
+	for step := range 30000 {
+		if step >= 20000 && step%200 == 0 {
+			w.ask("DEL", keys)
+			clear(sets)
+			w.drawSettings(rnd, 0)
+		}
 		k := keys[rnd.IntN(len(keys))]
 		if sets[k] == nil || rnd.IntN(60) == 0 {
 			w.do("DEL", k)
-			sets[k] = &modelSet{m: map[string]bool{}}
+			sets[k] = &modelSet{m: map[string]bool{}, Limits: &w.limits}
 		}
 		s := sets[k]
 		var got, want string
@@ -134,7 +137,7 @@ func TestSetModel(t *testing.T) {
 			}
 			op := []string{"SINTER", "SUNION", "SDIFF"}[rnd.IntN(3)]
 			what = op + " " + strings.Join(from, " ")
-			res := &modelSet{m: maps.Clone(s.m)}
+			res := &modelSet{m: maps.Clone(s.m), Limits: &w.limits}
 			for _, f := range from[1:] {
 				var o map[string]bool
 				if sets[f] != nil {
