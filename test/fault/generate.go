@@ -63,6 +63,7 @@ var ingredients = []ingredient{
 	{name: "users", setup: (*generator).replicationUser},
 	{name: "databases", setup: func(g *generator) { g.Databases = [][]int{{0, 1, 2}, {3}}[g.rnd.IntN(2)] }},
 	{name: safeWrites}, // decided by the seed, so that other seeds give the same schedule with it and without
+	{name: tuning},     // see Schedule.tune
 }
 
 // With the ingredient safeWrites every fourth seed has cluster-safe-writes. With AlwaysSafe, which
@@ -71,6 +72,9 @@ const (
 	safeWrites = "safe-writes"
 	AlwaysSafe = "always-safe"
 )
+
+// tuning is the ingredient that draws settings. OneMachine, OneReplica and Overload always do.
+const tuning = "tuning"
 
 // Ingredients returns the names that Generate accepts.
 func Ingredients() (names []string) {
@@ -93,6 +97,15 @@ type generator struct {
 // Generate returns the schedule of a seed, made of the named ingredients.
 func Generate(seed uint64, names []string) Schedule {
 	g := &generator{Schedule: Schedule{Seed: seed}, rnd: rand.New(rand.NewPCG(seed, 0))}
+	s := g.generate(names)
+	if slices.Contains(names, tuning) || s.NoExcuses || s.NoFaults {
+		s.tune(g.names)
+	}
+	return s
+}
+
+func (g *generator) generate(names []string) Schedule {
+	seed := g.Seed
 	if slices.Contains(names, Overload) {
 		return g.overload()
 	}
@@ -111,7 +124,7 @@ func Generate(seed uint64, names []string) Schedule {
 	}
 	for _, in := range ingredients {
 		switch {
-		case !slices.Contains(names, in.name) || in.name == safeWrites:
+		case !slices.Contains(names, in.name) || (in.episode == nil && in.setup == nil):
 		case in.episode != nil:
 			episodes = append(episodes, in.episode)
 		case g.rnd.IntN(4) == 0:
@@ -165,7 +178,7 @@ func (g *generator) layOut() {
 		g.config("all", g.setting())
 	}
 	for _, name := range slices.Sorted(maps.Keys(workloads)) {
-		if name == "queue" { // only for runs that may lose no write
+		if name == "queue" || name == "records" { // one is only for runs that may lose no write, and tune adds the other
 			continue
 		}
 		if name == "history" && g.safe || name != "history" && (name == "strings" || g.rnd.IntN(3) > 0) {

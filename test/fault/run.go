@@ -146,6 +146,9 @@ func Run(s Schedule, verbose bool, finish func(Result)) {
 	r.net.Tap = r.tap
 	go r.monitor()
 	r.startClients()
+	if len(s.Tunings) > 0 {
+		go r.applyTunings()
+	}
 	if s.NoExcuses {
 		r.watchOutages()
 	}

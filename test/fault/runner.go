@@ -80,6 +80,7 @@ func Shrink(s Schedule, failure Result, run func(Schedule) Result) (Schedule, Re
 	for before := ""; before != s.String(); {
 		before = s.String()
 		minimize(s.Steps, func(steps []Step) bool { c := s; c.Steps = steps; return fails(c) })
+		minimize(s.Tunings, func(tunings []Tuning) bool { c := s; c.Tunings = tunings; return fails(c) })
 		if !s.NoExcuses && !s.NoFaults { // its checks hold only with its settings
 			minimize(s.Config, func(config []Setting) bool { c := s; c.Config = config; return fails(c) })
 		}

@@ -27,7 +27,8 @@ type Schedule struct {
 	// RecoverWithin bounds the time from the end of the faults until all slots are served.
 	// 0 means five node timeouts plus ten seconds.
 	RecoverWithin time.Duration
-	Steps         []Step // ordered by time
+	Steps         []Step   // ordered by time
+	Tunings       []Tuning // likewise
 	// Crossing, if set, takes the place of the clients and the steps.
 	Crossing Crossing
 }
@@ -108,6 +109,9 @@ func (s Schedule) String() string {
 	for _, step := range s.Steps {
 		fmt.Fprintln(&b, "at", step.At, step)
 	}
+	for _, t := range s.Tunings {
+		fmt.Fprintln(&b, t)
+	}
 	return b.String()
 }
 
@@ -166,6 +170,10 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		}
 	case keyword == "recover-within" && len(args) == 1:
 		s.RecoverWithin, err = time.ParseDuration(args[0])
+	case keyword == "tune":
+		var t Tuning
+		t, err = parseTuning(args)
+		s.Tunings = append(s.Tunings, t)
 	case keyword == "at" && len(args) > 1:
 		step := Step{Verb: args[1], Args: args[2:]}
 		if step.At, err = time.ParseDuration(args[0]); err != nil {
@@ -179,7 +187,7 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		}
 		s.Steps = append(s.Steps, step)
 	default:
-		return fmt.Errorf("want seed, shard, witness, voters, no-excuses, no-faults, faulty, config, clients, databases, recover-within or at, with arguments")
+		return fmt.Errorf("want seed, shard, witness, voters, no-excuses, no-faults, faulty, config, clients, databases, recover-within, tune or at, with arguments")
 	}
 	return err
 }

@@ -10,6 +10,9 @@ func TestFaultSchedulesParse(t *testing.T) {
 	used := map[string]bool{"restart": true, "expect-primary": true, "hold": true} // no seed uses them
 	for seed := range uint64(2000) {
 		names := Ingredients()
+		if seed >= 100 { // it adds hundreds of lines, and no step
+			names = slices.DeleteFunc(names, func(name string) bool { return name == tuning })
+		}
 		if seed%4 == 1 {
 			names = append(names, Small)
 		}

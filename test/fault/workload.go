@@ -33,6 +33,7 @@ var workloads = map[string]func(*client){
 	"scripts":  (*client).useScript,
 	"multi":    (*client).useTransaction,
 	"slow":     (*client).useSlowCall, // slow.go
+	"records":  (*client).useRecords,  // records.go
 	"expiry":   (*client).useExpiry,
 	"queue":    (*client).readKey, // beside the workers of queue.go
 	"pubsub":   (*client).publish,
@@ -371,6 +372,7 @@ func (r *run) readGroup(g *group) (data map[string][]string, register string) {
 	for _, key := range texts(replies[1]) {
 		data[keySet] = append(data[keySet], strings.TrimPrefix(key, g.tag))
 	}
+	r.auditRecords(g, data[keySet])
 	for _, entry := range replies[7].Elems {
 		data[streamSet] = append(data[streamSet], entry.Elems[1].Elems[1].Text())
 	}
