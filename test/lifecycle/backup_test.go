@@ -77,7 +77,8 @@ func (b *backup) check() *proc.Node {
 	b.await(time.Now())
 	b.await(time.Now()) // a poll that has ended after the last write may have begun before it
 	b.stop()
-	n := proc.StartNode(d.t, d.program, commonArgs...)
+	n := d.newLoneNode()
+	n.Start()
 	limit := patience + time.Since(b.began)/10 // it replays all changes since the snapshots
 	if out, err := proc.Run(d.t, limit, "", proc.Binary(d.t), b.overTLS("restore", "--yes", b.dir, "redis://"+n.Addr())...); err != nil {
 		d.t.Fatalf("restore: %v\n%s", err, out)

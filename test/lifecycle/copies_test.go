@@ -81,7 +81,7 @@ func (d *deployment) shardFinder(primaries []*proc.Node) func(key string) int {
 // startFromFiles starts a server from a stopped node's append-only file. The server is alone, so that
 // no peer can supply what the file lacks.
 func startFromFiles(d *deployment, stopped *proc.Node) *proc.Node {
-	n := proc.NewNode(d.t, d.program, commonArgs...)
+	n := d.newLoneNode()
 	if err := os.CopyFS(n.Path("appendonlydir"), os.DirFS(stopped.Path("appendonlydir"))); err != nil {
 		d.t.Fatal(err)
 	}

@@ -34,6 +34,7 @@ type deployment struct {
 	nodes   []*proc.Node // without those that are down
 	elects  bool         // a failed primary is replaced without an operator
 	traffic *traffic
+	tuner   *tuner // may be nil
 
 	toolFlags []string // how skein cluster logs in
 	unsharded bool     // all keys of the workloads are in homeSlot
@@ -43,16 +44,26 @@ type deployment struct {
 }
 
 func deploy(t *testing.T, p proc.Program, l layout, args ...string) *deployment {
-	d := &deployment{t: t, program: p, layout: l, elects: l.shards >= 3}
+	return deployTuned(t, p, l, nil, args...)
+}
+
+func deployTuned(t *testing.T, p proc.Program, l layout, u *tuner, args ...string) *deployment {
+	d := &deployment{t: t, program: p, layout: l, tuner: u, elects: l.shards >= 3}
 	d.args = slices.Concat(commonArgs, l.args, args)
 	d.newTraffic()
 	if clustered(l) {
-		shard := proc.Shard{Primary: p, Replicas: slices.Repeat([]proc.Program{p}, l.replicas)}
-		d.nodes = proc.FormShardsOf(t, slices.Repeat([]proc.Shard{shard}, l.shards), d.args...).Nodes
+		shards := make([]proc.Shard, l.shards)
+		for i := range shards {
+			shards[i].Primary = u.program(p)
+			for range l.replicas {
+				shards[i].Replicas = append(shards[i].Replicas, u.program(p))
+			}
+		}
+		d.nodes = proc.FormShardsOf(t, shards, d.args...).Nodes
+		u.noteStart(d.nodes...)
 		d.args = proc.ClusterArgs(append(d.args, "--cluster-node-timeout", fmt.Sprint(calmNodeTimeout.Milliseconds()))...)
 	} else {
-		d.nodes = []*proc.Node{proc.StartNode(t, p, d.args...)}
-		for range l.replicas {
+		for range 1 + l.replicas {
 			d.start(proc.NewNode(t, p))
 		}
 	}
@@ -69,12 +80,19 @@ func deploy(t *testing.T, p proc.Program, l layout, args ...string) *deployment 
 
 // newTraffic prepares for a new set of workloads.
 func (d *deployment) newTraffic() *traffic {
-	d.traffic = &traffic{t: d.t, tls: d.program.TLS, lossless: d.layout.safeWrites, seen: map[string]int{}, entry: func() string { return d.published.Load().Addr() }}
+	d.traffic = &traffic{t: d.t, seed: seedOf(d.t), tls: d.program.TLS, lossless: d.layout.safeWrites, seen: map[string]int{}, entry: func() string { return d.published.Load().Addr() }}
 	d.traffic.greeting.Store(&[]command{{"AUTH", "app", "secret"}})
 	return d.traffic
 }
 
 func (d *deployment) newNode() *proc.Node { return proc.NewNode(d.t, d.program, d.args...) }
+
+// newLoneNode returns a server that is no part of the deployment.
+func (d *deployment) newLoneNode() *proc.Node {
+	n := proc.NewNode(d.t, d.tuner.program(d.program), commonArgs...)
+	d.tuner.noteStart(n)
+	return n
+}
 
 func (d *deployment) wait(what string, done func() bool) {
 	d.t.Helper()
@@ -144,7 +162,8 @@ func (d *deployment) drop(n *proc.Node) *proc.Node {
 
 // start starts a new or dropped node. Outside a cluster, it follows the primary if there is one.
 func (d *deployment) start(n *proc.Node) *proc.Node {
-	n.Program, n.Args = d.program, slices.Clone(d.args)
+	n.Program, n.Args = d.tuner.program(d.program), slices.Clone(d.args)
+	d.tuner.noteStart(n)
 	if primaries := d.primaries(); standalone(d.layout) && len(primaries) > 0 {
 		n.Args = append(n.Args, "--replicaof", "127.0.0.1", strconv.Itoa(primaries[0].Port))
 	}

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 }
 
 // Goal: every workload keeps its invariant through every event, in every layout.
-// Method: each event gets new servers, on which all workloads run side by side.
+// Method: each event gets new servers with drawn settings, on which all workloads run side by side.
 func TestSkein(t *testing.T) {
 	runTables(t, proc.Skein(t).WithProcs(4)) // with one processor, an event seldom overlaps with a command
 }
@@ -51,7 +51,7 @@ func runTables(t *testing.T, p proc.Program) {
 			for _, e := range events {
 				applies := (p.Skein || e.onRedis == nil || e.onRedis(l)) && (e.needs == nil || e.needs(l))
 				if applies && (!testing.Short() || slices.Contains(sample[l.name], e.name)) {
-					t.Run(e.name, func(t *testing.T) { runEvent(deploy(t, p, l, e.args...), e) })
+					t.Run(e.name, func(t *testing.T) { runEvent(deployTuned(t, p, l, newTuner(t, p), e.args...), e) })
 				}
 			}
 		})
@@ -76,12 +76,15 @@ func runEvent(d *deployment, e event) {
 	if len(d.traffic.apps) == 0 {
 		d.t.Fatalf("no workload matches %q", *onlyWorkloads)
 	}
+	stopTuning := d.tuner.keepChanging(d)
+	defer stopTuning()
 	backup := startBackup(d)
 	d.traffic.waitProgress(10)
 	e.run(d)
 	d.settle()
 	d.traffic.waitProgress(10)
 	d.traffic.stop()
+	stopTuning()
 	d.t.Logf("errors that clients got: %v", d.traffic.seen)
 	if backup != nil {
 		backup.check()

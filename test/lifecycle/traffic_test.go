@@ -27,6 +27,7 @@ var (
 // traffic runs the clients of all workloads.
 type traffic struct {
 	t        *testing.T
+	seed     uint64                    // of the clients
 	entry    func() string             // the address at which a client begins, and returns to after an error
 	greeting atomic.Pointer[[]command] // sent on each new connection
 	expected []string                  // see event.errors
@@ -67,7 +68,7 @@ func (tr *traffic) start(w workloadRow, tag string) {
 	a := &app{application: w.create(tag), name: w.name, t: tr.t}
 	tr.apps = append(tr.apps, a)
 	for i := range w.clients {
-		c := &client{app: a, index: i, traffic: tr, rand: rand.New(rand.NewPCG(1, uint64(len(tr.clients)))),
+		c := &client{app: a, index: i, traffic: tr, rand: rand.New(rand.NewPCG(tr.seed, uint64(len(tr.clients)))),
 			conns: map[string]*wire.Conn{}, owners: map[int]string{}}
 		tr.clients = append(tr.clients, c)
 		tr.running.Go(func() {

@@ -37,6 +37,7 @@ var workloads = []workloadRow{
 	{name: "transaction-plain", clients: 2, create: transfersBy(plainTransaction, declared)},
 	{name: "queue", clients: producers + 3, create: newQueue},
 	{name: "cache", clients: cacheClients, create: newCache},
+	{name: "records", clients: recordClients, create: newRecords},
 	{name: "caching", clients: 1, needs: balanced, create: newCaching},
 	{name: "subscribers", clients: 1, needs: balanced, create: newSubscribers},
 	{name: "search", clients: 1, needs: balanced, create: newSearching},
