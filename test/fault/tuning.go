@@ -30,14 +30,21 @@ func (s *Schedule) tune(nodes []string) {
 	}
 
 	// The generator chooses the durability itself, and the nodes have no sockets for io_uring.
+	omitted := []string{"io-uring"}
+	if slices.ContainsFunc(s.Config, func(c Setting) bool { return c.Name == "masteruser" }) {
+		omitted = append(omitted, "dual-channel-replication-enabled") // as in Valkey it needs SYNC, which that user lacks
+	}
+
 	var drawn []Setting
 	for _, n := range nodes {
-		for _, c := range testsettings.Draw(rnd, testsettings.Durability).Without("io-uring") {
+		for _, c := range testsettings.Draw(rnd, testsettings.Durability).Without(omitted...) {
 			drawn = append(drawn, Setting{n, c.Name, c.Value})
 		}
 		for range 3 {
 			at := time.Duration(rnd.Int64N(end.Milliseconds())) * time.Millisecond
-			s.Tunings = append(s.Tunings, Tuning{at, n, testsettings.DrawChange(rnd, testsettings.Durability).Pairs()})
+			if change := testsettings.DrawChange(rnd, testsettings.Durability).Without(omitted...); len(change) > 0 {
+				s.Tunings = append(s.Tunings, Tuning{at, n, change.Pairs()})
+			}
 		}
 	}
 	slices.SortStableFunc(s.Tunings, func(a, b Tuning) int { return cmp.Compare(a.At, b.At) })
