@@ -31,7 +31,7 @@ func isInt(s string) bool {
 func (s *modelSet) add(m string) {
 	if len(s.m) == 0 {
 		s.enc = "listpack"
-		if isInt(m) {
+		if isInt(m) && s.SetIntset > 0 {
 			s.enc = "intset"
 		}
 	}

@@ -118,7 +118,7 @@ func (u *tuner) change(n *proc.Node, settings testsettings.Set) {
 
 	u.note(n, "gets "+settings.String())
 	_, err = conn.Ask(time.Second, append([]string{"CONFIG", "SET"}, settings.Pairs()...)...)
-	if wire.Refused(err) {
+	if wire.HasCode(err, "ERR") { // some directives get LOADING during a load, as in Redis
 		u.t.Errorf("%s refuses %v: %v", n, settings, err)
 	}
 }
