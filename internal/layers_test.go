@@ -196,7 +196,7 @@ const layers = `
 	process: procs config connlimit logfmt netio
 	memlimit: command config engine gate evict mem clock netio stats store yield
 	confcheck: search/* acl clientcmd command config engine types
-	dataload: aof aside changelog model config ondisk engine persist rdb repl
+	dataload: aof aside changelog model config disk ondisk engine persist rdb repl
 	shutdown: admin aof bus config ondisk engine gate function persist repl stats store
 
 	# the composition root

@@ -81,6 +81,8 @@ const (
 	AllowSubscribed
 	// AllowRecovery: lacks Loading, but runs while a restarted primary compares its data with its replicas'.
 	AllowRecovery
+	// AllowWaiting: likewise, but only once that primary waits for other nodes (gate.Waiting).
+	AllowWaiting
 	// HealthCheck: gets BUSY, STUCK and MISCONF although it needs neither locks nor the disk, so that
 	// monitors notice these states. Internal connections may send it.
 	HealthCheck

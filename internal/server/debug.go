@@ -12,7 +12,7 @@ import (
 
 // debugSubcommands gathers the subcommands of DEBUG from the node's parts.
 func (s *Server) debugSubcommands() []command.DebugSubcommand {
-	all := slices.Concat(s.processDebugSubcommands(), s.engine.DebugSubcommands(s.freezeBus), s.saver.DebugSubcommands(s.loaded),
+	all := slices.Concat(s.processDebugSubcommands(), s.engine.DebugSubcommands(s.freezeBus), s.saver.DebugSubcommands(s.loaded, s.repl.DataReplaced),
 		s.aof.DebugSubcommands(s.loaded), s.repl.DebugSubcommands(), s.cluster.DebugSubcommands())
 	if s.mover != nil {
 		all = append(all, s.mover.DebugSubcommands()...)

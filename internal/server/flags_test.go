@@ -21,6 +21,7 @@ func TestUnprintedFlags(t *testing.T) {
 		command.AllowPaused:       "client|unpause client|kill client|list info replconf psync sync cluster|nodes cluster|info cluster|deliver cluster|forward config|get debug",
 		command.AllowSubscribed:   "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset",
 		command.AllowRecovery:     "cluster|failover",
+		command.AllowWaiting:      "ping dbsize sync flushall cluster|reset",
 		command.HealthCheck:       "ping",
 		command.RepliesByPush:     "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe",
 		command.FromReplica:       "replconf",

@@ -119,9 +119,12 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 			exit(0)
 		}
 		defer process.CatchSignals(log, node.shutdown.Signal, exit)()
+		node.StatusChanged = func(status string) {
+			process.NotifySystemd("STATUS="+status+"\n", supervised) // a failure shows when the node is ready
+		}
 		err = node.Run(context.Background(), func() {
-			log.Info("Ready to accept connections")
-			if err := process.NotifySystemd("STATUS=Ready to accept connections\nREADY=1\n", supervised); err != nil {
+			log.Info(statusReady)
+			if err := process.NotifySystemd("STATUS="+node.status()+"\nREADY=1\n", supervised); err != nil {
 				log.Warn("Can't tell systemd that the server is ready", "err", err)
 			}
 		})

@@ -178,7 +178,7 @@ func (s *Server) replSettings() repl.Settings {
 		Swap:            c.ReplDisklessLoad.Get() == config.DisklessSwapDB,
 		SocketWhenEmpty: c.ReplDisklessLoad.Get() == config.DisklessOnEmptyDB,
 		LoadFromSocket:  c.ReplDisklessLoad.Get() == config.DisklessFlushFirst || c.ReplDisklessLoad.Get() == config.DisklessFlushDB,
-		Announced:       c.ReplicaAnnounced.Get(), Priority: int(c.ReplicaPriority.Get()),
+		Announced:       c.ReplicaAnnounced.Get(), Priority: int(c.ReplicaPriority.Get()), Persistent: len(c.Save.Get()) > 0 || c.AppendOnly.Get(),
 		Compress: c.RDBCompression.Get(), Checksum: c.RDBChecksum.Get(),
 	}
 }

@@ -86,6 +86,8 @@ type Server struct {
 	// Listening, if set, is called when the node has opened all its ports and begins to
 	// load.
 	Listening func()
+	// StatusChanged gets a line about a node that is ready but still waits for others, perhaps the same one again. It may be nil.
+	StatusChanged func(status string)
 
 	env      Env
 	events   *journal.Journal
@@ -414,7 +416,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	if s.Listening != nil {
 		s.Listening()
 	}
-	loaded, err := dataload.Load(dataload.Options{Config: s.Config, Log: s.Log, Engine: s.engine, Changes: s.changes, Saver: s.saver, AOF: s.aof,
+	data, err := dataload.Load(dataload.Options{Config: s.Config, Log: s.Log, FS: s.files(), Engine: s.engine, Changes: s.changes, Saver: s.saver, AOF: s.aof,
 		Repl: s.repl, Aside: s.aside, Durability: s.durability, FromLog: fromLog, BeforeServing: s.finishLoad,
 		BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
 	if err != nil && ctx.Err() != nil {
@@ -434,7 +436,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.aof.Start()
 	s.repl.Start()
 	if s.bus != nil {
-		if err := s.bus.Start(loaded); err != nil {
+		if err := s.bus.Start(data.Position); err != nil {
 			return err
 		}
 		if err := s.serveSentinelPort(ctx); err != nil {
@@ -445,12 +447,20 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		Budget: s.budget, Peers: s.peers, View: s.newestView, Self: s.net, Embedded: s.env.Guest}); err != nil {
 		return err
 	}
+	ready = sync.OnceFunc(ready)
 	if s.bus != nil {
 		select {
-		case <-s.bus.DataUsable():
-			s.aside.Settled()
+		case <-s.bus.Answers():
 		case <-ctx.Done():
 		}
+		if ctx.Err() == nil && s.engine.Gates.Closed(gate.Recovery) {
+			endShortStart()
+			ready()
+			s.awaitRecovery(ctx, s.bus.DataUsable())
+		}
+	}
+	settled := s.settle(data)
+	if s.bus != nil {
 		s.mover.Start()
 		s.wg.Go(s.peers.Run)
 		s.wg.Go(func() { s.unsharded.Run(ctx) })
@@ -458,8 +468,6 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		if s.hasProxyPort() {
 			go s.courier.Learn() // scripts cannot wait for that
 		}
-	} else {
-		s.aside.Settled()
 	}
 	s.wg.Add(2)
 	go s.cron(ctx)
@@ -474,6 +482,10 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	endShortStart()
 	ready()
 	s.freeBuffers()
+	if !settled {
+		s.awaitRecovery(ctx, s.bus.Recovered())
+		s.settle(data)
+	}
 	<-ctx.Done()
 	s.wg.Wait()
 	stopCtx, cancel := context.WithTimeout(context.Background(), 5*time.Second)

@@ -157,7 +157,7 @@ func TestRestoredSnapshotIsNotUndone(t *testing.T) {
 				p.Must("SAVE")
 				backup := readWhole(t, p.Path("dump.rdb"))
 				p.Must("FLUSHALL")
-				p.Must("SET", "{bar}new", 1)
+				setKeys(p, "{bar}new", 20) // with fewer, the primary would not ask
 				proc.WaitForSync(t, p, r)
 				p.Stop() // first, or it may take the replica out of the in-sync set
 				r.Stop()
@@ -178,7 +178,7 @@ func TestRestoredSnapshotIsNotUndone(t *testing.T) {
 				}
 				if choice == "newer" {
 					r.Must("CLUSTER", "FAILOVER", "FORCE")
-					awaitKeys(t, 1, p, r)
+					awaitKeys(t, 20, p, r)
 					if got := keysSetAside(t, p, "dump.rdb.aside"); got != "200" {
 						t.Errorf("the copy of the backup has %s keys", got)
 					}
@@ -201,19 +201,14 @@ func TestRestoredAOFIsNotUndone(t *testing.T) {
 	_, p, r := formFirstShard(t, withAOF...)
 	incr := p.Path("appendonlydir/appendonly.aof.1.incr.aof")
 	backup := readWhole(t, incr)
-	p.Must("FLUSHALL")
+	p.Must("SET", "{bar}new", 1)
 	proc.WaitForSync(t, p, r)
 	r.Stop()
 	p.Stop()
 	writeWhole(t, incr, backup)
 	r.Start()
 	p.Launch()
-	proc.Wait(t, proc.Patience, "the primary asks for a choice", func() string {
-		if info, err := p.ClusterInfo(); info["cluster_reason_code"] != "restored" {
-			return fmt.Sprint(info, err)
-		}
-		return ""
-	})
+	awaitReason(t, p, "restored")
 	p.Must("CLUSTER", "ACCEPTDATA")
 	awaitKeys(t, 1, p, r)
 }

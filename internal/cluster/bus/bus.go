@@ -219,7 +219,7 @@ func New(o Options) (*Bus, error) {
 	b.transactions, b.divided = transactions{}, make(chan struct{}, 1)
 	b.blocked.Store(newSaveBlock())
 	b.links.init()
-	b.recovery.usable, b.recovery.busy = make(chan struct{}), map[model.Task]bool{}
+	b.recovery.init()
 	b.dropFilter.Store(-1)
 	b.apply.init(b)
 	if b.opt.Transport == nil {

@@ -17,16 +17,41 @@ import (
 
 // recovery is the driver's state during that recovery.
 type recovery struct {
-	usable      chan struct{} // closed when commands may use the data
-	begun, open bool          // for the goroutine that shows views
+	answers, usable, over milestone
+	begun                 bool // for the goroutine that shows views
 
 	mu   sync.Mutex
 	busy map[model.Task]bool // the tasks that are running
 }
 
-// DataUsable returns a channel that is closed, after Start, when commands may use the loaded
-// data. Until then they get LOADING, and nothing else may change or save the data.
+// milestone is closed when the recovery has come so far.
+type milestone chan struct{}
+
+func (rc *recovery) init() {
+	rc.answers, rc.usable, rc.over = make(milestone), make(milestone), make(milestone)
+	rc.busy = map[model.Task]bool{}
+}
+
+// reachIf is called only by the goroutine that shows views.
+func (s milestone) reachIf(reached bool) {
+	select {
+	case <-s:
+	default:
+		if reached {
+			close(s)
+		}
+	}
+}
+
+// Answers returns a channel that is closed, after Start, when the node answers PING.
+func (b *Bus) Answers() <-chan struct{} { return b.recovery.answers }
+
+// DataUsable returns a channel that is closed when commands may use the loaded data.
+// Until then they get LOADING, and nothing else may change or save the data.
 func (b *Bus) DataUsable() <-chan struct{} { return b.recovery.usable }
+
+// Recovered returns a channel that is closed when the node serves or follows another.
+func (b *Bus) Recovered() <-chan struct{} { return b.recovery.over }
 
 // endRecovery lets replicas synchronize with a primary whose recovery is over. A node that has
 // become a replica goes on refusing them until it follows its primary (carryOut).
@@ -38,11 +63,21 @@ func (b *Bus) endRecovery(v *model.View) {
 
 // openData lets commands use the data if the view that they go by allows it.
 func (b *Bus) openData(v *model.View) {
-	if rc := &b.recovery; rc.begun && !rc.open && !v.Recovery.Loading {
-		rc.open = true
-		b.opt.Engine.Gates.Set(gate.Recovery, false)
-		close(rc.usable)
+	rc, shown := &b.recovery, v.Recovery
+	if !rc.begun {
+		return
 	}
+
+	answers := shown.Waiting || !shown.Loading
+	if gates := &b.opt.Engine.Gates; shown.Active {
+		gates.Set(gate.Waiting, answers)
+		gates.Set(gate.Recovery, shown.Loading)
+	} else {
+		gates.Set(gate.Recovery|gate.Waiting, false)
+	}
+	rc.over.reachIf(!shown.Active) // first, so that whoever sees an earlier milestone sees this one too
+	rc.usable.reachIf(!shown.Loading)
+	rc.answers.reachIf(answers)
 }
 
 // askReplica carries out a ProbeReplica or PromoteReplica in the background, unless the same task

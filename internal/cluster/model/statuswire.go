@@ -42,7 +42,12 @@ func AppendStatus(b []byte, at Millis, s ReplicaStatus) []byte {
 	return append(append(append(b, flags), id[:]...), prev[:]...)
 }
 
-// ParseStatus reads what AppendStatus has written.
+// AppendKeys adds the number of keys to a status. A restarted primary needs it.
+func AppendKeys(status []byte, keys uint64) []byte {
+	return binary.BigEndian.AppendUint64(status, keys)
+}
+
+// ParseStatus reads what AppendStatus has written, and AppendKeys if that follows.
 func ParseStatus(b []byte) (at Millis, s ReplicaStatus, ok bool) {
 	if len(b) < statusLen {
 		return 0, s, false
@@ -55,6 +60,9 @@ func ParseStatus(b []byte) (at Millis, s ReplicaStatus, ok bool) {
 	}
 	s.ID = strings.TrimRight(string(b[41:][:replIDLen]), "\x00")
 	s.PrevID = strings.TrimRight(string(b[41+replIDLen:][:replIDLen]), "\x00")
+	if len(b) >= statusLen+8 {
+		s.Keys = binary.BigEndian.Uint64(b[statusLen:])
+	}
 	return ParseTime(b), s, ParseTime(b) != 0
 }
 

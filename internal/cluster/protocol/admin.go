@@ -257,6 +257,7 @@ func (m *Machine) reset(c model.Reset) error {
 	m.slots.Guard.Forget(nil)
 	m.resetManualFailover()
 	m.cancelElection()
+	m.recovery.End()
 	m.safe.Shard.Reset()
 	m.quorum.Voters.Reset(c.Hard)
 	m.slots.Table.UnbindAll(s)

@@ -15,7 +15,8 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *model.Message) {
 		if p := m.self.Primary; p != nil && (p == sender || p.ID == msg.ReplicaOf) {
 			status := m.env.OwnStatus()
 			status.Leftover = m.recovery.HasLeftover()
-			m.links.Send(l, m.links.PeerMessage(model.PeerStatus, model.AppendStatus(nil, m.env.Now.Mono, status)))
+			payload := model.AppendKeys(model.AppendStatus(nil, m.env.Now.Mono, status), status.Keys)
+			m.links.Send(l, m.links.PeerMessage(model.PeerStatus, payload))
 		}
 		m.tellHistory(l, sender)
 	case model.PeerStatus:

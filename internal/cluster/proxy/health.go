@@ -71,6 +71,9 @@ func judge(v *model.View, nodeTimeout time.Duration, unreached func(*model.NodeV
 			state = failingOver
 		}
 	}
+	if v.Recovery.Active {
+		return clusterDown
+	}
 	if lost == owners || v.State != model.StateOK && (down == 0 || 2*heard <= len(v.Nodes) && !anyFailed(v)) {
 		return clusterDown
 	}

@@ -75,7 +75,7 @@ func (s *Session) Commit() (end int64) {
 // ExpireMet deletes the expired key that o is on, for a command that takes slot locks itself
 // and holds the key's. Such a command may have begun before the node became a replica.
 func (s *Session) ExpireMet(o *store.Obj) {
-	if s.e.View().Replica || s.e.Gates.Load().LogPaused() || !o.Expired(s.e.ExpiryTime(s.ctx.Now)) {
+	if s.e.View().Replica || s.e.Gates.Load().KeepsKeys() || !o.Expired(s.e.ExpiryTime(s.ctx.Now)) {
 		return
 	}
 	slot := o.Slot()

@@ -11,7 +11,7 @@ func keyspaceSpecs() []*command.Spec {
 	const flush = command.Write | command.Global
 	return []*command.Spec{
 		{Name: "flushall", Group: command.Server, Since: "1.0.0", Arity: -1, Proxy: command.OnAllShards, Complexity: "O(N) with the keys",
-			Summary: "Deletes every key of every database.", Syntax: "[flush-type: ASYNC@4.0.0 | SYNC@6.2.0]", Flags: flush | command.AllDBs, Categories: []string{"keyspace", "dangerous"},
+			Summary: "Deletes every key of every database.", Syntax: "[flush-type: ASYNC@4.0.0 | SYNC@6.2.0]", Flags: flush | command.AllDBs | command.AllowWaiting, Categories: []string{"keyspace", "dangerous"},
 			Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"}, Run: flushRun},
 		{Name: "flushdb", Group: command.Server, Since: "1.0.0", Arity: -1, Proxy: command.OnAllShards, Complexity: "O(N) with the keys",
 			Summary: "Deletes every key of the database.", Syntax: "[flush-type: ASYNC@4.0.0 | SYNC@6.2.0]", Flags: command.OnDatabase | flush, Categories: []string{"keyspace", "dangerous"},

@@ -103,12 +103,17 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.waitFor(s.e.Gates.WaitForStart())
 	case g&(gate.Loading|gate.OtherData) != 0 && f&command.Loading == 0, g&gate.AsyncLoading != 0 && f&command.NoAsyncLoading != 0:
 		return a.refusePassing(ErrLoading)
-	case g&gate.Recovery != 0 && f&command.Loading == 0 && spec.Flags&command.AllowRecovery == 0:
+	case g&gate.Recovery != 0 && f&command.Loading == 0 && !passesRecovery(g, spec):
 		return a.refusePassing(errRecovery)
 	case g.AnyPause() && !s.multi.inAtomicUnit:
 		return a.waitIf(s.checkPauses(spec, f))
 	}
 	return admitted
+}
+
+// passesRecovery reports whether a command that cannot run during a load runs on a primary that may have old data.
+func passesRecovery(g gate.Set, spec *command.Spec) bool {
+	return spec.Flags&command.AllowRecovery != 0 || (g&gate.Waiting != 0 && spec.Flags&command.AllowWaiting != 0)
 }
 
 // needsPrimary reports whether a node that has left its role would give the planned command old data, or pause it for good.

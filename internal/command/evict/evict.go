@@ -174,7 +174,7 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 		if e.Store.ReclaimKept() {
 			continue
 		}
-		futile := e.Gates.Load().LogPaused() || (v.Futile != nil && v.Futile())
+		futile := e.Gates.Load().KeepsKeys() || (v.Futile != nil && v.Futile())
 		if set.evicts() && futile {
 			giveUp(false) // writes wait for the end of that, and make room then
 			return 0

@@ -27,6 +27,10 @@ const (
 	// (package recovery). It refuses the same commands as Loading, except for CLUSTER
 	// FAILOVER, with which an operator can end the wait.
 	Recovery
+	// Waiting: this restarted primary does not serve yet, and may stay so for long. It lets the commands
+	// that are marked AllowWaiting pass Recovery. While either gate is closed, no key expires or is evicted,
+	// because the data would then look newer than a replica's.
+	Waiting
 	// Busy: a script has been running for longer than busy-reply-threshold. Commands
 	// that want its keys get a BUSY error.
 	Busy
@@ -82,13 +86,16 @@ func (g Set) SlotsPaused() bool { return g&slotsPaused != 0 }
 
 // MayDelete reports whether the node may delete keys by expiry or eviction. The answer holds for a key
 // only if g was read under the lock of its slot.
-func (g Set) MayDelete() bool { return g&(Loading|Import|logPaused) == 0 }
+func (g Set) MayDelete() bool { return g&(Loading|Import) == 0 && !g.KeepsKeys() }
 
-// HidesExpired reports whether a pause keeps a read from deleting an expired key.
-func (g Set) HidesExpired() bool { return g&(logPaused|slotsPaused) != 0 }
+// KeepsKeys reports whether the node must not delete a key by itself.
+func (g Set) KeepsKeys() bool { return g&(logPaused|Recovery|Waiting) != 0 }
+
+// HidesExpired reports whether a pause or a recovery keeps a read from deleting an expired key.
+func (g Set) HidesExpired() bool { return g.KeepsKeys() || g&slotsPaused != 0 }
 
 // ExpiresOnAccess reports whether the gates let every command delete an expired key that it finds.
-func (g Set) ExpiresOnAccess() bool { return g&(Import|logPaused|slotsPaused) == 0 }
+func (g Set) ExpiresOnAccess() bool { return g&Import == 0 && !g.HidesExpired() }
 
 // ReplayPaused reports whether a replica must stop applying its primary's stream.
 func (g Set) ReplayPaused() bool { return g&replayPaused != 0 }

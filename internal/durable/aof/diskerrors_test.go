@@ -155,6 +155,8 @@ func TestLoadedWritesOutlastAPowerFailure(t *testing.T) {
 type noRoomForACopy struct{}
 
 func (noRoomForACopy) BeforeReplace(aof.Files, bool) error { return syscall.ENOSPC }
+func (noRoomForACopy) BeforeRebase(aof.Files) error        { return nil }
+func (noRoomForACopy) Closed(aof.Files, bool)              {}
 
 // The node has not loaded the log on its disk. Neither its RDB file nor a rewrite replaces that log without a copy.
 func TestLogStaysIfItCannotBeSetAside(t *testing.T) {

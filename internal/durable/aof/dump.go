@@ -21,7 +21,7 @@ import (
 //
 // The log on disk is another's if the node was started with appendonly no. appendonly may
 // be off by mistake, and that log may hold the only copy of the data, so no save touches
-// it.
+// it. The Guard may keep a save from touching the node's own log too.
 //
 // The base is never a hard link to that file: restoring a backup with cp would overwrite both.
 
@@ -108,6 +108,11 @@ func (a *AOF) rebaseOn(from string, spoiled int64) (done bool, err error) {
 	if _, err := a.o.FS.Stat(from); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
+	if a.o.Guard != nil {
+		if err := a.o.Guard.BeforeRebase(a.filesOf(dir, old)); err != nil {
+			return false, err
+		}
+	}
 	seq, _ := old.nextSeq()
 	seq += spoiled
 	base := FileInfo{Name: baseName(a.o.Name, seq, true), Seq: seq, Type: Base}
@@ -121,6 +126,7 @@ func (a *AOF) rebaseOn(from string, spoiled int64) (done bool, err error) {
 	if err := a.writeManifestIn(dir, m); err != nil {
 		return false, err
 	}
+	a.tellClosed(false)
 	a.o.Log.Info("The append-only file on disk begins with the data of " + from + " now, because that is newer")
 	if a.o.Settings().KeepHistory {
 		return true, nil

@@ -22,6 +22,10 @@ type Guard interface {
 	// BeforeReplace is called before a log that does not continue the one on disk takes its place.
 	// own says that the node has loaded or written the old one. After an error that log stays.
 	BeforeReplace(old Files, own bool) error
+	// BeforeRebase is called before that, if the new log is only a copy of a saved snapshot. After an error the old log stays.
+	BeforeRebase(old Files) error
+	// Closed is called when the node has written a log, and does not append to it. appended says that it did until now.
+	Closed(log Files, appended bool)
 }
 
 // OnDisk returns the files that the manifest on disk lists.
@@ -56,6 +60,13 @@ func (a *AOF) beforeReplace(dir string, old *Manifest) error {
 	own := a.age.own
 	a.mu.Unlock()
 	return a.o.Guard.BeforeReplace(a.filesOf(dir, old), own)
+}
+
+// tellClosed tells the Guard that the node has left the log on disk as it is now. The caller owns the manifest, and does not hold mu.
+func (a *AOF) tellClosed(appended bool) {
+	if a.o.Guard != nil {
+		a.o.Guard.Closed(a.OnDisk(), appended)
+	}
 }
 
 // Current reports whether the log has the data set, and takes its changes.

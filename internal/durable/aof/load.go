@@ -134,9 +134,28 @@ func (a *AOF) adopt(old *Manifest) (m *Manifest, found bool, err error) {
 	if err := a.copyBase(from, a.at(base.Name)); err != nil {
 		return nil, false, fmt.Errorf("aof: create the append-only file with %s: %w", from, err)
 	}
-	a.o.Log.Info("There is no append-only file yet: creating one from the data of " + from)
+	a.o.Log.Info("There is no append-only file yet: creating one from the data of "+from, a.ageOf(from)...)
 	return old.rebased(base, 0), true, nil
 }
+
+// ageOf returns the attributes of a log line that say when an RDB file was saved, if the file tells.
+func (a *AOF) ageOf(path string) []any {
+	f, err := disk.Open(a.o.FS, path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+
+	head, _ := rdb.Survey(rdb.NewReader(io.LimitReader(f, rdbHeadBytes)), a.e.Store, &rdb.LoadOptions{}) // it fails where the head ends
+	if head.Info.CreatedSec <= 0 {
+		return nil
+	}
+	saved := time.Unix(head.Info.CreatedSec, 0)
+	return []any{"saved", saved.UTC().Format(time.RFC3339), "age", a.o.Clock.Since(saved).Truncate(time.Second).String()}
+}
+
+// rdbHeadBytes covers the fields that servers write before the first key.
+const rdbHeadBytes = 512
 
 // begin makes an empty base. The manifest that it returns is not on disk yet.
 func (a *AOF) begin(old *Manifest) (*Manifest, error) {

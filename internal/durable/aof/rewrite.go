@@ -84,6 +84,7 @@ func (a *AOF) controlOnce() bool {
 		c.closing, c.shutting = false, true
 		a.mu.Unlock()
 		a.shut()
+		a.tellClosed(true)
 		a.mu.Lock()
 		c.shutting = false
 		a.free.Broadcast()
@@ -116,6 +117,9 @@ func (a *AOF) controlOnce() bool {
 	a.o.Log.Info("Background append only file rewriting started")
 	err := r.run()
 	cancel()
+	if err == nil && r.mode == off {
+		a.tellClosed(false)
+	}
 	a.rewriteDone(r, err)
 	a.o.Data.Changes.Synced()
 	return true

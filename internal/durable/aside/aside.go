@@ -20,6 +20,7 @@
 //     has writes that the append-only file lacks.
 //   - The node has neither loaded nor written the files, or has saved dump.rdb with appendonly no and has then
 //     started from an older append-only file.
+//   - A save replaces an append-only file that was switched off (switchedoff.go).
 //   - The node deletes the keys of a slot that was taken without a migration, or that an earlier migration has left.
 //     Deletions less than a minute apart normally share the first copy.
 //   - An atomic import breaks off. The target makes a copy, and so does a source that stays a primary if its bus
@@ -97,7 +98,8 @@ type Keeper struct {
 	own              ownFiles
 	found            provenance.Files // what the stamps have shown so far; only Open and Loaded use it
 	shortLog         bool             // the append-only file that was loaded had far fewer keys than the present RDB file
-	oldLog           bool             // the append-only file on disk was not loaded, so saves leave it behind
+	closed           *closedLog       // nil: the append-only file is in use, or the node has not written it
+	oldLog           bool             // saves leave the append-only file on disk behind, as they do if it was not loaded
 }
 
 // start describes the data that the node has loaded at its start. It is immutable.
@@ -122,6 +124,7 @@ const (
 	fewerSaved   = "the first save after the start had far fewer keys"
 	notLoaded    = "the node replaced a file that it had not loaded"
 	slotsLost    = "the node deleted keys of slots that another node owns"
+	switchedOff  = "a save replaced the append-only file after appendonly was switched off"
 	importBroke  = "a slot migration was interrupted"
 )
 
@@ -337,6 +340,7 @@ func (k *Keeper) loses(r *risk) bool { return r != nil && !k.o.Data.Changes.Incl
 func (k *Keeper) BeforeReplace(old aof.Files, own bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	own = own && !k.changedByOthers(old)
 	n, keep := note{Reason: notLoaded, Shrunk: true}, !own
 	if r := k.aofRisk; k.loses(r) && own {
 		n = note{Reason: r.reason, Keys: r.keys, Lost: r.keys - k.keys(), Memory: r.memory, Shrunk: farMore(r.keys, k.keys())}
@@ -351,6 +355,6 @@ func (k *Keeper) BeforeReplace(old aof.Files, own bool) error {
 		k.own.Unlogged = false
 		k.writeStamp(false)
 	}
-	k.aofRisk, k.oldLog = nil, false
+	k.aofRisk, k.oldLog, k.closed = nil, false, nil
 	return nil
 }

@@ -80,6 +80,21 @@ func (l *Log) SetDataTime(saved time.Time) {
 	l.id = idOfGeneration(generationTime(saved))
 }
 
+// RaiseGeneration makes the loaded data count as no older than a generation. Call it between BeginRecovery and EndRecovery.
+func (l *Log) RaiseGeneration(generation uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if Generation(l.id) >= generation {
+		return
+	}
+
+	id := idOfGeneration(generation)
+	if l.idle.to.ID == l.id {
+		l.idle.to.ID = id
+	}
+	l.id = id
+}
+
 // EndRecovery lets replicas synchronize. A primary starts a new generation: no replica knows its
 // ID yet, so the ID is simply replaced. Later calls do nothing.
 func (l *Log) EndRecovery() {

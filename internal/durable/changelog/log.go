@@ -57,7 +57,7 @@ type Log struct {
 	importing bool     // see SetImporting
 	midBatch  bool     // the tap has commands of the primary that off does not count yet
 
-	needsFullSync bool // the data was loaded with Position.Importing
+	needsFullSync bool // the data was loaded with Position.Importing, or by Replace
 
 	ancestors Ancestry
 	idle      idleTail
@@ -445,6 +445,32 @@ func (l *Log) ChangeID() {
 	l.id, l.id2, l.second, l.ancestors = l.nextID(), noID, -1, nil
 	l.use()
 	l.moved()
+}
+
+// Replace records that the data is about to be replaced from a file, of which neither the stream nor the tap
+// learns. A primary begins a new history. On a replica it counts as a write of its own clients.
+func (l *Log) Replace() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tap != nil && l.watch != nil {
+		l.watch(Position{State: Split})
+	}
+
+	if l.following {
+		l.ownWrites, l.needsFullSync = true, true
+	} else {
+		l.lose()
+		l.id, l.id2, l.second, l.ancestors = l.nextID(), noID, -1, nil
+		l.use()
+	}
+	l.moved()
+}
+
+// Cleared reports whether a full sync has dropped the data, and no load has succeeded since.
+func (l *Log) Cleared() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.synced && !l.whole
 }
 
 // LastWrite returns the offset of the last write that this node has made as a primary or passed

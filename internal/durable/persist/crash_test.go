@@ -537,14 +537,14 @@ func TestReloadKeepsData(t *testing.T) {
 	write(n, 0)
 	want := n.Data()
 	f.Fail(func(op, path string) error { return syscall.ENOSPC })
-	if err := n.Saver.Reload(true, true, false); err == nil {
+	if err := n.Saver.Reload(true, true, false, func() {}); err == nil {
 		t.Error("Reload on a full disk succeeds")
 	}
 	if n.Data() != want {
 		t.Error("the data set has changed")
 	}
 	f.Fail(nil)
-	if err := n.Saver.Reload(true, true, false); err != nil || n.Data() != want {
+	if err := n.Saver.Reload(true, true, false, func() {}); err != nil || n.Data() != want {
 		t.Errorf("Reload: %v", err)
 	}
 }

@@ -8,14 +8,14 @@ import (
 )
 
 // DebugSubcommands returns DEBUG RELOAD. exclusive must run its argument while nothing else
-// replaces the data set, or return engine.ErrLoadRunning.
-func (s *Saver) DebugSubcommands(exclusive func(load func() error) error) []command.DebugSubcommand {
+// replaces the data set, or return engine.ErrLoadRunning. replacing is as in Reload.
+func (s *Saver) DebugSubcommands(exclusive func(load func() error) error, replacing func()) []command.DebugSubcommand {
 	return []command.DebugSubcommand{{Name: "RELOAD", Syntax: "[NOSAVE|NOFLUSH|MERGE ...]",
 		Help: "Save the data set and load it again. NOSAVE loads the existing file, NOFLUSH\nkeeps the present keys, and MERGE lets the file's keys replace them.",
-		Run:  func(c *command.Ctx) { s.debugReload(c, exclusive) }}}
+		Run:  func(c *command.Ctx) { s.debugReload(c, exclusive, replacing) }}}
 }
 
-func (s *Saver) debugReload(c *command.Ctx, exclusive func(load func() error) error) {
+func (s *Saver) debugReload(c *command.Ctx, exclusive func(load func() error) error, replacing func()) {
 	save, flush, merge := true, true, false
 	for args := c.ArgsFrom(2); args.More(); {
 		switch {
@@ -34,7 +34,7 @@ func (s *Saver) debugReload(c *command.Ctx, exclusive func(load func() error) er
 		c.Error("ERR DEBUG RELOAD is not allowed in a transaction")
 		return
 	}
-	switch err := exclusive(func() error { return s.Reload(save, flush, merge) }); {
+	switch err := exclusive(func() error { return s.Reload(save, flush, merge, replacing) }); {
 	case errors.Is(err, engine.ErrLoadRunning):
 		c.Error(engine.ErrLoading)
 	case err != nil:

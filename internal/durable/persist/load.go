@@ -114,9 +114,16 @@ func (s *Saver) survey() error {
 // Reload saves the data set, empties it and loads it again (DEBUG RELOAD). Without save
 // it loads the file as it is. Without flush the keys stay; then a key or a function
 // library that is also in the file is an error or, with merge, is replaced by the file's.
-func (s *Saver) Reload(save, flush, merge bool) error {
+// Without save, the file may have other data, so replacing is called before the data set changes.
+func (s *Saver) Reload(save, flush, merge bool, replacing func()) error {
 	e := s.e
-	prepare := s.survey // before the data is given up for the file
+	prepare := func() error {
+		err := s.survey() // before the data is given up for the file
+		if err == nil {
+			replacing()
+		}
+		return err
+	}
 	if save {
 		prepare = func() error { return s.SaveNow("the data set is being reloaded") }
 	}

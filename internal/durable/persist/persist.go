@@ -121,9 +121,10 @@ func (s *Saver) Tick() {
 	since := int64(s.opt.Now().Sub(s.savedAt) / time.Second)
 	changes := s.e.Dirty()
 	if s.failures == 0 || s.opt.Now().Sub(s.lastTry) > retryAfter {
-		due = s.scheduled || replaced > s.savedReplacements // or the next start would bring the old data set back
+		due = s.scheduled || replaced > s.savedReplacements        // or the next start would bring the old data set back
+		asLoaded := changes == 0 && s.e.Gates.Closed(gate.Waiting) // a new file would hide the age of the data
 		for _, p := range points {
-			if !due && changes >= p.Changes && since > p.Seconds {
+			if !due && !asLoaded && changes >= p.Changes && since > p.Seconds {
 				due = true
 				s.opt.Log.Info(formatChanges(p.Changes, p.Seconds))
 				break

@@ -26,7 +26,7 @@ func TestReloadLosesNoWrite(t *testing.T) {
 		}
 		return nil
 	})
-	if err := n.Saver.Reload(true, true, false); err != nil {
+	if err := n.Saver.Reload(true, true, false, func() {}); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.HasPrefix(reply, "-LOADING") && n.Client().Do("EXISTS late") != ":1" {
@@ -66,7 +66,7 @@ func TestFailedReloadIsNotSaved(t *testing.T) {
 	write(n, 0)
 	want, c := n.Data(), n.Client()
 	broken = true
-	if err := n.Saver.Reload(true, true, false); !errors.Is(err, syscall.EIO) {
+	if err := n.Saver.Reload(true, true, false, func() {}); !errors.Is(err, syscall.EIO) {
 		t.Fatalf("Reload: %v, want %v", err, syscall.EIO)
 	}
 	broken = false
@@ -80,7 +80,7 @@ func TestFailedReloadIsNotSaved(t *testing.T) {
 	if now, _ := disk.ReadFile(f, n.Saver.Path()); !bytes.Equal(now, file) {
 		t.Fatal("the file was replaced")
 	}
-	if err := n.Saver.Reload(false, true, false); err != nil || n.Data() != want {
+	if err := n.Saver.Reload(false, true, false, func() {}); err != nil || n.Data() != want {
 		t.Fatalf("the second Reload did not bring the data back: %v", err)
 	}
 	for _, line := range []string{"SET k v", "SAVE"} {

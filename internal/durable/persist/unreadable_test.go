@@ -30,7 +30,7 @@ func TestUnreadableFileIsNoEmptyDataSet(t *testing.T) {
 	}
 	c.Do("SET a unsaved")
 	n.NewSaver(disktest.FailRead(f, 1), nil)
-	if err := n.Saver.Reload(false, true, false); err == nil || c.Reply("GET a").Text() != "unsaved" {
+	if err := n.Saver.Reload(false, true, false, func() {}); err == nil || c.Reply("GET a").Text() != "unsaved" {
 		t.Errorf("Reload returns %v, and leaves %q", err, c.Do("GET a"))
 	}
 }

@@ -91,11 +91,7 @@ func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 			s.Gauge("master_sync_retry_in_seconds", stats.Seconds(wait/time.Second), "Time until the full sync that a failed command has made necessary.")
 		}
 	}
-	priority := settings.Priority
-	if state := r.Role(); state.Phase.Loads() || state.Stopping || !r.log.Complete() || r.log.MissedWrites() || r.CatchingUp() {
-		priority = 0 // so that Sentinel promotes others
-	}
-	s.Gauge("slave_priority", stats.Int(priority), "Priority for promotion by Sentinel, 0: never.")
+	s.Gauge("slave_priority", stats.Int(r.priority(&settings, f)), "Priority for promotion by Sentinel, 0: never.")
 	s.Gauge("slave_read_only", stats.Flag(settings.ReadOnly), "Setting replica-read-only.")
 	s.Gauge("replica_announced", stats.Flag(settings.Announced), "Setting replica-announced.")
 }

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/ondisk"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -26,6 +27,7 @@ import (
 type Options struct {
 	Config     *config.Config
 	Log        *slog.Logger
+	FS         disk.FS
 	Engine     *engine.Engine
 	Changes    *changelog.Log
 	Saver      *persist.Saver
@@ -41,9 +43,18 @@ type Options struct {
 	BeforeServing func()
 }
 
+// Data describes what a node has loaded.
+type Data struct {
+	// Position is the one that a cluster compares with those of other nodes, without HasKeys.
+	Position model.Position
+
+	o     Options
+	files model.Position // as the files record it
+}
+
 // Load reads the node's data from disk, sets its position in the replication stream, and connects to
-// the primary that replicaof names. It returns the position for the cluster, without HasKeys.
-func Load(o Options) (model.Position, error) {
+// the primary that replicaof names.
+func Load(o Options) (*Data, error) {
 	replica := o.Repl.IsReplica()
 	var at changelog.Position
 	var quiet int64
@@ -71,7 +82,7 @@ func Load(o Options) (model.Position, error) {
 		o.Log.Warn("Terminating server after rdb file reading failure. A file whose integrity check failed stays as it is.")
 	}
 	if err != nil {
-		return model.Position{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
+		return nil, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
 	}
 	keys := 0
 	for i := range o.Engine.Store.DBs() {
@@ -95,10 +106,14 @@ func Load(o Options) (model.Position, error) {
 		history, _ := o.Changes.LastChange()
 		found.Generation = changelog.Generation(history.ID)
 	}
+	data := &Data{Position: found, o: o, files: found}
+	if !replica && o.Config.ClusterEnabled.Get() {
+		data.Position = o.applyAcceptance(found)
+	}
 	o.Aside.Loaded(log)
 	o.BeforeServing()
 	o.Repl.Open()
-	return found, nil
+	return data, nil
 }
 
 // replicaWithoutPosition judges the data of a replica whose files record no position.

@@ -88,6 +88,14 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	return nil
 }
 
+// savesUnasked reports whether a shutdown saves without the option SAVE. The data of a restarted primary
+// that does not serve yet is as it was loaded, and a new file would hide its age.
+func (c *Coordinator) savesUnasked() bool {
+	e := c.o.Engine
+	asLoaded := e.Gates.Closed(gate.Recovery) || (e.Gates.Closed(gate.Waiting) && e.Dirty() == 0)
+	return len(c.o.Config.Save.Get()) > 0 && !asLoaded
+}
+
 // redirectTime is how long a node stays up after it has handed over. Many cluster clients reload the slots after
 // MOVED, but not after a refused connection.
 const redirectTime = 2 * time.Second
@@ -240,7 +248,7 @@ func (c *Coordinator) saveForExit(how admin.Shutdown) error {
 			saved = append(saved, c.o.Config.Path(c.o.Config.AppendDirname.Get()))
 		}
 	}
-	if how.Save || !how.NoSave && len(c.o.Config.Save.Get()) > 0 {
+	if how.Save || (!how.NoSave && c.savesUnasked()) {
 		c.o.Saver.Stop() // a background save would be in the way
 		c.o.Log.Info("Saving the final RDB snapshot before exiting.")
 		if err := c.o.Saver.SaveNow(shuttingDown); errors.Is(err, store.ErrIncomplete) {

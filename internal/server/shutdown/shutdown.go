@@ -205,7 +205,7 @@ func (c *Coordinator) Finish() (onDisk bool, unsaved error) {
 	whole := c.o.Repl.BeginStop()
 	c.awaitCommands(c.o.Engine.Running())
 	c.o.Repl.Silence(true) // of what a primary still sends, too
-	if !c.ordered() && whole && !c.o.Engine.Gates.Closed(gate.Recovery) && len(c.o.Config.Save.Get()) > 0 {
+	if !c.ordered() && whole && c.savesUnasked() {
 		if unsaved = c.o.Saver.SaveNow(shuttingDown); errors.Is(unsaved, store.ErrIncomplete) {
 			unsaved = nil // DEBUG RELOAD has just begun
 		} else if unsaved != nil {

@@ -12,7 +12,9 @@ import (
 type restarted struct {
 	model.Position // of the loaded data
 	origin         provenance.Origin
+	keys           uint64
 	hasSlots       bool
+	safeWrites     bool
 	noPersistence  bool
 	handingOver    bool // it has asked a replica to take over
 }
@@ -55,6 +57,7 @@ const (
 	incomplete
 	leftover
 	nothingToTake
+	emptied
 	restoredFiles
 	mayNotFailOver
 	missedWrites
@@ -86,6 +89,8 @@ func row(p *restarted, r *report) (action, cause) {
 		return serve, notAhead
 	case !p.hasSlots && !r.HasKeys:
 		return serve, nothingToTake
+	case !p.safeWrites && r.Restarted && r.hasAlmostNoneOf(p.keys): // more likely a restore than a flush just before a power cut
+		return serve, emptied
 	case p.origin == provenance.Restored && r.Restarted:
 		return askOperator, restoredFiles
 	case r.NoFailover:
@@ -132,6 +137,12 @@ func (r *report) outranks(o *report) bool {
 		return r.contact == loading
 	}
 	return r.Ahead(&o.Position) || (r.asked && !o.Ahead(&r.Position))
+}
+
+// hasAlmostNoneOf reports whether a replica is known to have less than a tenth of so many keys.
+func (r *report) hasAlmostNoneOf(keys uint64) bool {
+	known := r.Keys > 0 || !r.HasKeys
+	return known && r.Keys < (keys+9)/10
 }
 
 // ignoresLeftover reports whether a replica has only a snapshot that nothing kept up to date (cache.go), and the

@@ -14,22 +14,32 @@ func atOffset(offset uint64, hasKeys bool) model.Position {
 // everyPrimary returns all combinations of what a primary can know about itself. Its data is at offset 100.
 func everyPrimary() (all []restarted) {
 	for origin := range provenance.Restored + 1 {
-		for bits := range 1 << 4 {
+		for bits := range 1 << 5 {
 			is := func(i int) bool { return bits>>i&1 != 0 }
-			all = append(all, restarted{Position: atOffset(100, is(0)), origin: origin, hasSlots: is(1), noPersistence: is(2), handingOver: is(3)})
+			p := restarted{Position: atOffset(100, is(0)), origin: origin, hasSlots: is(1), noPersistence: is(2), handingOver: is(3), safeWrites: is(4)}
+			if p.HasKeys {
+				p.keys = 100
+			}
+			all = append(all, p)
 		}
 	}
 	return all
 }
 
 // everyReport returns all combinations of what it can know about a replica.
-func everyReport() []report {
+func everyReport(keyCounts ...uint64) []report {
 	all := []report{{contact: silent}, {contact: loading}, {contact: givenUp}}
 	for _, offset := range []uint64{100, 101, 102} {
 		for bits := range 1 << 6 {
 			is := func(i int) bool { return bits>>i&1 != 0 }
-			all = append(all, report{ReplicaStatus: model.ReplicaStatus{Position: atOffset(offset, is(0)),
-				Unsynced: is(1), MissedWrites: is(2), NoFailover: is(3), Restarted: is(4), Leftover: is(5)}})
+			r := report{ReplicaStatus: model.ReplicaStatus{Position: atOffset(offset, is(0)),
+				Unsynced: is(1), MissedWrites: is(2), NoFailover: is(3), Restarted: is(4), Leftover: is(5)}}
+			all = append(all, r) // with keys, it is of a release that does not count them
+			for _, r.Keys = range keyCounts {
+				if r.HasKeys {
+					all = append(all, r)
+				}
+			}
 		}
 	}
 	return all
@@ -37,11 +47,12 @@ func everyReport() []report {
 
 // The claims of the manual, stated without the order of the rows, hold for every primary with one replica.
 func TestEveryStartHasTheVerdictOfTheManual(t *testing.T) {
-	causes := map[cause]bool{}
+	causes, reports := map[cause]bool{}, everyReport(1, 9, 10, 500)
 	for _, p := range everyPrimary() {
-		for _, r := range everyReport() {
+		for _, r := range reports {
 			ignored := r.Unsynced || (r.Leftover && p.noPersistence && !p.HasKeys) || (!p.hasSlots && !r.HasKeys)
-			precious := r.contact == answered && r.Offset > p.Offset && !ignored
+			flushed := r.Restarted && !p.safeWrites && p.HasKeys && (!r.HasKeys || r.Keys == 1 || r.Keys == 9)
+			precious := r.contact == answered && r.Offset > p.Offset && !ignored && !flushed
 			electable := !r.NoFailover && !(r.MissedWrites && p.HasKeys) && !(r.Restarted && p.origin == provenance.Restored)
 			want := serve
 			switch {
@@ -69,8 +80,8 @@ func TestEveryStartHasTheVerdictOfTheManual(t *testing.T) {
 func TestSecondReplicaNeverCostsTheNewestCopy(t *testing.T) {
 	reports := everyReport()
 	for _, p := range everyPrimary() {
-		if p.handingOver || p.noPersistence || (p.origin != provenance.Unverified && p.origin != provenance.Restored) {
-			continue // these make no other rows apply
+		if p.handingOver || p.noPersistence || p.safeWrites || (p.origin != provenance.Unverified && p.origin != provenance.Restored) {
+			continue // the rest cover all actions
 		}
 		for i := range reports {
 			first, _ := row(&p, &reports[i])

@@ -43,7 +43,7 @@ func (gd *Guard) record(r *node, a *replicaAnswer, probe model.Probed) {
 		load.process = process
 	}
 	load.repeated = load.repeated || process != "" && process != load.process
-	load.promised = load.promised || a.Promoted || a.overAt != 0 && !gd.filesComplete()
+	load.promised = load.promised || a.Promoted || (a.overAt != 0 && !gd.filesComplete())
 	load.newer = load.newer || a.Promoted || probe.Files.ID != "" && probe.Files.Ahead(&rc.Own)
 	if probe.LoadedBytes > load.bytes {
 		load.bytes, load.movedAt = probe.LoadedBytes, a.at

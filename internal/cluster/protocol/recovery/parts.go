@@ -26,6 +26,7 @@ type Voters interface {
 // Copies is what this package needs from safewrites.Copies.
 type Copies interface {
 	AcceptIncomplete() error
+	AwaitsMember() bool
 	CheckFiles(own model.Position) bool
 	InCharge() bool
 	TickRecovery() bool

@@ -14,8 +14,9 @@ import (
 // Guard keeps a restarted primary from serving until it knows that no replica has newer data.
 type Guard struct {
 	deps
-	state  *state         // nil unless self is a restarted primary that does not serve yet
-	loaded model.Position // of the data at self's start
+	state     *state         // nil unless self is a restarted primary that does not serve yet
+	loaded    model.Position // of the data at self's start
+	overruled bool           // see model.Recovery
 
 	primaryOpenAt model.Millis // when the bus port of self's primary was last open
 }
@@ -102,7 +103,19 @@ func (gd *Guard) Tick() {
 	} else if rc.MajorityAt == 0 {
 		rc.MajorityAt = gd.env.Now.Mono
 	}
-	if gd.copies.TickRecovery() {
+	safe := gd.copies.TickRecovery()
+	if gd.state == nil {
+		return
+	}
+	if !rc.shown.Waiting && gd.env.Since(rc.Began) >= MinReplicaWait && (rc.MajorityAt == 0 || (safe && gd.copies.AwaitsMember())) {
+		rc.shown.Waiting, gd.out.ViewChanged = true, true
+	}
+	if safe {
+		reason := reasonAsking
+		if rc.shown.Waiting && rc.MajorityAt == 0 {
+			reason = model.Because(reasons.ComparingData, "this primary has restarted and waits until it reaches a majority of the %s", gd.voters.Noun())
+		}
+		gd.showRecovery(true, reason, nil)
 		return
 	}
 	if !gd.guardsData() {
@@ -131,6 +144,7 @@ func (gd *Guard) Tick() {
 		gd.showRecovery(false, reasonAsking, nil)
 	default:
 		for _, r := range gd.self.Replicas {
+			gd.overruled = gd.overruled || gd.isEmptied(r)
 			gd.logDoubt(r)
 		}
 		gd.End()
@@ -140,8 +154,8 @@ func (gd *Guard) Tick() {
 // own returns what the decision needs to know about self.
 func (gd *Guard) own() *restarted {
 	cfg := &gd.env.Cfg
-	return &restarted{Position: gd.state.Own, origin: cfg.DataOrigin, hasSlots: gd.self.SlotCount > 0,
-		noPersistence: cfg.NoPersistence, handingOver: gd.state.successor != nil}
+	return &restarted{Position: gd.state.Own, origin: cfg.DataOrigin, keys: uint64(cfg.KeyCount()), hasSlots: gd.self.SlotCount > 0,
+		safeWrites: cfg.SafeWrites, noPersistence: cfg.NoPersistence, handingOver: gd.state.successor != nil}
 }
 
 // reports returns what the decision needs to know about each replica, in the order of self.Replicas.
@@ -210,6 +224,16 @@ func (gd *Guard) isNewer(a *replicaAnswer) bool {
 	return action != serve
 }
 
+// isEmptied reports whether self serves although a replica is ahead, because that has almost no keys.
+func (gd *Guard) isEmptied(r *node) bool {
+	a := gd.answerOf(r)
+	if a == nil || a.Loading {
+		return false
+	}
+	_, why := row(gd.own(), &report{ReplicaStatus: a.ReplicaStatus})
+	return why == emptied
+}
+
 // filesComplete reports whether self has loaded the files that it left at a clean shutdown, with all its writes.
 func (gd *Guard) filesComplete() bool { return gd.env.Cfg.DataOrigin == provenance.Complete }
 
@@ -219,6 +243,9 @@ func (gd *Guard) logDoubt(r *node) {
 	switch a, own := gd.answerOf(r), &gd.state.Own; {
 	case a == nil:
 		gd.out.Log(model.LevelWarn, "A replica does not answer, so this primary serves the data that it has loaded"+drops, r)
+	case gd.isEmptied(r):
+		gd.out.LogEvent(model.Event{Level: model.LevelWarn, Slot: -1, Info: fmt.Sprintf("keys=%d replicaKeys=%d", gd.env.Cfg.KeyCount(), a.Keys),
+			What: "A restarted replica has newer data but almost no keys, so this primary serves the data that it has loaded. If the keys were deleted on purpose, delete them again"}, r)
 	case gd.ignoresLeftover(a):
 		gd.out.Log(model.LevelWarn, "A replica without persistence has started from an old snapshot, which this primary ignores. A Skein replica keeps the file", r)
 	case a.Loading && gd.filesComplete() && !a.load.promised && !a.load.newer:
@@ -294,7 +321,7 @@ func (gd *Guard) askToTakeOver(r *node) {
 	}
 	reason := model.Because(reasons.ReplicaTakingOver, "replica %s has newer data than this restarted primary and is taking over", gd.nodes.NameOf(r))
 	switch {
-	case gd.env.Since(rc.chosenAt) < HandOverPatience:
+	case gd.env.Since(rc.chosenAt) < HandOverPatience && !(rc.shown.Waiting && rc.MajorityAt == 0):
 		r = nil // nothing more to log yet
 	case rc.MajorityAt == 0:
 		reason = model.Because(reasons.ReplicaLacksVotes, "replica %s has newer data than this restarted primary, but needs the votes of a majority of the %s. "+
@@ -308,7 +335,7 @@ func (gd *Guard) askToTakeOver(r *node) {
 // showRecovery publishes what the recovery waits for. If that is a replica, it also logs it.
 func (gd *Guard) showRecovery(loading bool, reason model.Reason, r *node) {
 	rc := gd.state
-	shown := model.Recovery{Active: true, Loading: loading && rc.shown.Loading, Behind: rc.behind, Reason: reason}
+	shown := model.Recovery{Active: true, Loading: loading && rc.shown.Loading, Waiting: rc.shown.Waiting, Behind: rc.behind, Reason: reason}
 	if r != nil && reason != reasonAsking && (reason != rc.shown.Reason || gd.env.Since(rc.loggedAt) >= LogPeriod) {
 		rc.loggedAt = gd.env.Now.Mono
 		gd.out.LogEvent(model.Event{Level: model.LevelWarn, What: strings.ToUpper(reason.Text[:1]) + reason.Text[1:], Slot: -1,
@@ -366,7 +393,7 @@ func (gd *Guard) HasResigned(p *node) bool {
 // View returns what a View shows of the recovery.
 func (gd *Guard) View() model.Recovery {
 	if gd.state == nil {
-		return model.Recovery{}
+		return model.Recovery{Overruled: gd.overruled}
 	}
 	return gd.state.shown
 }

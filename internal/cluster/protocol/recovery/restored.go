@@ -22,6 +22,7 @@ func (gd *Guard) AcceptData() error {
 			return err
 		}
 	}
+	gd.overruled = true
 	gd.out.Log(model.LevelWarn, "This primary serves the data that it has loaded, by CLUSTER ACCEPTDATA. Its replicas will drop any newer data", nil)
 	return nil
 }

@@ -360,6 +360,11 @@ func (cp *Copies) awaitedMember() (first *node) {
 	return first
 }
 
+// AwaitsMember reports whether a restarted primary can do nothing until a member of the set has started.
+func (cp *Copies) AwaitsMember() bool {
+	return !cp.shard.Complete() && cp.awaitedMember() != nil && cp.completeCopy() == nil
+}
+
 // yieldToBest reports whether a primary of a shard without a complete member must leave the lead
 // to a node with more data, or still has to find out. A member is asked to take over.
 func (cp *Copies) yieldToBest() bool {

@@ -60,7 +60,8 @@ func (env *Env) OwnStatus() model.ReplicaStatus {
 	l := &env.Local
 	s := model.ReplicaStatus{Position: l.Position, Loading: l.Loading, Unsynced: l.Unsynced, MissedWrites: l.MissedWrites,
 		NoFailover: env.Cfg.ReplicaNoFailover || env.Cfg.ModuleNoFailover}
-	s.HasKeys, s.Restarted = env.Cfg.KeyCount() > 0, l.PrimaryLinkAge < 0
+	s.Keys = uint64(env.Cfg.KeyCount())
+	s.HasKeys, s.Restarted = s.Keys > 0, l.PrimaryLinkAge < 0
 	return s
 }
 
