@@ -58,11 +58,11 @@ func (c *Ctx) unlockExcept(keep *store.StripeSet) {
 	}
 }
 
-// Scan is store.DB.Scan on the command's database. It locks one slot at a time, and returns false
+// Scan is store.DB.Page on the command's database. It locks one slot at a time, and returns false
 // if LockSlot does.
 func (c *Ctx) Scan(cursor uint64, count int, visit func(o *store.Obj)) (next uint64, ok bool) {
 	if c.Global {
-		return c.DB.Scan(cursor, count, true, visit), true
+		return c.DB.Page(cursor, count, func(uint16) bool { return true }, func(uint16) {}, visit)
 	}
-	return c.DB.ScanLocking(cursor, count, c.LockSlot, func(uint16) { c.Unlock() }, visit)
+	return c.DB.Page(cursor, count, c.LockSlot, func(uint16) { c.Unlock() }, visit)
 }

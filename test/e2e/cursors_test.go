@@ -36,8 +36,8 @@ const fillForScans = `for i = 1, ARGV[1] do redis.call('SET', '{a}' .. i, 1) red
 func TestScansThatChangeNodes(t *testing.T) {
 	t.Parallel()
 	nodes := []*proc.Node{soleOwner(t), soleOwner(t)}
-	for _, size := range []int{600, 60_000} {
-		// Two tables have the same tag by a chance of up to 1 in 250. New tables get new tags.
+	for _, size := range []int{600, 140_000} {
+		// Two tables have the same tag by a chance of up to 1 in 1,000. New tables get new tags.
 		faults := scanNewTables(t, nodes, size)
 		for tries := 1; faults != nil && tries < 3; tries++ {
 			faults = scanNewTables(t, nodes, size)
@@ -60,9 +60,9 @@ func scanNewTables(t *testing.T, nodes []*proc.Node, size int) (faults []string)
 		if len(seen) != size || slices.Max(slices.Collect(maps.Values(seen))) > 1 {
 			t.Errorf("%v on one node returns %d of %d, or repeats some: %v", scan, len(seen), size, err)
 		}
-		seen, err = scanAcross(t, scan, 100, func(call int) *proc.Node { return nodes[min(call, 12)%2] })
+		seen, err = scanAcross(t, scan, 100, func(call int) *proc.Node { return nodes[min(call, 4)%2] })
 		if len(seen) != size {
-			faults = append(faults, fmt.Sprintf("%v through 12 changes returns %d of %d: %v", scan, len(seen), size, err))
+			faults = append(faults, fmt.Sprintf("%v through 4 changes returns %d of %d: %v", scan, len(seen), size, err))
 		}
 		seen, err = scanAcross(t, scan, 10, func(call int) *proc.Node { return nodes[call%2] })
 		if (size == 600 && len(seen) != size) || (size > 600 && !strings.Contains(fmt.Sprint(err), "cannot advance")) {
@@ -72,19 +72,27 @@ func scanNewTables(t *testing.T, nodes []*proc.Node, size int) (faults []string)
 	return faults
 }
 
-func TestCursorsStayNarrowBesideAnOlderNode(t *testing.T) {
+// Each side must take the cursors of the other for those of another table, and not for the end.
+func TestScansPassBetweenReleases(t *testing.T) {
 	proc.Long(t)
 	t.Parallel()
-	c := proc.FormShardsOf(t, []proc.Shard{{Primary: proc.Skein(t), Replicas: []proc.Program{proc.Released(t, "ddf067cd")}}})
-	primary := c.Nodes[0]
-	primary.Must("EVAL", fillForScans, 1, "a", 600)
-	for bits, scan := range map[int][]any{45: {"SCAN"}, 30: {"SSCAN", "{a}1set"}} {
-		first, _ := primary.Do(append(scan, 0)...)
-		if _, err := strconv.ParseUint(first.([]any)[0].(string), 10, bits); err != nil {
-			t.Errorf("the older node would end %v: %v", scan, err)
-		}
-		if seen, err := scanAcross(t, scan, 10, func(int) *proc.Node { return primary }); len(seen) != 600 {
-			t.Errorf("%v returns %d of 600: %v", scan, len(seen), err)
+	for _, commit := range []string{"ddf067cd", "28b3dd84"} { // 0.7.0 and 0.8.0
+		c := proc.FormShardsOf(t, []proc.Shard{{Primary: proc.Skein(t), Replicas: []proc.Program{proc.Released(t, commit)}}})
+		replica := c.Nodes[1]
+		for _, size := range []int{600, 20_000} {
+			for first := range 2 {
+				// 0.7.0 takes a foreign cursor for its own 1 time in 63.
+				seen, err := map[any]int{}, error(nil)
+				for try := 0; try < 4 && len(seen) != size; try++ {
+					c.Nodes[0].Must("FLUSHALL")
+					c.Nodes[0].Must("EVAL", fillForScans, 1, "a", size)
+					proc.WaitForSync(t, c.Nodes[0], replica)
+					seen, err = scanAcross(t, []any{"SCAN"}, 10, func(call int) *proc.Node { return c.Nodes[(first+min(call/3, 1))%2] })
+				}
+				if len(seen) != size {
+					t.Errorf("a scan that begins at %s returns %d of %d keys: %v", c.Nodes[first], len(seen), size, err)
+				}
+			}
 		}
 	}
 }

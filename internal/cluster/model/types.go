@@ -97,7 +97,7 @@ const (
 	FeatureSwapDB                           // applies SWAPDB from its primary
 	FeatureCatalog                          // has the catalog of definitions, and all else that came with release 0.5.0
 	FeatureParts                            // reads a published message in parts (wire/parts.go)
-	FeatureWideCursors                      // reads scan cursors that count restarts
+	FeatureWideCursors                      // does not take the long scan cursors of 0.8.0 for the end
 )
 
 // Secret is an internal secret. The zero value is none.

@@ -196,7 +196,7 @@ func checkZSetReads(t *testing.T, r *rand.Rand, z ZSet, m zmodel) {
 	}
 	seen := map[string]bool{}
 	for c := uint64(0); ; {
-		c = z.Scan(c, func(member []byte, score float64) {
+		c = z.Page(c, 1, func(member []byte, score float64) {
 			if i := m.index(string(member)); i < 0 || m[i].score != score {
 				t.Fatalf("Scan gives %q %v", member, score)
 			}
