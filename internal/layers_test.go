@@ -17,7 +17,7 @@ import (
 const layerFolders = `
 	base: rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem compress ds fieldnames store rdb
-	command: pubsub tracking watch monitor route hotkeys clientinfo gate upkeep engine expire evict defrag recompress tunables clientcmd function acl admin observe
+	command: pubsub tracking watch monitor route hotkeys clientinfo gate upkeep writeorder engine expire evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
 	search: search/*
 	durable: role insync provenance changelog snapshot persist aof aside repl ack
@@ -116,7 +116,8 @@ const layers = `
 	clientinfo:
 	gate: command hashslot
 	upkeep: hashslot
-	engine: upkeep procs outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
+	writeorder:
+	engine: writeorder upkeep procs outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	defrag: config engine gate stats store yield
@@ -139,12 +140,12 @@ const layers = `
 	snapshot: changelog engine gate rdb store
 	persist: command config disk engine gate rdb snapshot stats store
 	aof: procs changelog command config disk engine gate clock persist rdb resp snapshot stats store
-	repl: upkeep client replclient changelog command engine gate insync clock rdb resp role snapshot stats store
+	repl: compat ds upkeep client replclient changelog command engine gate insync clock rdb resp role snapshot stats store
 	aside: aof changelog config disk clock provenance rdb snapshot stats store
 	ack: aof engine repl
 
 	# the cluster around its state machine
-	migration/bykey: command engine rdb resp stats client
+	migration/bykey: compat ds store command engine rdb resp stats client
 	migration/byslot: upkeep compress hashslot command config engine rdb resp stats store yield client
 	nodelogin: acl model command config engine resp client
 	bus: pubsub rawio protocol model command config connlimit disk engine gate hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons

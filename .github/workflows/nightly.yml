@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         steps: # together, the list NIGHTLY of the Makefile; one job would exceed GitHub's time limit
-          - lint-all cross-all unit smoke sim-smoke bench-limits guides clients page apps mixed
+          - lint-all cross-all unit smoke routes sim-smoke bench-limits guides clients page apps mixed
           - race fuzz sim-nightly
           - fault-smoke fault handover aof-kill package-test
           - fault-small fault-one-machine mutants kernel

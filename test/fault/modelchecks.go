@@ -80,7 +80,8 @@ func (r *run) untroubled(since time.Duration) bool {
 type modelWrite struct {
 	args         []string
 	sends, runs  int
-	mustRun      bool          // its client has sent it and closed at once
+	mustRun      bool          // its client has sent it and closed at once, or it keeps its place
+	partner      *modelWrite   // in the same pipeline; either both run or none
 	gaveUpAt     time.Duration // 0 unless its client has timed out
 	entry        *node         // at this node
 	entryProcess *process
@@ -206,8 +207,12 @@ func (r *run) auditModels() {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(r.models.writes)) {
-		if w := r.models.writes[id]; w.mustRun && w.runs == 0 && r.models.state == onlyBusy {
-			r.fail(checkClients, "%s has not run, although its client closed at once", id)
+		switch w := r.models.writes[id]; {
+		case w.runs > 0 || r.models.state != onlyBusy:
+		case w.mustRun:
+			r.fail(checkClients, "%s has not run, although its client closed at once, or it waited at its own node", id)
+		case w.partner != nil && w.partner.runs > 0:
+			r.fail(checkClients, "%s has not run, although the other write of its pipeline has", id)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
-// Six models of client libraries use the proxy port together, at the first primary and at the last node. They write
+// Eight models of client libraries use the proxy port together, at the first primary and at the last node. They write
 // to the first group, and those with one connection also use the last. modelchecks.go judges what they see.
 
 const (
@@ -39,6 +39,7 @@ func (r *run) startModels(port string) {
 		shared, cache := new(multiplexer), new(cacheClient)
 		for _, act := range []func(*modelClient){
 			(*modelClient).usePool, shared.act, (*modelClient).takeJob, (*modelClient).useWatch, cache.act, (*modelClient).sendAndClose,
+			(*modelClient).usePipeline, (*modelClient).useLock,
 		} {
 			r.clients++
 			go (&modelClient{client: r.newClient(r.groups[0]), home: home, other: r.groups[groupCount-1]}).repeat(act)
@@ -96,7 +97,11 @@ func (c *modelClient) usePool() {
 			}
 			return
 		}
-		w.gaveUpAt, w.entry, w.entryProcess = c.now(), at, entry
+		if at == c.g.owner && c.longCommands > 0 { // it waits for a lock at its own node
+			w.mustRun = true
+		} else {
+			w.gaveUpAt, w.entry, w.entryProcess = c.now(), at, entry
+		}
 
 		members := c.members()
 		at = members[c.rnd.IntN(len(members))]

@@ -33,6 +33,7 @@ func (s *Session) Detach(fn func()) (primary bool) {
 // be called inside a transaction or script.
 func (s *Session) Yield(fn func()) (primary bool) {
 	s.locks.unlock(s.e.Store)
+	s.leavePlace()
 	fn()
 	return s.relock(0) && !s.kill.Load()
 }

@@ -82,6 +82,9 @@ func (s *Session) declinePaused(action gate.LinkAction) bool {
 // briefWait is how long one pause of some slots may hold up a shared link.
 const briefWait = 100 * time.Millisecond
 
+// mayDivert reports whether the session is a shared link whose other end would send a declined command on one of its own.
+func (d *dispatch) mayDivert() bool { return d != nil && d.Diverts && d.retried && d.trying }
+
 // waitBriefly is followPause for gate.LinkWaitsBriefly.
 func (s *Session) waitBriefly(d *dispatch, w gate.Wait) (again bool) {
 	if w.Changed == d.lasting {

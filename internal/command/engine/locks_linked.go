@@ -27,6 +27,7 @@ func (s *Session) lockLinks(spec *command.Spec, ignoresBusy bool) (again, ok boo
 			break
 		}
 		l.release(e.Store)
+		s.keepPlace()
 		if l.kind, l.set, again = heldSet, want, true; !e.Store.LockSetUnless(&l.set, giveUp) {
 			l.kind = heldNone
 			return true, false

@@ -180,7 +180,7 @@ func (w *waiters) addCustom(p *parked) {
 // widen adds to l the locks needed by the commands that wait for keys under the locks in l.
 // When it returns, l holds them all, but it may have released l in between (again). If the
 // caller gives up (store.Store.LockUnless), ok is false and l holds no slot lock.
-func (w *waiters) widen(st *store.Store, l *heldLocks, giveUp func() bool) (again, ok bool) {
+func (w *waiters) widen(st *store.Store, l *heldLocks, giveUp func() bool, beforeWait func()) (again, ok bool) {
 	if l.kind == heldNone || l.kind == heldGlobal || l.kind == heldSlot && w.stripes[store.StripeOf(l.slot)].n.Load() == 0 {
 		return false, true
 	}
@@ -195,6 +195,10 @@ func (w *waiters) widen(st *store.Store, l *heldLocks, giveUp func() bool) (agai
 		}
 		l.release(st)
 		l.kind, l.set = heldSet, set
+		if st.TryLockSet(&l.set) {
+			continue
+		}
+		beforeWait()
 		if !st.LockSetUnless(&l.set, giveUp) {
 			l.kind = heldNone
 			return true, false
@@ -431,7 +435,7 @@ func (e *Engine) serveReady() {
 			continue
 		}
 		l := heldLocks{kind: heldSlot, slot: list.slot}
-		e.waiters.widen(e.Store, &l, nil)
+		e.waiters.widen(e.Store, &l, nil, func() {})
 		l.makeReady(list)
 		e.serveWaiting(&l, e.presentTerms())
 		l.unlock(e.Store)

@@ -1,0 +1,44 @@
+package proxy
+
+import (
+	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/cluster/proxy/link"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// A forwarded write cannot keep its place among the client's later ones, so it is dropped if the client gives up
+// (engine/giveup.go). That must leave no pipeline half done. So only the first write of the client's input can be dropped, and
+// then nothing after it runs.
+
+// input is what a client has sent in one go.
+type input struct {
+	wrote  atomic.Bool // it has had its first write
+	goesOn bool        // the last batch was full
+}
+
+// beginBatch notes where a new input begins. A client that has given up sends no other.
+func (c *Client) beginBatch(b engine.Batch) {
+	if !c.input.goesOn && !c.withdrawal.Begun() {
+		c.input.wrote.Store(false)
+	}
+	c.input.goesOn = b.Full()
+}
+
+// firstWrite notes a write, and reports whether the input has had none before.
+func (in *input) firstWrite() bool { return !in.wrote.Swap(true) }
+
+// Withdraw is called, on any goroutine, when the client has given up.
+func (c *Client) Withdraw() { c.withdrawal.Begin(c.p.links, c.ClientID()) }
+
+// givenUp reports whether a call is a write that must not be sent any more.
+func (c *Client) givenUp(one *link.Call) bool {
+	return c.withdrawal.Begun() && c.sign(one, c.marked).Droppable()
+}
+
+// drop returns the reply to such a write, after which the connection ends.
+func (c *Client) drop() reply {
+	c.p.o.Engine.Stats.GivenUp.Add(1)
+	c.CloseAfterReply()
+	return errorReply(engine.ErrGivenUp)
+}

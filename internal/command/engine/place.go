@@ -1,0 +1,99 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// A batch that waits for locks keeps its place among the writers of its keys (package writeorder). The primary's
+// stream has its order already, so it neither keeps a place nor waits for others.
+
+// keepPlace precedes a wait for locks, for a script's turn or for a claim. Until resumePlace, the session must not change its batch.
+func (s *Session) keepPlace() {
+	if s.plans == nil || s.running >= s.runsTo || s.special&specialPrimary != 0 {
+		return
+	}
+	s.placed = true
+	s.place.Wait(&s.e.order, (*waitingBatch)(s), s.began)
+}
+
+func (s *Session) resumePlace() {
+	if s.placed {
+		s.place.Resume()
+	}
+}
+
+// leavePlace ends the batch, or precedes any other wait: for the client, the disk, another node, a pause or a key.
+func (s *Session) leavePlace() {
+	if s.placed {
+		s.place.Leave(&s.e.order)
+		s.placed = false
+	}
+}
+
+// claimAhead returns the end of a claim for which the planned write has to wait, or nil.
+func (s *Session) claimAhead(spec *command.Spec) <-chan struct{} {
+	since := s.began
+	if s.placed {
+		since = s.place.Since()
+	}
+	if writesAllKeys(spec) || (spec == s.e.exec && slices.ContainsFunc(s.multi.queue, func(q queued) bool { return writesAllKeys(q.spec) })) {
+		return s.e.order.AheadOfAll(since)
+	}
+	for _, k := range s.ctx.Keys {
+		if ended := s.e.order.Ahead(since, k.Hash); ended != nil {
+			return ended
+		}
+	}
+	return nil
+}
+
+// awaitClaim makes the planned write wait, and reports whether it is to be checked again. A shared link soon declines it
+// instead, so that the commands of other clients go on.
+func (s *Session) awaitClaim(w gate.Wait) (again bool) {
+	if d := s.dispatch.Load(); d.mayDivert() {
+		return s.waitBriefly(d, w)
+	}
+
+	s.letOthersRun()
+	s.keepPlace()
+	s.await(w, nil) // for a second at most, so that a slow script is noticed
+	s.resumePlace()
+	return true
+}
+
+func writesAllKeys(spec *command.Spec) bool {
+	const flags = command.Write | command.Global
+	return spec.Flags&flags == flags
+}
+
+// waitingBatch is a session as a writeorder.Batch.
+type waitingBatch Session
+
+// Writes implements writeorder.Batch.
+func (s *waitingBatch) Writes() (keys []uint64, all bool) {
+	add := func(spec *command.Spec, argv [][]byte) {
+		if spec == nil || !spec.ArityOK(len(argv)) || spec.Flags&(command.Write|command.MayReplicate) == 0 {
+			return
+		}
+		all = all || writesAllKeys(spec)
+		spec.EachKey(argv, func(arg int, _ command.KeyFlags) { keys = append(keys, store.Hash(argv[arg])) })
+	}
+
+	queues := [][]queued{s.multi.queue}
+	if s.multi.execPlan != nil {
+		queues = append(queues, s.multi.earlier...)
+	}
+	for _, queue := range queues {
+		for _, q := range queue {
+			add(q.spec, q.argv)
+		}
+	}
+	for _, p := range s.batch[s.running:s.runsTo] {
+		add(p.spec, p.argv)
+	}
+	return keys, all
+}

@@ -1,0 +1,172 @@
+package engine_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/testkit/testseed"
+)
+
+// waitsAtLock sends input that waits for the lock of the key "busy", and returns once it has claimed its keys.
+func (l *lab) waitsAtLock(c *client, input ...string) (unlock func()) {
+	l.Store.Lock(slotOf("busy"))
+	unlock = sync.OnceFunc(func() { l.Store.Unlock(slotOf("busy")) })
+	l.t.Cleanup(unlock)
+	c.conn.gaveUp.Store(true)
+	c.send(input...)
+	l.until("the input has a claim", l.HasClaims)
+	return unlock
+}
+
+func TestWaitingInputRunsWholeAndFirst(t *testing.T) {
+	for _, tt := range []struct{ earlier, later, want string }{
+		{"MSET busy old free old", "SET free new", "$3 new"},
+		{"MULTI; SET free old; SET busy old; EXEC", "SET free new", "$3 new"},
+		{"SET other 1; SET busy old; SET free old", "SET free new", "$3 new"},
+		{"GET busy; SET free old; SET busy old", "MSET other 1 free new", "$3 new"},
+		{"SET busy old; SET free old", "MULTI; SET free new; EXEC", "$3 new"},
+		{"SET busy old; DEL free", "SET free new", "$3 new"},
+		{"SET busy old; FLUSHDB; SET busy old", "SET free new", "$3 new"},
+	} {
+		l := newLab(t)
+		earlier, later, other := l.dial(), l.dial(), l.dial()
+		other.is("SET free first", "+OK")
+		unlock := l.waitsAtLock(earlier, strings.Split(tt.earlier, "; ")...)
+		later.send(append(strings.Split(tt.later, "; "), "ECHO done")...)
+		l.awaitCall("(*Session).awaitClaim(")
+
+		if !strings.Contains(tt.earlier, "MSET") { // which may hold that lock while it waits for the other
+			other.is("GET free", "$5 first")
+		}
+		if !strings.Contains(tt.earlier, "FLUSHDB") {
+			other.is("SET unrelated 1", "+OK")
+		}
+		unlock()
+		for later.reply() != "$4\r\ndone\r\n" {
+		}
+		other.is("GET free", tt.want)
+		other.is("GET busy", "$3 old")
+	}
+}
+
+func TestFlushWaitsForOlderWrites(t *testing.T) {
+	l := newLab(t)
+	earlier, later := l.dial(), l.dial()
+	unlock := l.waitsAtLock(earlier, append([]string{"SET busy old"}, strings.Split(strings.Repeat("SET free old;", 100), ";")[:100]...)...)
+	later.send("FLUSHDB", "DBSIZE")
+	l.awaitCall("(*Store).LockGlobal")
+	unlock()
+	later.want("+OK :0")
+}
+
+// Otherwise a pause or a blocked client would hold up the writers of its later keys.
+func TestClaimEndsBeforeOtherWaits(t *testing.T) {
+	for _, wait := range []string{"BLPOP queue 0", "SET paused 1"} {
+		l := newLab(t)
+		earlier, later := l.dial(), l.dial()
+		l.PauseSlotWrites(onlySlot(slotOf("paused")))
+		unlock := l.waitsAtLock(earlier, "SET busy old", wait, "SET free old")
+		later.send("SET free new")
+		unlock()
+		later.want("+OK")
+		l.ResumeSlots(onlySlot(slotOf("paused")))
+	}
+}
+
+func TestSharedLinkDeclinesAWriteBehindAClaim(t *testing.T) {
+	l := newLab(t)
+	earlier, c, link := l.dial(), l.dial(), &sharedLink{}
+	c.quiet()
+	c.s.SetDispatcher(link, engine.DispatchOptions{Link: true, NoBlock: true, Diverts: true})
+	l.waitsAtLock(earlier, "SET busy old", "SET free old")
+	c.send("SET free new")
+	l.awaitCall("(*Session).waitBriefly(")
+	c.send("GET free")
+	for !strings.HasSuffix(c.reply(), "-1\r\n") {
+	}
+}
+
+func TestPrimaryStreamPassesClaims(t *testing.T) {
+	l := newLab(t)
+	l.waitsAtLock(l.dial(), "SET busy old", "SET free old")
+	stream := l.OpenPrimary("127.0.0.1:1", func() {})
+	defer stream.Close()
+	stream.Feed(resp.AppendCommandStrings(nil, "SET", "free", "new"))
+	l.dial().is("GET free", "$3 new")
+}
+
+// Clients with overlapping keys meet stalls that are long enough for claims, and every other kind of wait. All must end, and each write must run once.
+func TestClaimsDoNotDeadlock(t *testing.T) {
+	const clients, rounds, keys = 12, 25, 6
+	l, seed := newScriptLab(t), testseed.Get(t)
+	stop, stalls := make(chan struct{}), sync.WaitGroup{}
+	stalls.Go(func() {
+		for r := rand.New(rand.NewPCG(seed, 0)); ; time.Sleep(time.Millisecond) {
+			select {
+			case <-stop:
+				return
+			default:
+			}
+			l.stall(r.IntN(4), slotOf(fmt.Sprint("k", r.IntN(keys))))
+		}
+	})
+
+	var writers sync.WaitGroup
+	for i := range clients {
+		c, r := l.dial(), rand.New(rand.NewPCG(seed, uint64(1+i)))
+		writers.Go(func() {
+			for range rounds {
+				a, b := fmt.Sprint("k", r.IntN(keys)), fmt.Sprint("k", r.IntN(keys))
+				c.send([][]string{
+					{"INCR " + a, "INCR " + b},
+					{"MULTI", "INCR " + a, "INCR " + b, "EXEC"},
+					{"SCRIPTED INCR," + a + " INCR," + b},
+					{"INCR " + a, "RPUSH queue job", "BLPOP queue 0", "INCR " + b},
+					{"KEYS *", "INCR " + a, "SWAPDB 1 2", "INCR " + b},
+				}[r.IntN(5)]...)
+				c.send("ECHO done")
+				for c.reply() != "$4\r\ndone\r\n" {
+				}
+			}
+		})
+	}
+	writers.Wait()
+	close(stop)
+	stalls.Wait()
+
+	c, total := l.dial(), 0
+	for i := range keys {
+		n := 0
+		fmt.Sscanf(c.do(fmt.Sprintf("INCRBY k%d 0", i)), ":%d", &n)
+		total += n
+	}
+	if total != 2*clients*rounds || l.HasClaims() {
+		t.Errorf("%d of %d writes have run, and claims are left: %v", total, 2*clients*rounds, l.HasClaims())
+	}
+}
+
+// stall holds up clients in one of four ways.
+func (l *lab) stall(kind int, slot uint16) {
+	const long = 90 * time.Millisecond
+	switch kind {
+	case 0:
+		l.Store.LockGlobal() // as a snapshot begins
+		time.Sleep(long)
+		l.Store.UnlockGlobal()
+	case 1:
+		l.Pause(gate.ClientPause, l.Now()+600_000, false)
+		time.Sleep(long)
+		l.UnpauseClients()
+	default:
+		l.Store.Lock(slot)
+		time.Sleep(long)
+		l.Store.Unlock(slot)
+	}
+}

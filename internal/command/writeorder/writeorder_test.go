@@ -1,0 +1,77 @@
+package writeorder
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+type keys []uint64
+
+func (k keys) Writes() ([]uint64, bool) { return k, k == nil }
+
+func TestOnlyALongWaitMakesAClaim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var table Table
+		var p Place
+		for range 100 { // a busy key
+			p.Wait(&table, keys{1}, 5)
+			time.Sleep(2*lookEvery - time.Millisecond)
+			if table.Any() {
+				t.Fatal("a short wait has made a claim")
+			}
+			p.Leave(&table)
+		}
+
+		p.Wait(&table, keys{1}, 5)
+		p.Resume()
+		time.Sleep(time.Second)
+		if table.Any() {
+			t.Fatal("the keys of a running batch were read")
+		}
+		p.Wait(&table, keys{1}, 9)
+		time.Sleep(lookEvery + time.Millisecond)
+		if table.Ahead(6, 1) == nil {
+			t.Fatal("the batch has no claim from its first wait")
+		}
+
+		p.Leave(&table)
+		time.Sleep(2 * lookEvery)
+		if table.Any() || table.looking {
+			t.Error("a claim or the timer is left")
+		}
+	})
+}
+
+func TestWritesWaitOnlyForOlderClaimsOnTheirKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var table Table
+		var first, second, flush Place
+		second.Wait(&table, keys{2, 3, 2}, 20)
+		first.Wait(&table, keys{1, 2}, 10)
+		flush.Wait(&table, keys(nil), 30)
+		time.Sleep(time.Second)
+		synctest.Wait()
+
+		for i, tt := range []struct {
+			got  <-chan struct{}
+			want *Place
+		}{
+			{table.Ahead(10, 1), nil}, {table.Ahead(20, 2), &first}, {table.Ahead(20, 3), nil}, {table.Ahead(25, 2), &second}, {table.Ahead(25, 4), nil},
+			{table.Ahead(35, 4), &flush}, {table.AheadOfAll(10), nil}, {table.AheadOfAll(30), &second},
+		} {
+			if (tt.want == nil && tt.got != nil) || (tt.want != nil && tt.got != tt.want.claim.ended) {
+				t.Errorf("row %d waits for the wrong claim", i)
+			}
+		}
+
+		ended := table.Ahead(20, 2)
+		for _, p := range []*Place{&first, &flush, &second} {
+			p.Leave(&table)
+		}
+		<-ended
+		if table.Any() || len(table.byKey)+len(table.onAll)+len(table.claims) > 0 {
+			t.Error("something is left of the claims")
+		}
+	})
+}
