@@ -16,7 +16,7 @@ type dialect struct {
 type product uint8
 
 const (
-	unknownProduct product = iota
+	_ product = iota // unknown
 	// Skein sends a version of Valkey too. But only Skein sends it beside Redis's capability or one of its own, or
 	// as a command by itself on the second connection of a full sync.
 	skeinProduct
