@@ -26,7 +26,8 @@ func (w *harness) scanAll(command []any, count int, between func(call int, last 
 			between(r.calls, last)
 		}
 		reply := w.ask(append(command[:len(command):len(command)], strconv.FormatInt(cursor, 10), "COUNT", count)...)
-		if r.err = reply.Err(); r.err != nil {
+		r.err = reply.Err()
+		if r.err != nil {
 			return r
 		}
 		cursor, _ = strconv.ParseInt(reply.Elems[0].Text(), 10, 64)
