@@ -84,7 +84,7 @@ func (s *Server) newBus() error {
 	}
 	s.bus = b
 	s.cluster.SetBus(b)
-	s.data.SlotStates = slotStateSection{b}
+	s.data.SlotStates, s.data.SlotDivisions = slotStateSection{b}, slotDivisionSection{b}
 	s.durability.SetBus(b)
 	s.engine.PubSub.Forward = b.Publish
 	s.engine.PubSub.AwaitRoom = b.AwaitRoom

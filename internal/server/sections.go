@@ -33,6 +33,16 @@ func (f functionSection) Load(sources [][]byte) error {
 	return nil
 }
 
+// slotDivisionSection is the snapshot.Section of the slots that have keys in two shards.
+type slotDivisionSection struct{ bus *bus.Bus }
+
+func (s slotDivisionSection) Save() string { return s.bus.Divisions() }
+
+func (s slotDivisionSection) Load(divisions string) error {
+	s.bus.LoadDivisions(divisions)
+	return nil
+}
+
 // slotStateSection is the snapshot.Section of the slots that are migrating or importing.
 type slotStateSection struct{ bus *bus.Bus }
 

@@ -91,3 +91,23 @@ func (b *Bus) Drains(slot int) bool {
 	st := b.opt.Engine.Store
 	return b.View().Draining(slot) && st.SlotKeys(uint16(slot)) > 0 && !st.SlotHidden(uint16(slot))
 }
+
+// Divisions returns the slots that are divided or draining, for a full sync, in the form of SlotStates.
+func (b *Bus) Divisions() string {
+	d := b.View().Divisions()
+	return appendSlotStates(d.Divided, d.Draining)
+}
+
+// LoadDivisions replaces the divided and draining slots of this replica with its primary's.
+func (b *Bus) LoadDivisions(text string) {
+	marks, ok := parseSlotStates(text)
+	if !ok {
+		b.opt.Log.Warn("Cannot read the divided slots that came with the full sync")
+		return
+	}
+	b.call(untilSaved, func(m *protocol.Machine, now model.Times) {
+		if m.View().Myself().Flags.Has(model.FlagReplica) {
+			m.Admin(now, model.Divisions{Divided: marks.Migrating, Draining: marks.Importing})
+		}
+	})
+}

@@ -27,13 +27,13 @@ func (cl *Cluster) NodesText(tls bool, localIP string) string {
 	v, st := cl.bus.Status()
 	var out strings.Builder
 	for i := range v.Nodes {
-		out.WriteString(nodeLine(v, i, st[i], tls, localIP))
+		out.WriteString(cl.nodeLine(v, i, st[i], tls, localIP))
 		out.WriteByte('\n')
 	}
 	return out.String()
 }
 
-func nodeLine(v *model.View, i int, st model.NodeStatus, tls bool, localIP string) string {
+func (cl *Cluster) nodeLine(v *model.View, i int, st model.NodeStatus, tls bool, localIP string) string {
 	n := v.Nodes[i]
 	line := fmt.Appendf(nil, "%s %s:%d@%d", n.ID, clientIP(n, localIP), clientPort(n, tls), n.Addr.BusPort)
 	if n.Hostname != "" {
@@ -60,6 +60,10 @@ func nodeLine(v *model.View, i int, st model.NodeStatus, tls bool, localIP strin
 				line = fmt.Appendf(line, " [%d->-%s]", slot, to.ID)
 			} else if from := v.ImportingFrom(slot); from != nil {
 				line = fmt.Appendf(line, " [%d-<-%s]", slot, from.ID)
+			} else if owner := v.Owner(slot); owner != nil && cl.bus.Drains(slot) {
+				line = fmt.Appendf(line, " [%d-<-%s]", slot, owner.ID)
+			} else if other := v.DividedWith(slot); other != nil && !other.Skein { // a Skein node shows it itself
+				line = fmt.Appendf(line, " [%d->-%s]", slot, other.ID)
 			}
 		}
 	}
@@ -85,7 +89,7 @@ func replicasCommand(cl *Cluster, c *command.Ctx) {
 	mark, count := c.Defer(), 0
 	for i, r := range v.Nodes {
 		if r.Primary == n.ID {
-			c.BulkString(nodeLine(v, i, st[i], conn.TLS(), conn.LocalIP()))
+			c.BulkString(cl.nodeLine(v, i, st[i], conn.TLS(), conn.LocalIP()))
 			count++
 		}
 	}

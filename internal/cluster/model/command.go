@@ -45,6 +45,12 @@ type (
 	// LoadMarkers replaces all open slots with those that a full sync gives a replica.
 	// Markers that name unknown nodes are left out.
 	LoadMarkers struct{ Migrating, Importing []SlotMark }
+	// Divisions are the slots whose keys an interrupted move has left in two shards. As a command, it
+	// replaces those that a replica knows with those of a full sync.
+	Divisions struct {
+		Divided  []SlotMark // the shard's own slots, each with the node that may have keys of it
+		Draining []SlotMark // other slots of which the shard may have keys, each with its owner
+	}
 	// Reset empties the node table.
 	Reset struct{ Hard bool }
 	// BumpEpoch takes a new configEpoch without agreement.
@@ -237,6 +243,7 @@ func (DelSlots) command()            {}
 func (FlushSlots) command()          {}
 func (SetSlot) command()             {}
 func (LoadMarkers) command()         {}
+func (Divisions) command()           {}
 func (Reset) command()               {}
 func (BumpEpoch) command()           {}
 func (SetConfigEpoch) command()      {}

@@ -15,6 +15,7 @@ type NodesConf struct {
 	Shards        []ConfShard
 	Current       []NodeID // the replicas that have kept up with their shards (package eligibility)
 	Voters        VoterState
+	Divisions     Divisions
 	Nodes         []ConfNode // exactly one has FlagMyself
 }
 

@@ -23,7 +23,7 @@ import (
 //	vars currentEpoch <n> lastVoteEpoch <n> [clusterId <n> [hearsay <id>[,<id> ...]]] [life <n>]
 //	     [lifeOffset <n>] [lease <n>] [seated 1] [gaps <n>] [unchecked <hex> ...] [inSync <shard> ...]
 //	     [voterMode <n>] [voters <set>] [votersPromised <n>] [votersAccepted <n> nextVoters <set>] [votersRetired <n>]
-//	     [currentReplicas <id>[,<id> ...]]
+//	     [divided <marks>] [draining <marks>] [currentReplicas <id>[,<id> ...]]
 //
 //	addr   ip:port@cport[,hostname[,name=value ...]]   ip and hostname may be empty
 //	slots  n, a-b, [n->-id] migrating to, [n-<-id] importing from
@@ -117,6 +117,8 @@ func Encode(c *model.NodesConf) []byte {
 	optional(" votersAccepted ", c.Voters.Accepted)
 	dst = appendVoterSet(dst, " nextVoters ", c.Voters.Next)
 	optional(" votersRetired ", c.Voters.Retired)
+	dst = appendMarks(dst, " divided ", c.Divisions.Divided)
+	dst = appendMarks(dst, " draining ", c.Divisions.Draining)
 	before := " currentReplicas "
 	for _, id := range c.Current {
 		dst, before = append(append(dst, before...), id[:]...), ","
@@ -333,6 +335,10 @@ func (p *confParser) vars(f []string) (err error) {
 			p.conf.Voters.Retired, err = confUint(f[i+1], math.MaxUint64)
 		case "currentReplicas":
 			p.conf.Current, err = parseIDs(f[i+1])
+		case "divided":
+			p.conf.Divisions.Divided, err = parseMarks(f[i+1])
+		case "draining":
+			p.conf.Divisions.Draining, err = parseMarks(f[i+1])
 		case "hearsay":
 			p.hearsay, err = parseIDs(f[i+1])
 		default:

@@ -49,6 +49,11 @@ func (m *Machine) Admin(now model.Times, cmd model.Command) (model.AdminReply, e
 	case model.LoadMarkers:
 		m.slots.Markers.Replace(c)
 		return model.AdminReply{}, nil
+	case model.Divisions:
+		m.slots.Guard.Restore(c)
+		m.out.ViewChanged = true
+		m.out.Save(false)
+		return model.AdminReply{}, nil
 	case model.Undivide:
 		m.slots.Guard.Undivide(c)
 		return model.AdminReply{}, nil
@@ -215,6 +220,8 @@ func (m *Machine) promoteSelf(c model.Failover) error {
 		return model.Errorf("Master is down or failed, please use CLUSTER FAILOVER FORCE")
 	case c.Mode == model.FailoverForce && m.env.Cfg.SafeWrites && m.safe.Shard.OwnSet() != nil:
 		return m.forceSafely()
+	case c.Mode == model.FailoverForce && m.lacksData() && !m.nodes.Answers(p):
+		return model.Errorf("This replica has no complete data of its shard, and its primary does not answer. Start the primary, promote another replica, or give the data up with CLUSTER FAILOVER TAKEOVER")
 	}
 	if c.Mode == model.FailoverTakeover {
 		m.quorum.Voters.DropListIfLost()

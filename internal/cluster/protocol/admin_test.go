@@ -516,9 +516,8 @@ func TestExtensions(t *testing.T) {
 	}
 }
 
-// A member that does not connect back is met again, until it answers. One that has just returned gets time
-// for that, or a MEET on its way would draw it back into the cluster when it is reset at once.
-func TestMeetAgain(t *testing.T) {
+// A member that no longer knows self is not met again, and the log names the command that does that.
+func TestNoMeetAfterJoin(t *testing.T) {
 	w := newCluster(t, []int{0, 0})
 	w.until(10*testTimeout, "an id", func() bool { return w.commonClusterID() != 0 })
 	// Node 1 loses its memory of node 0, but keeps its own id and the cluster's.
@@ -533,10 +532,15 @@ func TestMeetAgain(t *testing.T) {
 	w.peers[1].saved = &c
 	w.run(2 * testTimeout)
 	w.restart(1)
-	if w.run(testTimeout * 3 / 4); len(w.peers[1].m.nodes.All) > 1 {
-		t.Fatal("met again at once")
+	w.run(5 * testTimeout)
+	if len(w.peers[1].m.nodes.All) > 1 {
+		t.Fatal("met again")
 	}
-	w.until(10*testTimeout, "known again by repeated MEET", func() bool { return w.sees(1, 0) != nil && w.sees(1, 0).Out != nil })
+	if n := strings.Count(w.dump(), "only CLUSTER MEET joins them again"); n != 1 {
+		t.Errorf("the log names CLUSTER MEET %d times, want once", n)
+	}
+	w.peers[0].must(model.Meet{IP: w.peers[1].ip, Port: 7000})
+	w.until(10*testTimeout, "met by an operator", func() bool { return w.sees(1, 0) != nil && w.sees(1, 0).Out != nil })
 	w.run(testTimeout)
 	if w.sees(0, 1).Is(model.FlagMeet) {
 		t.Errorf("MEET goes on")
@@ -605,4 +609,26 @@ func TestSourceSucceedsItsTarget(t *testing.T) {
 	w.run(200)
 	w.peers[3].must(model.Failover{Mode: model.FailoverForce})
 	w.until(5000, "the old primary follows", func() bool { return old.self.Primary == w.sees(0, 3) })
+}
+
+// A node that was down while it was forgotten is not told so. It must not meet the old members or a new one.
+func TestNodeForgottenWhileDownStaysOut(t *testing.T) {
+	w := newCluster(t, []int{0, 0, 0, 0}, func(_ int, s *model.Settings) { s.BlacklistTTL = testTimeout })
+	w.until(10*testTimeout, "an id", func() bool { return w.commonClusterID() != 0 })
+	w.peers[3].m.deleteNode(w.sees(3, 2)) // as if node 2 had joined later
+	w.peers[3].saved = w.peers[3].m.Conf()
+	w.crash(3)
+	for _, p := range w.peers[:3] {
+		p.must(model.Forget{Node: text(w.id(3))})
+	}
+	w.run(3 * testTimeout)
+	w.restart(3)
+	for range 60 {
+		w.run(testTimeout / 10)
+		if w.sees(0, 3) != nil || w.sees(1, 3) != nil || w.sees(2, 3) != nil {
+			t.Fatal("the node has joined again")
+		}
+	}
+	w.peers[3].must(model.Meet{IP: w.peers[0].ip, Port: 7000})
+	w.until(10*testTimeout, "met by an operator", func() bool { return w.sees(0, 3) != nil && w.sees(1, 3) != nil })
 }

@@ -61,6 +61,11 @@ func (m *Machine) dataAge() model.Millis {
 	return age
 }
 
+// lacksData reports whether self, a replica, may not be elected before it has had a full sync.
+func (m *Machine) lacksData() bool {
+	return (m.env.Local.Unsynced || m.needsFullSync) && m.env.Cfg.SyncGuard && !m.recovery.NothingToLose()
+}
+
 // failoverStep runs a replica's election. Each time it returns without a change of state,
 // it waits for the next tick, a vote, or news.
 func (m *Machine) failoverStep() {
@@ -91,7 +96,7 @@ func (m *Machine) failoverStep() {
 		m.stall("applying the writes that arrived during the full sync")
 		return
 	}
-	if (m.env.Local.Unsynced || m.needsFullSync) && m.env.Cfg.SyncGuard && !m.recovery.NothingToLose() {
+	if m.lacksData() {
 		m.stallUntil(reasons.NoData, "no complete data of this shard", "TAKEOVER")
 		return
 	}

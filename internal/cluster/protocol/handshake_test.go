@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -103,5 +104,31 @@ func TestMeetErrors(t *testing.T) {
 		if got := w.peers[0].admin(tt.cmd); got != tt.want {
 			t.Errorf("%+v: %q, want %q", tt.cmd, got, tt.want)
 		}
+	}
+}
+
+// A primary is rebuilt at its old address, with a new ID. Its former replica still knows only the old one.
+func TestRebuiltPrimaryKeepsSlotsWhenOldReplicaBoots(t *testing.T) {
+	w := newCluster(t, []int{1, 0, 0})
+	p, old := w.peers[0], w.id(0)
+	slots := slices.Collect(p.m.self.Slots.All())
+	w.crash(0)
+	w.crash(3)
+	for _, other := range w.peers[1:3] {
+		other.must(model.Forget{Node: text(old)})
+	}
+	p.start(nil)
+	p.must(model.AddSlots{Slots: slots})
+	p.must(model.Meet{IP: w.peers[1].ip, Port: 7000})
+	w.run(2 * testTimeout)
+	ghost := model.GossipEntry{Node: old, IP: p.ip, Port: 7000, BusPort: 7000 + model.BusOffset, Flags: model.FlagPrimary}
+	p.m.members.Gossip.TakeGossip(w.sees(0, 1), &model.Message{Gossip: []model.GossipEntry{ghost}})
+	if p.m.node(old) != nil {
+		t.Error("the primary has added the node that it has replaced")
+	}
+	w.restart(3)
+	w.run(2 * testTimeout)
+	if p.m.self.SlotCount != len(slots) {
+		t.Errorf("the primary has %d slots, want %d", p.m.self.SlotCount, len(slots))
 	}
 }

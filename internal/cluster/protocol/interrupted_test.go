@@ -68,10 +68,18 @@ func TestDividedByCommands(t *testing.T) {
 			l.setSlot(other, model.SlotImporting, "b")
 			l.setSlot(other, model.SlotStable, "")
 		}, other, moves{draining: true}},
-		{"the drained slot can be imported again, as a drain while keys are left", func(l *lab) {
-			l.keys[other] = 2
+		{"a move that was called off can be resumed", func(l *lab) {
 			l.setSlot(other, model.SlotImporting, "b")
+			l.keys[other] = 2
 			l.setSlot(other, model.SlotStable, "")
+			l.setSlot(other, model.SlotImporting, "b")
+		}, other, moves{}},
+		{"the drain goes on while fix takes the keys of that move back", func(l *lab) {
+			l.setSlot(other, model.SlotImporting, "b")
+			l.keys[other] = 2
+			l.setSlot(other, model.SlotStable, "")
+			l.admin(model.DelSlots{Slots: []int{other}})
+			l.setSlot(other, model.SlotNode, "b")
 			l.setSlot(other, model.SlotImporting, "b")
 		}, other, moves{draining: true}},
 		{"SETSLOT IMPORTING without a key is an ordinary import", func(l *lab) {

@@ -20,8 +20,11 @@ func (m *Machine) becomeReplica(p *node, closeSlots, fullResync bool) {
 	if closeSlots {
 		m.slots.Markers.CloseAll()
 	}
+	otherShard, divisions := s.Shard != p.Shard, m.slots.Guard.Divisions()
 	m.slots.Guard.Forget(nil)
-	otherShard := s.Shard != p.Shard
+	if !otherShard { // self may be promoted again without a full sync
+		m.slots.Guard.Restore(divisions)
+	}
 	if s.Primary != p {
 		m.fitness.Ranking.NewPrimary()
 	}

@@ -100,6 +100,7 @@ func (m *Machine) load(c *model.NodesConf) {
 		}
 		m.nodes.RaiseEpoch(n.ConfigEpoch)
 	}
+	m.slots.Guard.Restore(c.Divisions)
 	m.nodes.RaiseEpoch(m.nodes.LastVoteEpoch) // or it could vote again in that epoch
 	if m.self.IsReplica() && m.self.SlotCount > 0 {
 		m.slots.Table.Rebind(m.self.Slots, nil)
@@ -126,6 +127,7 @@ func (m *Machine) Conf() *model.NodesConf {
 	}
 	c.CurrentEpoch, c.LastVoteEpoch, c.ClusterID, c.Nodes = m.nodes.CurrentEpoch(), m.nodes.LastVoteEpoch, m.members.Identity.ID(), c.Nodes[:0]
 	c.Voters, c.Current = m.quorum.Voters.State(), m.fitness.Freshness.Current()
+	c.Divisions = m.slots.Guard.Divisions()
 	m.safe.Shard.Save(c)
 	for _, n := range m.nodes.All {
 		if n.InHandshake() {

@@ -341,6 +341,8 @@ func (i *Info) set(name, value []byte) {
 		i.AOFBase = number() == 1
 	case "cluster-slot-states":
 		i.SlotStates = string(value)
+	case "skein-divided-slots":
+		i.SlotDivisions = string(value)
 	case "cluster-asm-task":
 		i.SlotTask = string(value)
 	case "skein-origin":

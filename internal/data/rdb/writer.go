@@ -46,6 +46,7 @@ type Info struct {
 	UsedMemory    int64  // bytes
 	AOFBase       bool   // the file is the base of an append-only log
 	SlotStates    string // open slots of a full sync's primary; "" for none
+	SlotDivisions string // its slots that have keys in two shards; "" for none
 	SlotTask      string // the task of CLUSTER MIGRATION that a full sync's primary takes part in; "" for none
 	Origin        string // the shard whose data this is, as package bus names it; "" for none
 	Ancestors     string // the replication histories that led to this data (changelog.Ancestry); "" for none
@@ -85,6 +86,9 @@ func (w *Writer) Info(i *Info) error {
 		if r.Quiet > 0 {
 			w.Aux("skein-repl-quiet", strconv.FormatInt(r.Quiet, 10))
 		}
+	}
+	if i.SlotDivisions != "" {
+		w.Aux("skein-divided-slots", i.SlotDivisions)
 	}
 	if i.SlotStates != "" {
 		w.Aux("cluster-slot-states", i.SlotStates)

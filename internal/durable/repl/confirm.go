@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // A command that changes no data but must reach the replicas before it takes effect here
@@ -70,21 +71,32 @@ func (r *Repl) ImportReplicas() (aware, unaware int) {
 }
 
 // Confirm appends cmd, a complete command that belongs to no database, to the stream, and
-// parks session s until n replicas have acknowledged it or the time is over (0: no
-// limit). Then it calls done, from any goroutine, to reply; ok reports whether they have
+// parks session s until the n SlotReplicas have acknowledged it or the time is over (0: no
+// limit). It does not wait for one that is loading its snapshot, or that disconnects.
+// Then it calls done, from any goroutine, to reply; ok reports whether they have
 // acknowledged before anything else ended the wait. late reports whether a replica may have been sent a snapshot since then
 // that lacks the command's effect. If so, whoever carries out the effect must append the
 // command again (Append).
 func (r *Repl) Confirm(s *engine.Session, cmd []byte, n int, timeoutMs int64, done func(ok bool, late func() bool)) {
 	cuts := r.cuts.Load()
 	end := r.log.AppendControl(cmd)
-	w := &wait{s: s, target: r.log.End().At(end), want: n}
+	w := &wait{s: s, target: r.log.End().At(end), want: n, excuses: true}
 	late := func() bool { return r.cuts.Load() != cuts }
 	deadline := int64(0)
 	if timeoutMs > 0 {
 		deadline = r.e.Now() + timeoutMs
 	}
 	r.parkUntil(w, deadline, func(interrupted bool) { done(!interrupted && r.enough(w), late) })
+}
+
+// owingLocked returns how many replicas execute CLUSTER SETSLOT, follow the stream, and have not reached target.
+func (r *Repl) owingLocked(target changelog.Mark, where medium) (n int) {
+	for _, p := range r.peers {
+		if p.isCopyLocked() && p.state == peerOnline && p.version >= takesSlots && !p.hasLocked(target, where) {
+			n++
+		}
+	}
+	return n
 }
 
 // Append appends a command that belongs to no database to the stream. On a primary that

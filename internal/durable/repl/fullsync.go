@@ -107,7 +107,8 @@ func (l *link) fullSync(next *replclient.Sync, s *Settings) error {
 		}
 	}
 	if err == nil {
-		err = errors.Join(r.data.SlotStates.Load(stats.Info.SlotStates), r.data.SlotImports.Load(stats.Imports), r.data.SlotTask.Load(stats.Info.SlotTask))
+		err = errors.Join(r.data.SlotStates.Load(stats.Info.SlotStates), r.data.SlotDivisions.Load(stats.Info.SlotDivisions),
+			r.data.SlotImports.Load(stats.Imports), r.data.SlotTask.Load(stats.Info.SlotTask))
 	}
 	ok := err == nil
 	if ok {

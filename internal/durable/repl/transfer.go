@@ -40,7 +40,8 @@ type transfer struct {
 	done  chan struct{} // the file is complete, or err says why not
 	err   error
 
-	slotTask string // rdb.Info.SlotTask at the cut
+	divisions string // rdb.Info.SlotDivisions at the cut
+	slotTask  string // rdb.Info.SlotTask at the cut
 
 	snap    *store.Snapshot
 	c       *rdb.Collector
@@ -205,7 +206,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 		}
 		r.cuts.Add(1) // before the states are read: see Confirm
 		states = r.data.SlotStates.Save()
-		t.slotTask = r.data.SlotTask.Save()
+		t.divisions, t.slotTask = r.data.SlotDivisions.Save(), r.data.SlotTask.Save()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		for _, p := range r.peers {
@@ -419,7 +420,7 @@ func (t *transfer) abandoned() bool {
 func (t *transfer) write(snap *store.Snapshot, c *rdb.Collector, at *rdb.ReplInfo, states string, s *Settings) error {
 	w := rdb.NewWriter(t, rdb.WriterOptions{Version: c.Version(), Compress: s.Compress, Checksum: s.Checksum})
 	info := rdb.Info{ServerVersion: t.r.e.Env.RedisVersion(), CreatedSec: t.r.clock.Now().Unix(), SlotStates: states, SlotTask: t.slotTask, Repl: at,
-		Origin: t.r.log.Origin(), Ancestors: t.r.log.Ancestors().String(), UsedMemory: t.r.e.Store.Heap.Used()}
+		SlotDivisions: t.divisions, Origin: t.r.log.Origin(), Ancestors: t.r.log.Ancestors().String(), UsedMemory: t.r.e.Store.Heap.Used()}
 	if err := c.Write(snap, w, &info); err != nil {
 		return err
 	}

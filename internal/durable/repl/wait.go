@@ -25,6 +25,7 @@ type wait struct {
 	local   int            // WAITAOF: the own disk must have it too
 	want    int            // replicas
 	where   medium         // at the replicas
+	excuses bool           // replicas that load or have left count as having it
 
 	met atomic.Pointer[copies] // what the client was woken for
 }
@@ -193,6 +194,9 @@ func (r *Repl) count(w *wait) (n int) {
 }
 
 func (r *Repl) countLocked(w *wait) (n int) {
+	if w.excuses {
+		return w.want - r.owingLocked(w.target, w.where)
+	}
 	for _, p := range r.peers {
 		if p.hasLocked(w.target, w.where) {
 			n++

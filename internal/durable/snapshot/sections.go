@@ -30,6 +30,8 @@ type Sections struct {
 	// SlotStates are the slots that are marked as migrating or importing. Only a full sync
 	// carries them. Load replaces them.
 	SlotStates Section[string]
+	// SlotDivisions are the slots that have keys in two shards. They are carried like SlotStates.
+	SlotDivisions Section[string]
 	// SlotImports are the atomic slot migrations into this shard. Only a full sync to a replica
 	// that reads Valkey 9's format carries them. Load replaces them.
 	SlotImports Section[[]rdb.SlotImport]

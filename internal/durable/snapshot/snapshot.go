@@ -43,7 +43,8 @@ type Dataset struct {
 // New returns a Dataset whose sections are empty. Loads are aborted when ctx ends.
 func New(ctx context.Context, e *engine.Engine, changes *changelog.Log, log *slog.Logger) *Dataset {
 	return &Dataset{Engine: e, Changes: changes,
-		Sections: Sections{Indexes: noIndexes{}, Functions: empty[[][]byte]{}, SlotStates: empty[string]{}, SlotImports: empty[[]rdb.SlotImport]{}, SlotTask: empty[string]{}},
+		Sections: Sections{Indexes: noIndexes{}, Functions: empty[[][]byte]{}, SlotStates: empty[string]{}, SlotDivisions: empty[string]{},
+			SlotImports: empty[[]rdb.SlotImport]{}, SlotTask: empty[string]{}},
 		Progress: &Progress{ctx: ctx, e: e, log: log, start: e.Clock.Now()}}
 }
 

@@ -54,7 +54,7 @@ func (t *transfer) confirm(c *conn) error {
 
 // replicated reports whether the target's replicas have what was sent over c before the time end.
 // It counts the replicas that this node believes to be alive and that the target reports as
-// connected.
+// following its stream.
 func (t *transfer) replicated(c *conn, end time.Time) (bool, error) {
 	for {
 		need := max(t.m.opt.Replicas.Of(t.r.host, t.r.port), t.m.opt.Replicas.Of(c.ip, t.r.port))
@@ -72,13 +72,23 @@ func (t *transfer) replicated(c *conn, end time.Time) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if e := role.Elems; len(e) == 3 && e[2].Kind == resp.Array && have.Int >= int64(len(e[2].Elems)) {
+		if e := role.Elems; len(e) == 3 && e[2].Kind == resp.Array && have.Int >= following(e[2].Elems) {
 			return !t.replaced(c), nil
 		}
 		if !time.Now().Before(end) {
 			return false, nil
 		}
 	}
+}
+
+// following counts the replicas in a reply to ROLE, except those at offset 0: they still load their snapshot.
+func following(replicas []resp.Reply) (n int64) {
+	for _, r := range replicas {
+		if len(r.Elems) < 3 || r.Elems[2].Text() != "0" {
+			n++
+		}
+	}
+	return n
 }
 
 // replaced reports whether this node knows that the target has failed and has a successor.

@@ -148,18 +148,30 @@ func (ad *Admission) completeHandshake(n *Node, msg *model.Message) {
 	ad.out.Save(false)
 }
 
-// mayMeetAgain reports whether a member that does not connect back still wants to be one. It
-// does if it sends this cluster's id, or if it was just introduced and its own handshake may
-// have timed out. Any other has left by CLUSTER RESET, and a MEET would pull it back. A member that has
-// forgotten self is not asked either: only an operator undoes CLUSTER FORGET.
+// meetAgain deals with a member that answers but does not connect back.
+func (ad *Admission) meetAgain(n *Node) {
+	switch {
+	case n.Is(model.FlagLightModule) && ad.mayMeetAgain(n):
+		n.Flags |= model.FlagMeet
+		ad.nodes.Changed(n)
+		ad.out.Log(model.LevelDebug, "node does not connect back, meeting it again", n)
+		ad.gossip.sendMeet(n)
+	case !n.estranged && ad.nodes.Answers(n):
+		n.estranged = true
+		ad.out.Log(model.LevelWarn, "A member answers but does not connect to this node. If it has forgotten this node or was reset, only CLUSTER MEET joins them again", n)
+	}
+}
+
+// mayMeetAgain reports whether such a member may have missed its part of a join. Any other has been
+// reset or has forgotten self, and only an operator undoes that.
 func (ad *Admission) mayMeetAgain(n *Node) bool {
-	if n.ForgotSelf {
+	if n.ForgotSelf || !n.introduced {
 		return false
 	}
 	if n.ClusterID != 0 {
 		return n.ClusterID == ad.identity.clusterID
 	}
-	return n.introduced && (n.byHandshake || ad.identity.clusterID == 0)
+	return n.byHandshake || ad.identity.clusterID == 0
 }
 
 // Verify checks the first message of a node that is a member only by gossip, perhaps since

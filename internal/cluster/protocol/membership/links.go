@@ -51,7 +51,7 @@ func (ls *Links) Bind(l *Link, n *Node) {
 	}
 	ls.Close(n.In)
 	l.Node = n
-	n.In, n.introduced, n.ForgotSelf = l, false, false
+	n.In, n.introduced, n.ForgotSelf, n.estranged = l, false, false, false
 }
 
 // Close asks the driver to close l and forgets it. l may be nil.

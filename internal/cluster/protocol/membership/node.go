@@ -38,7 +38,8 @@ type nodeRest struct {
 	Gone        bool // deleted from the table
 	Hearsay     bool // known from gossip only (clusterid.go)
 	ForgotSelf  bool // it has said that it was told to forget self, and has not connected since
-	introduced  bool // added since the start, and has never connected to self
+	introduced  bool // added in the course of a join, and has never connected to self
+	estranged   bool // the log has said that it does not connect to self
 	byHandshake bool // added by a handshake
 	Shared      bool // slots came from outside or were given out: copy before a change
 	Told        bool // it has itself said what it owns with its configEpoch

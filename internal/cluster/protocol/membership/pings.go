@@ -34,12 +34,8 @@ func (fd *Detector) TickLinks() {
 			continue
 		}
 		if n.Out != nil && n.In == nil && n.Flags&(model.FlagHandshake|model.FlagMeet|model.FlagPFail|model.FlagFail) == 0 &&
-			n.Is(model.FlagLightModule) && fd.admission.mayMeetAgain(n) &&
 			fd.env.Since(max(n.inboundFreed, n.Out.Created)) > handshake && fd.env.Since(n.meetSent) > handshake {
-			n.Flags |= model.FlagMeet
-			fd.nodes.Changed(n)
-			fd.out.Log(model.LevelDebug, "node does not connect back, meeting it again", n)
-			fd.gossip.sendMeet(n)
+			fd.admission.meetAgain(n)
 		}
 		if n.Out == nil && n.Addr.IP != "" && n.Addr.BusPort != 0 && fd.env.Since(n.misledAt) >= misledPause {
 			fd.links.dial(n)

@@ -108,7 +108,9 @@ func (cm *Commands) DelSlots(c model.DelSlots) error {
 		if owner == cm.self {
 			before = cm.guard.divided[uint16(slot)]
 		}
-		if cm.self.IsPrimary() && (owner == cm.self || cm.markers.importing[uint16(slot)] != nil || cm.guard.overtaken.Has(slot)) {
+		delete(cm.guard.divided, uint16(slot))
+		_, draining := cm.guard.draining[uint16(slot)]
+		if cm.self.IsPrimary() && (owner == cm.self || draining || cm.markers.importing[uint16(slot)] != nil || cm.guard.overtaken.Has(slot)) {
 			cm.guard.startDrain(slot, true)
 		}
 		cm.slots.unbind(slot)
@@ -226,6 +228,10 @@ func (cm *Commands) SetSlot(c model.SetSlot) error {
 			cm.guard.divide(c.Slot, cm.markers.migrating[slot])
 		case !mine && cm.markers.importing[slot] != nil:
 			cm.guard.startDrain(c.Slot, false)
+			if cm.env.Cfg.MoveGuard && !c.Propagated && cm.env.Cfg.KeysInSlot(c.Slot) > 0 {
+				cm.out.LogEvent(model.Event{Level: model.LevelWarn, Slot: c.Slot,
+					What: "This node has keys of another node's slot, so the slot stays open. Close it with skein cluster fix or redis-cli --cluster fix"}, cm.slots.Owner(c.Slot))
+			}
 		}
 		delete(cm.markers.migrating, slot)
 		delete(cm.markers.importing, slot)
@@ -276,6 +282,9 @@ func (cm *Commands) AdoptKeys() (drop *model.SlotSet) {
 	for slot := range model.SlotCount {
 		o := cm.slots.Owner(slot)
 		if o == cm.self || cm.markers.importing[uint16(slot)] != nil || cm.env.Cfg.KeysInSlot(slot) == 0 || cm.mover.Comes(slot) {
+			continue
+		}
+		if _, draining := cm.guard.draining[uint16(slot)]; draining && o != nil {
 			continue
 		}
 		if o == nil {

@@ -27,8 +27,9 @@ import (
 // may be of this kind, the owner does not claim it on the bus while that node has keys, for
 // a minute at most (withheld).
 //
-// A slot is whole again once the other node has no keys of it (divided.go). None of this is
-// saved in nodes.conf.
+// SETSLOT STABLE in the middle of a move has the same effect. A slot is whole again once the other node
+// has no keys of it (divided.go). Until then, this state decides where writes go. So it is saved in
+// nodes.conf and sent with a full sync, and CLUSTER NODES shows the slot as open.
 
 // Guard keeps keys from being lost or unreachable after a migration was interrupted.
 type Guard struct {
@@ -61,7 +62,7 @@ func (gd *Guard) addNoted(s *model.SlotSet) {
 
 // drain is a slot of another primary of which this node may have keys.
 type drain struct {
-	armed bool // it has just been taken away: IMPORTING starts a drain even without keys
+	armed bool // DELSLOTS has begun it, so the next IMPORTING means that its keys are about to leave
 	until model.Millis
 }
 
@@ -72,6 +73,7 @@ const drainTime model.Millis = 60000
 func (gd *Guard) Undivide(c model.Undivide) {
 	if n := gd.divided[uint16(c.Slot)]; n != nil && n.Top().ID == c.Node {
 		delete(gd.divided, uint16(c.Slot))
+		gd.out.Save(false)
 		gd.out.ViewChanged = true
 		if _, held := gd.withheld[uint16(c.Slot)]; held {
 			delete(gd.withheld, uint16(c.Slot))
@@ -103,6 +105,7 @@ func (gd *Guard) withholds(slot int) bool {
 func (gd *Guard) divide(slot int, n *node) {
 	if gd.env.Cfg.MoveGuard && n != nil && n != gd.self && n.Shard != gd.self.Shard && !n.Gone && !n.Top().Lost() {
 		gd.divided[uint16(slot)], gd.divisions[uint16(slot)] = n, division{since: gd.env.Now.Mono}
+		gd.out.Save(false)
 		gd.out.ViewChanged = true
 		gd.out.LogEvent(model.Event{Level: model.LevelInfo, What: "keys of a slot may still be at another node", Slot: slot}, n)
 	}
@@ -112,7 +115,49 @@ func (gd *Guard) divide(slot int, n *node) {
 func (gd *Guard) startDrain(slot int, armed bool) {
 	if gd.env.Cfg.MoveGuard {
 		gd.draining[uint16(slot)] = drain{armed, gd.env.Now.Mono + drainTime}
+		gd.out.Save(false)
 		gd.out.ViewChanged = true
+	}
+}
+
+// Divisions lists the slots that are divided or draining.
+func (gd *Guard) Divisions() model.Divisions {
+	owners := map[uint16]*node{}
+	for slot := range gd.draining {
+		if o := gd.slots.Owner(int(slot)); o != nil {
+			owners[slot] = o
+		}
+	}
+	return model.Divisions{Divided: sortedMarks(gd.divided), Draining: sortedMarks(owners)}
+}
+
+// Restore replaces the slots that are divided or draining. It leaves out those that have changed hands.
+func (gd *Guard) Restore(d model.Divisions) {
+	clear(gd.divided)
+	clear(gd.draining)
+	if !gd.env.Cfg.MoveGuard {
+		return
+	}
+	for _, m := range d.Divided {
+		if n, o := gd.nodes.Get(&m.Node), gd.slots.Owner(int(m.Slot)); n != nil && n != gd.self && (o == nil || o.Shard == gd.self.Shard) {
+			gd.divided[m.Slot], gd.divisions[m.Slot] = n, division{since: gd.env.Now.Mono}
+		}
+	}
+	for _, m := range d.Draining {
+		if o := gd.slots.Owner(int(m.Slot)); o == nil || o.Shard != gd.self.Shard {
+			gd.draining[m.Slot] = drain{until: gd.env.Now.Mono + drainTime}
+		}
+	}
+}
+
+// newOwner ends what does not apply to a range of slots that n owns. A failover ends nothing.
+func (gd *Guard) newOwner(first, end int, n *node) {
+	switch {
+	case len(gd.divided)+len(gd.draining) == 0:
+	case n.Shard == gd.self.Shard:
+		forgetRun(gd.draining, first, end)
+	default:
+		forgetRun(gd.divided, first, end)
 	}
 }
 
@@ -156,7 +201,7 @@ func (gd *Guard) drainTaken(slot int, s *node) bool {
 		return false
 	}
 	gd.out.LogEvent(model.Event{Level: model.LevelWarn, What: "slot claimed in the middle of a move, keeping the keys that are left", Slot: slot}, s)
-	gd.startDrain(slot, true)
+	gd.startDrain(slot, false)
 	return true
 }
 
@@ -222,11 +267,9 @@ func (gd *Guard) justDeleted(slot int, s *node) bool {
 // have keys. The caller sets the marker afterwards.
 func (gd *Guard) openImport(slot int) {
 	d, draining := gd.draining[uint16(slot)]
-	switch {
-	case gd.markers.importing[uint16(slot)] != nil && !draining:
-	case gd.env.Cfg.KeysInSlot(slot) > 0 || d.armed:
+	if d.armed || (!draining && gd.markers.importing[uint16(slot)] == nil && gd.env.Cfg.KeysInSlot(slot) > 0) {
 		gd.startDrain(slot, false)
-	default:
+	} else { // a move is being resumed, and a node that drains would refuse its keys
 		delete(gd.draining, uint16(slot))
 	}
 }
@@ -237,6 +280,7 @@ func (gd *Guard) TickDrains() {
 	for slot, d := range gd.draining {
 		if gd.env.Now.Mono > d.until && gd.markers.importing[slot] == nil && gd.env.Cfg.KeysInSlot(int(slot)) == 0 {
 			delete(gd.draining, slot)
+			gd.out.Save(false)
 			gd.out.ViewChanged = true
 		}
 	}

@@ -48,8 +48,8 @@ func (tb *Table) bindRun(first, end int, n *node) {
 	tb.assigned += end - first
 	if n == tb.self {
 		tb.out.ClaimNow = true
-		forgetRun(tb.guard.draining, first, end)
 	}
+	tb.guard.newOwner(first, end, n)
 	forgetRun(tb.guard.deleted, first, end)
 	n.OwnSlots().SetRange(first, end, true)
 	if n.SlotCount += end - first; n.SlotCount == end-first {
@@ -105,7 +105,6 @@ func (tb *Table) unbindRun(first, end int) {
 		if tb.guard.blind != nil {
 			tb.guard.blind.SetRange(first, end, false)
 		}
-		forgetRun(tb.guard.divided, first, end)
 		forgetRun(tb.guard.withheld, first, end)
 		forgetRun(tb.guard.movedIn, first, end)
 		forgetRun(tb.guard.revoked, first, end)
