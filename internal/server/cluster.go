@@ -231,7 +231,7 @@ func (s *Server) clusterSettings() model.Settings {
 	set.MoveGuard, set.LostDataGuard = c.ClusterMoveGuard.Get(), c.ClusterLostDataGuard.Get()
 	set.SafeWrites, set.SafeMixed = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get()
 	s.durability.Describe(&set)
-	set.DataOrigin, set.NoPersistence = s.aside.Origin(), !s.aside.Persistent()
+	set.DataOrigin, set.NoPersistence, set.KeepsCopy = s.aside.Origin(), !s.aside.Persistent(), s.aside.KeepsCopy()
 	set.FreshElection, set.RetryWithinTimeout = c.ClusterFreshElection.Get(), c.ClusterElectionFastRetry.Get()
 	return set
 }

@@ -12,8 +12,16 @@ import (
 
 // debugSubcommands gathers the subcommands of DEBUG from the node's parts.
 func (s *Server) debugSubcommands() []command.DebugSubcommand {
-	all := slices.Concat(s.processDebugSubcommands(), s.engine.DebugSubcommands(s.freezeBus), s.saver.DebugSubcommands(s.loaded, s.repl.DataReplaced),
-		s.aof.DebugSubcommands(s.loaded), s.repl.DebugSubcommands(), s.cluster.DebugSubcommands())
+	replaced := func() {
+		s.repl.DataReplaced()
+		s.aof.Outdate()
+	}
+	replacing := func() {
+		s.aof.KeepFiles()
+		replaced()
+	}
+	all := slices.Concat(s.processDebugSubcommands(), s.engine.DebugSubcommands(s.freezeBus), s.saver.DebugSubcommands(s.loaded, replacing),
+		s.aof.DebugSubcommands(s.loaded, replaced), s.repl.DebugSubcommands(), s.cluster.DebugSubcommands())
 	if s.mover != nil {
 		all = append(all, s.mover.DebugSubcommands()...)
 	}
@@ -66,6 +74,7 @@ func (s *Server) loaded(fn func() error) error {
 	if s.engine.Gates.Closed(gate.Loading) {
 		return engine.ErrLoadRunning
 	}
+	defer s.aof.AwaitCurrent()
 	return s.repl.Suspend(fn)
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +22,14 @@ func awaitReason(t *testing.T, n *proc.Node, code string) {
 			return fmt.Sprint(info["cluster_state_reason"], err)
 		}
 		return ""
+	})
+}
+
+func awaitAcceptance(t *testing.T, n *proc.Node) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, "the choice is on disk", func() string {
+		_, err := os.Stat(n.Path("dump.rdb.accepted"))
+		return strings.TrimPrefix(fmt.Sprint(err), "<nil>")
 	})
 }
 
@@ -45,10 +54,7 @@ func TestServedRestoreOutlastsRestarts(t *testing.T) {
 
 			p.Start()
 			awaitKeys(t, 20, p)
-			proc.Wait(t, proc.Patience, "the choice is on disk", func() string {
-				_, err := os.Stat(p.Path("dump.rdb.accepted"))
-				return strings.TrimPrefix(fmt.Sprint(err), "<nil>")
-			})
+			awaitAcceptance(t, p)
 			if restart == "crash" {
 				p.Kill()
 			} else {
@@ -68,29 +74,131 @@ func TestServedRestoreOutlastsRestarts(t *testing.T) {
 	}
 }
 
-// The primary gets all its files back, with their stamps, so nothing tells it of the restore.
+// copyVolume copies a node's first increment with its stamp, so that nothing tells the node when they are put back.
+func copyVolume(t *testing.T, n *proc.Node) (putBack func()) {
+	files := map[string][]byte{"appendonlydir/appendonly.aof.1.incr.aof": nil, "dump.rdb.stamp": nil}
+	for name := range files {
+		files[name] = readWhole(t, n.Path(name))
+	}
+	return func() {
+		for name, content := range files {
+			writeWhole(t, n.Path(name), content)
+		}
+	}
+}
+
+// The replica has no keys, but its log is the only copy of a write that came after the backup.
 func TestFlushedReplicaDoesNotUndoARestoredVolume(t *testing.T) {
 	t.Parallel()
 	_, p, r := formFirstShard(t, withAOF...)
 	setKeys(p, "{bar}", 20)
-	files := map[string][]byte{"appendonlydir/appendonly.aof.1.incr.aof": nil, "dump.rdb.stamp": nil}
-	for name := range files {
-		files[name] = readWhole(t, p.Path(name))
-	}
+	putBack := copyVolume(t, p)
+	p.Must("SET", "{bar}late", 1)
 	p.Must("FLUSHALL")
-	p.Must("SET", "{bar}new", 1)
 	proc.WaitForSync(t, p, r)
 	r.Stop()
 	p.Stop()
-	for name, content := range files {
-		writeWhole(t, p.Path(name), content)
-	}
+	putBack()
 
 	r.Start()
 	p.Start()
 	awaitKeys(t, 20, p, r)
-	if got := keysSetAside(t, r, "appendonlydir.aside"); got != "1" {
+	proc.WaitForSync(t, p, r)
+	waitBase(t, r)
+	logs, _ := filepath.Glob(r.Path("appendonlydir.aside/*.incr.aof"))
+	if !slices.ContainsFunc(logs, func(path string) bool { return strings.Contains(string(readWhole(t, path)), "{bar}late") }) {
+		t.Errorf("the write before the flush is in none of %v", logs)
+	}
+}
+
+// A queue drains twice before a power cut. The replica has room for one copy, so the second time it takes over.
+func TestNearlyEmptyReplicaLosesOnlyWhatItCanSetAside(t *testing.T) {
+	t.Parallel()
+	_, p, r := formFirstShard(t, withSaves...)
+	powerCut := func(results int) {
+		setKeys(p, "{bar}job", 40)
+		p.Must("SAVE")
+		p.Must("EVAL", "for _, k in ipairs(redis.call('KEYS', '*')) do redis.call('DEL', k) end return 1", 1, "{bar}")
+		setKeys(p, "{bar}result", results)
+		proc.WaitForSync(t, p, r)
+		p.Kill()
+		r.Stop()
+		r.Start()
+		p.Start()
+	}
+	powerCut(1)
+	awaitKeys(t, 41, p, r)
+	keysSetAside(t, r, "dump.rdb.aside")
+	powerCut(2)
+	awaitKeys(t, 2, p, r)
+	if got := keysSetAside(t, r, "dump.rdb.aside"); got != "1" {
 		t.Errorf("the replica's copy has %s keys", got)
+	}
+}
+
+func TestServedVolumeOutlastsARestart(t *testing.T) {
+	t.Parallel()
+	proc.Long(t)
+	_, p, r := formFirstShard(t, withAOF...)
+	setKeys(p, "{bar}", 20)
+	putBack := copyVolume(t, p)
+	p.Must("DEL", "{bar}1")
+	proc.WaitForSync(t, p, r)
+	r.Stop()
+	p.Stop()
+	putBack()
+	p.Start()
+	awaitKeys(t, 20, p)
+	awaitAcceptance(t, p)
+
+	p.Stop()
+	r.Start()
+	p.Start()
+	awaitKeys(t, 20, p, r)
+
+	proc.WaitForSync(t, p, r)
+	r.Stop()
+	writeWhole(t, r.Path("dump.rdb.accepted"), readWhole(t, p.Path("dump.rdb.accepted")))
+	r.Start()
+	if _, err := os.Stat(r.Path("dump.rdb.accepted")); err == nil {
+		t.Error("a replica keeps the record of a restore")
+	}
+}
+
+// What a primary writes while it waits is longer than the replica's newer write. It restarts twice.
+func TestWaitingPrimaryDoesNotBecomeNewer(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string][]string{"snapshot": withSaves, "append-only file": withAOF} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			logged := name != "snapshot"
+			if logged {
+				proc.Long(t)
+			}
+			c, p, r := formFirstShard(t, args...)
+			p.Must("SAVE")
+			putBack := func() {}
+			if logged {
+				putBack = copyVolume(t, p)
+			}
+			p.Must("SET", "{bar}new", 1)
+			proc.WaitForSync(t, p, r)
+			r.Must("SAVE")
+			for _, n := range slices.Concat([]*proc.Node{p, r}, c.Nodes) {
+				n.Kill()
+			}
+			putBack()
+
+			for range 2 {
+				p.Start()
+				p.Must("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\n--"+strings.Repeat("x", 2000)+"\nredis.register_function('f', function() end)")
+				p.Stop()
+			}
+			for _, n := range []*proc.Node{r, p, c.Nodes[1], c.Nodes[2]} {
+				n.Launch()
+			}
+			awaitKeys(t, 2, p, r)
+		})
 	}
 }
 
@@ -202,26 +310,46 @@ func superviseBySystemd(t *testing.T, n *proc.Node) (await func(prefix, suffix s
 	}
 }
 
-func TestReloadedSnapshotReachesTheReplica(t *testing.T) {
+func TestReloadedFileReachesTheReplicaAndOutlastsACrash(t *testing.T) {
 	t.Parallel()
-	p := proc.StartNode(t, proc.Skein(t), withAOF...)
-	r := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(p.Port))
-	setKeys(p, "k", 20)
-	p.Must("SAVE")
-	p.Must("DEL", "k0")
-	proc.WaitForSync(t, p, r)
+	for _, load := range [][]any{{"DEBUG", "RELOAD", "NOSAVE"}, {"DEBUG", "LOADAOF"}} {
+		t.Run(fmt.Sprint(load[1]), func(t *testing.T) {
+			t.Parallel()
+			p := proc.StartNode(t, proc.Skein(t), withAOF...)
+			r := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(p.Port))
+			proc.WaitForSync(t, p, r)
+			setKeys(p, "k", 20)
+			p.Must("SAVE")
+			putBack := copyVolume(t, p)
+			p.Must("DEL", "k0")
+			proc.WaitForSync(t, p, r)
+			history := p.Info("replication")["master_replid"]
+			p.Must("DEBUG", "LOADAOF")
+			if p.Info("replication")["master_replid"] != history {
+				t.Error("loading the unchanged file has begun a new history")
+			}
 
-	p.Must("DEBUG", "RELOAD", "NOSAVE")
-	p.Must("SET", "after", 1)
-	proc.WaitForSync(t, p, r)
-	proc.CompareKeys(t, 1, p, r)
+			if load[1] == "LOADAOF" {
+				putBack()
+			}
+			p.Must(load...)
+			p.Must("SET", "after", 1)
+			proc.WaitForSync(t, p, r)
+			proc.CompareKeys(t, 1, p, r)
+			if load[1] == "RELOAD" {
+				if got := keysSetAside(t, p, "appendonlydir.aside"); got != "19" {
+					t.Errorf("the copy has %s keys", got)
+				}
+			}
 
-	// The append-only file lacks the reload, so the replica must not continue from it.
-	p.Stop()
-	p.Start()
-	p.Must("SET", "restarted", 1)
-	proc.WaitForSync(t, p, r)
-	proc.CompareKeys(t, 1, p, r)
+			history = p.Info("replication")["master_replid"]
+			p.Kill()
+			p.Start()
+			if keys, from := p.Text("DBSIZE"), p.Info("replication")["master_replid2"]; keys != "21" || from != history {
+				t.Errorf("the restart gives %s keys of the history %s, want 21 of %s", keys, from, history)
+			}
+		})
+	}
 }
 
 func TestSwitchedOffAOFOutlastsTheSaves(t *testing.T) {

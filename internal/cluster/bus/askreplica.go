@@ -97,7 +97,6 @@ func (b *Bus) readStatus(f map[string]string, s *model.ReplicaStatus) (err error
 	if second, err := strconv.ParseUint(f["second_repl_offset"], 10, 63); err == nil && second > 0 {
 		s.PrevID, s.Fork = f["master_replid2"], second-1
 	}
-	s.Keys = uint64(max(client.KeyspaceTotal(f, "keys"), 0))
 	s.HasKeys = len(client.Keyspace(f, "keys")) > 0
 	if s.Offset, err = strconv.ParseUint(f["slave_repl_offset"], 10, 63); err == nil {
 		s.Changed, err = strconv.ParseUint(cmp.Or(f["skein_change_offset"], f["slave_repl_offset"]), 10, 63)

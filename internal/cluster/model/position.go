@@ -46,13 +46,14 @@ func (p *Position) Ahead(o *Position) bool {
 // ReplicaStatus is what a replica says about its data.
 type ReplicaStatus struct {
 	Position
-	Keys         uint64 // 0 with HasKeys: not known, because releases up to 0.8.0 do not tell
+	Keys         uint64 // known only with KeepsCopy
 	Loading      bool   // the position is not known yet
 	Unsynced     bool   // as in Local
 	MissedWrites bool   // as in Local
 	NoFailover   bool   // only an operator may promote it
 	Restarted    bool   // its data comes from its files: it has had no link to a primary since its start
 	Leftover     bool   // it has no persistence, so nothing has kept those files up to date
+	KeepsCopy    bool   // a full sync would destroy nothing that it does not set aside; only the bus tells
 	Promoted     bool   // it is loading, and has become a primary; only a probe can tell
 }
 

@@ -110,6 +110,8 @@ type Settings struct {
 	TruncatedLife uint64
 	// DataOrigin says where the data that the node has loaded at its start comes from.
 	DataOrigin provenance.Origin
+	// KeepsCopy is as in ReplicaStatus.
+	KeepsCopy bool
 	// NoPersistence says that the node has neither save points nor an append-only file.
 	NoPersistence bool
 	// SafeMixed lets primaries serve without safe writes while some voters do not have them.

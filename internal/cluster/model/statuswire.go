@@ -21,7 +21,7 @@ const (
 )
 
 // AppendStatus encodes a replica's status. An unknown ID is all zero bytes. The flags are, from
-// bit 0: HasKeys, Loading, Unsynced, MissedWrites, NoFailover, Restarted, Leftover.
+// bit 0: HasKeys, Loading, Unsynced, MissedWrites, NoFailover, Restarted, Leftover, KeepsCopy.
 //
 //	| time | Offset | Changed | Generation | Fork | flags | ID | PrevID |
 //	0      8        16        24           32     40      41   81       121
@@ -66,8 +66,8 @@ func ParseStatus(b []byte) (at Millis, s ReplicaStatus, ok bool) {
 	return ParseTime(b), s, ParseTime(b) != 0
 }
 
-func (s *ReplicaStatus) flags() [7]*bool {
-	return [...]*bool{&s.HasKeys, &s.Loading, &s.Unsynced, &s.MissedWrites, &s.NoFailover, &s.Restarted, &s.Leftover}
+func (s *ReplicaStatus) flags() [8]*bool {
+	return [...]*bool{&s.HasKeys, &s.Loading, &s.Unsynced, &s.MissedWrites, &s.NoFailover, &s.Restarted, &s.Leftover, &s.KeepsCopy}
 }
 
 // AppendUnchecked writes, for each node, its ID and a status (AppendStatus) with the position.

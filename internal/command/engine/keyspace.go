@@ -59,6 +59,7 @@ func flushRun(c *command.Ctx) {
 	// Even a flush of nothing is propagated: replicas may hold keys that this node does
 	// not.
 	c.Dirty += int64(max(n, 1))
+	s.e.flushedKeys.Add(int64(n))
 	c.OK()
 }
 

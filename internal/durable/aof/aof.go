@@ -5,7 +5,7 @@
 //
 // Read manifest.go, scan.go and position.go (what is in the files), aof.go (the states), log.go
 // (how effects reach the disk, and what replies wait for), rewrite.go, load.go, dump.go
-// (saves while there is no log), check.go (the tool), commands.go.
+// (saves while there is no log), outdated.go, check.go (the tool), commands.go.
 //
 // # How bytes move
 //

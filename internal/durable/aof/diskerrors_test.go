@@ -117,7 +117,7 @@ func TestCheckerDoesNotTakeAReadErrorForDamage(t *testing.T) {
 func TestReloadWithoutALogKeepsTheData(t *testing.T) {
 	l := newLab(t, labtest.NewDisk(), "data", nil)
 	l.Client().Do("SET a 1")
-	if err := l.aof.Reload(); err == nil || l.Client().Do("EXISTS a") != ":1" {
+	if err := l.aof.Reload(func() {}); err == nil || l.Client().Do("EXISTS a") != ":1" {
 		t.Errorf("Reload returns %v, and leaves %q", err, l.Data())
 	}
 }
@@ -155,6 +155,7 @@ func TestLoadedWritesOutlastAPowerFailure(t *testing.T) {
 type noRoomForACopy struct{}
 
 func (noRoomForACopy) BeforeReplace(aof.Files, bool) error { return syscall.ENOSPC }
+func (noRoomForACopy) BeforeReload(aof.Files)              {}
 func (noRoomForACopy) BeforeRebase(aof.Files) error        { return nil }
 func (noRoomForACopy) Closed(aof.Files, bool)              {}
 

@@ -24,6 +24,8 @@ type Guard interface {
 	BeforeReplace(old Files, own bool) error
 	// BeforeRebase is called before that, if the new log is only a copy of a saved snapshot. After an error the old log stays.
 	BeforeRebase(old Files) error
+	// BeforeReload is called before the data of a log that is in use is replaced from another file. A rewrite follows.
+	BeforeReload(log Files)
 	// Closed is called when the node has written a log, and does not append to it. appended says that it did until now.
 	Closed(log Files, appended bool)
 }

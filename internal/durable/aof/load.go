@@ -668,8 +668,8 @@ func (c *commands) cut(directive string) error {
 }
 
 // Reload makes everything durable, empties the data set, and loads the log again (DEBUG
-// LOADAOF).
-func (a *AOF) Reload() error {
+// LOADAOF). If that may have brought other data, it calls replaced before clients are let in.
+func (a *AOF) Reload(replaced func()) error {
 	var m *Manifest
 	held := false
 	defer func() {
@@ -684,8 +684,12 @@ func (a *AOF) Reload() error {
 		return err
 	}, true, func() error {
 		a.o.Data.Functions.Clear()
-		done, err := a.load(m, new(point))
+		var end point
+		done, err := a.load(m, &end)
 		done()
+		if err != nil || !a.isAsWritten(m, end) {
+			replaced()
+		}
 		return err
 	})
 }

@@ -355,7 +355,7 @@ func TestReload(t *testing.T) {
 	l := newLab(t, f, "data", nil).open()
 	l.Fill(50)
 	want := l.Data()
-	if err := l.aof.Reload(); err != nil {
+	if err := l.aof.Reload(func() { t.Error("the log counts as changed") }); err != nil {
 		t.Fatal(err)
 	}
 	if got := l.Data(); got != want {

@@ -47,6 +47,7 @@ type control struct {
 	cancel    func()
 	began     time.Time
 	next      time.Time // no rewrite before this time
+	outdated  int       // calls of Outdate that no rewrite has made up for
 	gen       int       // counts changes of the mode
 	spoiled   int64     // how many file numbers failed rewrites may have used
 
@@ -103,7 +104,7 @@ func (a *AOF) controlOnce() bool {
 	}
 	ctx, cancel := context.WithCancel(a.ctx)
 	c.wanted, c.scheduled, c.running, c.cancel, c.began = false, false, true, cancel, time.Now()
-	r := &rewriting{a: a, ctx: ctx, gen: c.gen, mode: mode(a.mode.Load()), settings: a.o.Settings(), spoiled: c.spoiled}
+	r := &rewriting{a: a, ctx: ctx, gen: c.gen, mode: mode(a.mode.Load()), settings: a.o.Settings(), spoiled: c.spoiled, outdated: c.outdated}
 	c.first = r.mode == waiting
 	urgent := c.urgent && c.first
 	c.urgent = false
@@ -135,10 +136,11 @@ func (a *AOF) rewriteDone(r *rewriting, err error) {
 	cancelled := errors.Is(err, context.Canceled) || errors.Is(err, errStale)
 	interrupted := errors.Is(err, store.ErrSnapshotAborted) || errors.Is(err, store.ErrIncomplete)
 	c.lastFailed = err != nil && !cancelled && !interrupted
-	again := err != nil && a.is(waiting)
+	again := err != nil && (a.is(waiting) || (a.is(on) && c.outdated > 0))
 	switch {
 	case err == nil:
 		c.failures = 0
+		c.outdated -= r.outdated
 	case interrupted:
 		again = again || c.gen == r.gen // nothing is wrong with the disk
 	case !cancelled:
@@ -221,6 +223,7 @@ type rewriting struct {
 	mode     mode
 	settings Settings
 	spoiled  int64
+	outdated int
 
 	f    disk.File // the increment that begins at the cut; nil in mode off
 	incr FileInfo

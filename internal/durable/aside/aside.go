@@ -20,7 +20,8 @@
 //     has writes that the append-only file lacks.
 //   - The node has neither loaded nor written the files, or has saved dump.rdb with appendonly no and has then
 //     started from an older append-only file.
-//   - A save replaces an append-only file that was switched off (switchedoff.go).
+//   - A save replaces an append-only file that was switched off, or a rewrite does and the file has a flush (switchedoff.go).
+//   - DEBUG RELOAD NOSAVE makes a new append-only file necessary.
 //   - The node deletes the keys of a slot that was taken without a migration, or that an earlier migration has left.
 //     Deletions less than a minute apart normally share the first copy.
 //   - An atomic import breaks off. The target makes a copy, and so does a source that stays a primary if its bus
@@ -40,7 +41,8 @@
 //
 // It gives way only to a copy of ten times its size, or of half its size if that one's data was also replaced by far fewer
 // keys. The size of an append-only file is the memory that its data took, if that is known. The copy of an import gives
-// way to any that saves at least half as many migrated keys.
+// way to any that saves at least half as many migrated keys. The copy of a cluster's restarted node that then got far more keys
+// gives way only to one whose data was replaced by far fewer keys.
 //
 // # Files and locks
 //
@@ -99,6 +101,7 @@ type Keeper struct {
 	found            provenance.Files // what the stamps have shown so far; only Open and Loaded use it
 	shortLog         bool             // the append-only file that was loaded had far fewer keys than the present RDB file
 	closed           *closedLog       // nil: the append-only file is in use, or the node has not written it
+	flushedBefore    int64            // Engine.FlushedKeys when the append-only file was last begun anew
 	oldLog           bool             // saves leave the append-only file on disk behind, as they do if it was not loaded
 }
 
@@ -115,7 +118,13 @@ type risk struct {
 	memory int64           // as in note
 	point  changelog.Point // of the data that a full sync has dropped; zero if no later data makes up for it
 	drops  int64           // Keeper.drops from which on saves show the new data
+
+	restarted bool // the data was a copy of a shard's, as the node had loaded it
 }
+
+// undoneBy reports whether new data with so many keys may have undone a flush. The dropped data then
+// matters although it has few keys or none: it has the writes since, and a log also has those before.
+func (r *risk) undoneBy(keys int) bool { return r.restarted && farMore(keys, r.keys) }
 
 // Reasons, as the log and INFO give them. They complete "The data was set aside because".
 const (
@@ -124,7 +133,8 @@ const (
 	fewerSaved   = "the first save after the start had far fewer keys"
 	notLoaded    = "the node replaced a file that it had not loaded"
 	slotsLost    = "the node deleted keys of slots that another node owns"
-	switchedOff  = "a save replaced the append-only file after appendonly was switched off"
+	switchedOff  = "the append-only file was replaced after appendonly was switched off"
+	reloaded     = "DEBUG RELOAD NOSAVE replaced the data of the append-only file"
 	importBroke  = "a slot migration was interrupted"
 )
 
@@ -149,6 +159,14 @@ func (k *Keeper) enabled() bool { return k.o.Config.SetAsideTTL.Get() > 0 }
 // Persistent reports whether the node is meant to have its data on disk.
 func (k *Keeper) Persistent() bool {
 	return len(k.o.Config.Save.Get()) > 0 || k.o.Config.AppendOnly.Get()
+}
+
+// KeepsCopy reports whether a full sync would destroy nothing that is not set aside. It takes no locks.
+func (k *Keeper) KeepsCopy() bool {
+	if k.o.Config.AppendOnly.Get() {
+		return k.enabled() && !k.aof.copy.Load().protected()
+	}
+	return k.keys() == 0 || (k.enabled() && k.Persistent() && !k.rdb.copy.Load().protected())
 }
 
 // FullSync describes a snapshot that is about to replace the data in memory.
@@ -205,6 +223,9 @@ func (k *Keeper) Dropping(s FullSync) {
 	defer k.mu.Unlock()
 	drops := k.drops.Add(1)
 	dropped := &risk{reason: otherHistory, keys: k.keys(), memory: k.o.Data.Engine.Store.Heap.Used(), point: point, drops: drops}
+	if loaded := k.start.Load(); loaded != nil && k.o.Config.ClusterEnabled.Get() {
+		dropped.restarted = k.o.Data.Changes.Complete() && k.o.Data.Changes.DataPoint() == loaded.point && loaded.point.Offset > 0
+	}
 	if k.expired.Load() {
 		dropped.keys = 0
 	}
@@ -329,7 +350,7 @@ func (k *Keeper) judgeRDB(r *risk, keys int) (n note, keep bool) {
 	case !k.loses(r):
 		return n, n.Shrunk
 	}
-	n.Reason = r.reason
+	n.Reason, n.Undone = r.reason, r.undoneBy(keys)
 	return n, n.Shrunk || n.Keys > 0
 }
 
@@ -341,10 +362,13 @@ func (k *Keeper) BeforeReplace(old aof.Files, own bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	own = own && !k.changedByOthers(old)
+	if own && k.aofRisk == nil && k.flushed() { // a rewrite is otherwise meant to free the space
+		k.keepSwitchedOff(old)
+	}
 	n, keep := note{Reason: notLoaded, Shrunk: true}, !own
 	if r := k.aofRisk; k.loses(r) && own {
-		n = note{Reason: r.reason, Keys: r.keys, Lost: r.keys - k.keys(), Memory: r.memory, Shrunk: farMore(r.keys, k.keys())}
-		keep = r.keys > 0
+		n = note{Reason: r.reason, Keys: r.keys, Lost: r.keys - k.keys(), Memory: r.memory, Shrunk: farMore(r.keys, k.keys()), Undone: r.undoneBy(k.keys())}
+		keep = r.keys > 0 || n.Undone
 	}
 	if keep && k.enabled() && len(old.Names) > 0 {
 		if _, err := k.aof.put(k.aofPlace(old), n); err != nil {
@@ -356,5 +380,37 @@ func (k *Keeper) BeforeReplace(old aof.Files, own bool) error {
 		k.writeStamp(false)
 	}
 	k.aofRisk, k.oldLog, k.closed = nil, false, nil
+	k.flushedBefore = k.o.Data.Engine.FlushedKeys()
 	return nil
+}
+
+// BeforeReload implements aof.Guard.
+func (k *Keeper) BeforeReload(log aof.Files) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !k.enabled() || len(log.Names) < 2 {
+		return
+	}
+
+	at := k.aofPlace(log)
+	if k.keepLog(at, note{Reason: reloaded, Keys: k.keys(), Shrunk: k.flushed()}) {
+		last := len(at.names) - 2 // the increment that still grows
+		at.names, at.from = at.names[last:last+1], at.from[last:last+1]
+		k.aof.separate(at)
+	}
+}
+
+// keepLog sets an append-only file aside that is replaced in any case, because a start would load outdated
+// data from it. It reports whether it could. The caller holds mu.
+func (k *Keeper) keepLog(at place, n note) bool {
+	kept, err := k.aof.put(at, n)
+	if err != nil {
+		k.o.Log.Warn("The append-only file is replaced without a copy", "err", err)
+	}
+	return kept
+}
+
+// flushed reports whether FLUSHALL and FLUSHDB in the append-only file have deleted more keys than are left. The caller holds mu.
+func (k *Keeper) flushed() bool {
+	return k.o.Data.Engine.FlushedKeys()-k.flushedBefore > int64(k.keys())
 }

@@ -310,3 +310,10 @@ func TestRestartedNodeKnowsWhetherItsFilesAreItsOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallCopyOfAnUndoneFlushOutlastsFailovers(t *testing.T) {
+	undone := &note{Keys: 1, Bytes: 100, Undone: true}
+	if !undone.outranks(&note{Keys: 1000, Bytes: 1 << 20, Lost: 1}) || undone.outranks(&note{Keys: 1000, Bytes: 1 << 20, Shrunk: true}) {
+		t.Error("the copy must give way to a large loss, and to nothing else")
+	}
+}

@@ -34,6 +34,7 @@ type note struct {
 	Lost   int       `json:"lost,omitempty"`   // how many fewer keys its replacement had
 	Memory int64     `json:"memory,omitempty"` // that the data of an append-only file took; 0: unknown
 	Shrunk bool      `json:"shrunk,omitempty"` // what replaced it had far fewer keys, or may have had
+	Undone bool      `json:"undone,omitempty"` // a restarted replica had it, and got far more keys without its last writes
 	Files  []string  `json:"files"`
 }
 
@@ -86,6 +87,9 @@ func (s *shelf) find(at place) {
 // outranks reports whether an existing copy is worth more than a new one. Ordinary failovers also
 // make copies, and must not displace one that stands for a loss of data, unless that is tiny.
 func (old *note) outranks(n *note) bool {
+	if old.Undone && !n.Shrunk { // it is small by its nature
+		return true
+	}
 	oldSize, size := old.Bytes, n.Bytes
 	if old.Memory > 0 && n.Memory > 0 { // the length of a log says little about how much data it holds
 		oldSize, size = old.Memory, n.Memory
@@ -95,6 +99,11 @@ func (old *note) outranks(n *note) bool {
 		return loss && farMore(oldSize, size)
 	}
 	return loss && 10*oldSize > size
+}
+
+// protected reports whether the copy may outrank another. c may be nil.
+func (c *kept) protected() bool {
+	return c != nil && (c.Undone || c.Shrunk || manyOf(c.Lost, c.Keys))
 }
 
 // put makes a durable copy in place of the present one, and reports whether it has done so.

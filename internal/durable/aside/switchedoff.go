@@ -16,10 +16,7 @@ type closedLog struct {
 	history bool // it has the commands from before it was closed, and no copy of them was made
 }
 
-var (
-	errOthersLog = errors.New("aside: the append-only file is left alone, because someone else has changed it")
-	errNoShelf   = errors.New("aside: the append-only file is left alone, because an earlier copy that matters more is in the way of setting it aside")
-)
+var errOthersLog = errors.New("aside: the append-only file is left alone, because someone else has changed it")
 
 // Closed implements aof.Guard.
 func (k *Keeper) Closed(log aof.Files, appended bool) {
@@ -46,31 +43,21 @@ func (k *Keeper) BeforeRebase(old aof.Files) error {
 		return nil
 	}
 
-	err := k.keepSwitchedOff(old)
-	if err != nil {
+	if k.changedByOthers(old) {
 		k.oldLog, k.own.Unlogged = true, true
 		k.writeStamp(false)
-	}
-	return err
-}
-
-// keepSwitchedOff returns an error if a save must not replace the append-only file. The caller holds mu.
-func (k *Keeper) keepSwitchedOff(old aof.Files) error {
-	if k.changedByOthers(old) {
 		return errOthersLog
 	}
-	if !k.closed.history || !k.enabled() || len(old.Names) == 0 {
-		return nil
+	k.keepSwitchedOff(old)
+	return nil
+}
+
+// keepSwitchedOff sets the append-only file aside if it is as it was switched off. The caller holds mu.
+func (k *Keeper) keepSwitchedOff(old aof.Files) {
+	if k.closed == nil || !k.closed.history || !k.enabled() || len(old.Names) == 0 {
+		return
 	}
 
-	emptied := k.o.Data.Engine.FlushAlls() > 0 || k.keys() == 0
-	kept, err := k.aof.put(k.aofPlace(old), note{Reason: switchedOff, Shrunk: emptied})
-	if err != nil {
-		return err
-	}
-	if !kept {
-		return errNoShelf
-	}
+	k.keepLog(k.aofPlace(old), note{Reason: switchedOff, Shrunk: k.flushed() || k.keys() == 0})
 	k.closed = &closedLog{parts: k.closed.parts}
-	return nil
 }

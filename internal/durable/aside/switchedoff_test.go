@@ -8,7 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/aof"
 )
 
-func TestSaveReplacesASwitchedOffLogOnlyWithACopy(t *testing.T) {
+func TestSwitchedOffLogIsSetAsideButNeverLeftOutdated(t *testing.T) {
 	log := aof.Files{Dir: "data", Names: []string{"incr", "manifest"}}
 	write := func(n *node, text string) {
 		for _, name := range log.Names {
@@ -23,6 +23,15 @@ func TestSaveReplacesASwitchedOffLogOnlyWithACopy(t *testing.T) {
 		write(n, "snapshot")
 		n.k.Closed(log, false)
 	}
+	switchOffTwice := func(n *node, flush string, keysAfter int) {
+		n.Client().Do(flush)
+		n.resize(keysAfter)
+		write(n, "earlier")
+		n.k.Closed(log, true)
+		rebased(n)
+		write(n, "commands")
+		n.k.Closed(log, true)
+	}
 	for _, tt := range []struct {
 		name     string
 		before   func(*node)
@@ -36,12 +45,16 @@ func TestSaveReplacesASwitchedOffLogOnlyWithACopy(t *testing.T) {
 		{"and the log is switched on", func(n *node) { write(n, "backup"); n.Set("appendonly", "yes") }, true, "backup"},
 		{"the log is only being rebuilt", func(n *node) { n.Set("appendonly", "yes") }, true, ""},
 		{"set-aside-ttl is 0", func(n *node) { n.Set("set-aside-ttl", "0") }, true, ""},
-		{"the disk is full", func(n *node) { n.fs.FailAt(1, syscall.ENOSPC) }, false, ""},
+		{"the disk is full", func(n *node) { n.fs.FailAt(1, syscall.ENOSPC) }, true, ""},
 		{"the copy of a loss is in the way", func(n *node) {
 			write(n, "a far greater loss")
 			n.k.aof.put(n.k.aofPlace(log), note{Shrunk: true})
 			write(n, "commands")
-		}, false, "a far greater loss"},
+		}, true, "a far greater loss"},
+		{"an earlier log had a flush of nothing", func(n *node) { n.resize(0); switchOffTwice(n, "FLUSHALL", 10) }, true, "commands"},
+		{"an earlier log had a flush", func(n *node) { switchOffTwice(n, "FLUSHDB", 1) }, true, "earlier"},
+		{"a rewrite, after a flush", func(n *node) { n.Client().Do("FLUSHDB"); n.resize(1); n.k.BeforeReplace(log, true) }, true, "commands"},
+		{"a rewrite, without one", func(n *node) { n.k.BeforeReplace(log, true) }, true, ""},
 	} {
 		n := newNode(t, 10, 10)
 		write(n, "commands")

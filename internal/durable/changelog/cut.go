@@ -26,5 +26,9 @@ func (l *Log) ReplInfo() *rdb.ReplInfo {
 	if !l.back.Active() || !l.whole {
 		return nil
 	}
-	return &rdb.ReplInfo{ID: l.id, Offset: l.off, DB: max(l.db, 0), Quiet: l.quiet.Load()}
+	off := l.off
+	if l.recovering && !l.following && l.id2 != noID {
+		off = l.second - 1 // see Position.Unserved. No replica knows this ID, so none continues from the file
+	}
+	return &rdb.ReplInfo{ID: l.id, Offset: off, DB: max(l.db, 0), Quiet: l.quiet.Load()}
 }

@@ -447,7 +447,7 @@ func (l *Log) ChangeID() {
 	l.moved()
 }
 
-// Replace records that the data is about to be replaced from a file, of which neither the stream nor the tap
+// Replace records that the data is being replaced from a file, of which neither the stream nor the tap
 // learns. A primary begins a new history. On a replica it counts as a write of its own clients.
 func (l *Log) Replace() {
 	l.mu.Lock()

@@ -24,6 +24,12 @@ type Position struct {
 	Importing bool
 }
 
+// Unserved reports whether the history was begun by a restarted primary that never served it. What that primary has
+// changed after ForkOffset, such as functions or keys that had expired, must not count against a replica's writes.
+func (p Position) Unserved() bool {
+	return Generation(p.ID) != 0 && Generation(p.ID) == Generation(p.PrevID)
+}
+
 // PositionState says whether a data set has a position, or why not.
 type PositionState uint8
 

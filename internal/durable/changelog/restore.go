@@ -17,6 +17,11 @@ func (l *Log) Restore(at Position, gone *Deletions, backlogSize int64) {
 	l.restore(at, backlogSize)
 	l.mu.Unlock()
 	l.Fork(0)
+	if at.Unserved() { // it still forks from the last history that was served
+		l.mu.Lock()
+		l.id2, l.second = at.PrevID, at.ForkOffset+1
+		l.mu.Unlock()
+	}
 	if gone.over {
 		l.mu.Lock()
 		l.id2, l.second = noID, -1

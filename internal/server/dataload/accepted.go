@@ -56,8 +56,14 @@ func (o *Options) applyAcceptance(files model.Position) model.Position {
 			return at
 		}
 	}
-	o.FS.Remove(o.acceptedPath())
+	o.dropAcceptance()
 	return files
+}
+
+func (o *Options) dropAcceptance() {
+	if _, err := o.FS.Stat(o.acceptedPath()); err == nil {
+		o.FS.Remove(o.acceptedPath())
+	}
 }
 
 // apply reports whether the files are the accepted ones, or continue them, and returns what they count as.

@@ -90,6 +90,9 @@ func Load(o Options) (*Data, error) {
 	}
 	found := model.Position{ID: at.ID, Offset: uint64(at.Offset), Changed: uint64(at.Offset), Generation: changelog.Generation(at.ID),
 		PrevID: at.PrevID, Fork: uint64(at.ForkOffset)}
+	if at.Unserved() {
+		found.Offset, found.Changed = found.Fork, found.Fork
+	}
 	switch {
 	case replica:
 		if at.State == changelog.Unknown {
@@ -107,7 +110,9 @@ func Load(o Options) (*Data, error) {
 		found.Generation = changelog.Generation(history.ID)
 	}
 	data := &Data{Position: found, o: o, files: found}
-	if !replica && o.Config.ClusterEnabled.Get() {
+	if replica {
+		o.dropAcceptance()
+	} else if o.Config.ClusterEnabled.Get() {
 		data.Position = o.applyAcceptance(found)
 	}
 	o.Aside.Loaded(log)

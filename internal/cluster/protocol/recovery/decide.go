@@ -89,7 +89,7 @@ func row(p *restarted, r *report) (action, cause) {
 		return serve, notAhead
 	case !p.hasSlots && !r.HasKeys:
 		return serve, nothingToTake
-	case !p.safeWrites && r.Restarted && r.hasAlmostNoneOf(p.keys): // more likely a restore than a flush just before a power cut
+	case !p.safeWrites && r.Restarted && r.KeepsCopy && r.Keys < (p.keys+9)/10: // more likely a restore than a flush just before a power cut
 		return serve, emptied
 	case p.origin == provenance.Restored && r.Restarted:
 		return askOperator, restoredFiles
@@ -137,12 +137,6 @@ func (r *report) outranks(o *report) bool {
 		return r.contact == loading
 	}
 	return r.Ahead(&o.Position) || (r.asked && !o.Ahead(&r.Position))
-}
-
-// hasAlmostNoneOf reports whether a replica is known to have less than a tenth of so many keys.
-func (r *report) hasAlmostNoneOf(keys uint64) bool {
-	known := r.Keys > 0 || !r.HasKeys
-	return known && r.Keys < (keys+9)/10
 }
 
 // ignoresLeftover reports whether a replica has only a snapshot that nothing kept up to date (cache.go), and the

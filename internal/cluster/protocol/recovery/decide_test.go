@@ -34,9 +34,10 @@ func everyReport(keyCounts ...uint64) []report {
 			is := func(i int) bool { return bits>>i&1 != 0 }
 			r := report{ReplicaStatus: model.ReplicaStatus{Position: atOffset(offset, is(0)),
 				Unsynced: is(1), MissedWrites: is(2), NoFailover: is(3), Restarted: is(4), Leftover: is(5)}}
-			all = append(all, r) // with keys, it is of a release that does not count them
+			all = append(all, r)
+			r.KeepsCopy = true
 			for _, r.Keys = range keyCounts {
-				if r.HasKeys {
+				if r.HasKeys == (r.Keys > 0) {
 					all = append(all, r)
 				}
 			}
@@ -47,11 +48,11 @@ func everyReport(keyCounts ...uint64) []report {
 
 // The claims of the manual, stated without the order of the rows, hold for every primary with one replica.
 func TestEveryStartHasTheVerdictOfTheManual(t *testing.T) {
-	causes, reports := map[cause]bool{}, everyReport(1, 9, 10, 500)
+	causes, reports := map[cause]bool{}, everyReport(0, 1, 9, 10, 500)
 	for _, p := range everyPrimary() {
 		for _, r := range reports {
 			ignored := r.Unsynced || (r.Leftover && p.noPersistence && !p.HasKeys) || (!p.hasSlots && !r.HasKeys)
-			flushed := r.Restarted && !p.safeWrites && p.HasKeys && (!r.HasKeys || r.Keys == 1 || r.Keys == 9)
+			flushed := r.Restarted && !p.safeWrites && p.HasKeys && r.KeepsCopy && r.Keys <= 9
 			precious := r.contact == answered && r.Offset > p.Offset && !ignored && !flushed
 			electable := !r.NoFailover && !(r.MissedWrites && p.HasKeys) && !(r.Restarted && p.origin == provenance.Restored)
 			want := serve

@@ -144,7 +144,7 @@ func (gd *Guard) Tick() {
 		gd.showRecovery(false, reasonAsking, nil)
 	default:
 		for _, r := range gd.self.Replicas {
-			gd.overruled = gd.overruled || gd.isEmptied(r)
+			gd.overruled = gd.overruled || gd.overrules(r)
 			gd.logDoubt(r)
 		}
 		gd.End()
@@ -222,6 +222,14 @@ func (gd *Guard) askOperator(r *node, why cause) {
 func (gd *Guard) isNewer(a *replicaAnswer) bool {
 	action, _ := row(gd.own(), &report{ReplicaStatus: a.ReplicaStatus})
 	return action != serve
+}
+
+// overrules reports whether self, which is about to serve, puts its keys before data of a replica that may be newer.
+// Its files may be a restore that nothing tells from its own.
+func (gd *Guard) overrules(r *node) bool {
+	a := gd.answerOf(r)
+	unheard := a == nil || a.Loading
+	return (unheard && gd.state.Own.HasKeys) || gd.isEmptied(r)
 }
 
 // isEmptied reports whether self serves although a replica is ahead, because that has almost no keys.

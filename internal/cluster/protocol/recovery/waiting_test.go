@@ -52,7 +52,7 @@ func TestPrimaryAnswersWhileItWaitsForOtherNodes(t *testing.T) {
 	}
 }
 
-// The node must remember through a restart that it has given up a replica's newer data, but not that it has merely served.
+// The node must remember through a restart that it may have given up a replica's newer data, but not that it has merely served.
 func TestRecoveryTellsWhetherItHasOverruledAReplica(t *testing.T) {
 	for _, tt := range []struct {
 		name            string
@@ -60,7 +60,8 @@ func TestRecoveryTellsWhetherItHasOverruledAReplica(t *testing.T) {
 		accepted, wants bool
 	}{
 		{"it is level", model.ReplicaStatus{Position: atOffset(100, true), Restarted: true}, false, false},
-		{"it was flushed", model.ReplicaStatus{Position: atOffset(101, true), Keys: 1, Restarted: true}, false, true},
+		{"it was flushed", model.ReplicaStatus{Position: atOffset(101, true), Keys: 1, Restarted: true, KeepsCopy: true}, false, true},
+		{"it gives no answer", model.ReplicaStatus{}, false, true},
 		{"an operator has chosen", model.ReplicaStatus{Position: atOffset(101, true)}, true, true},
 	} {
 		b := parttest.New("ar", membership.Neighbours{})
@@ -68,8 +69,11 @@ func TestRecoveryTellsWhetherItHasOverruledAReplica(t *testing.T) {
 		b.Keys[0] = 100
 		guard := newGuard(b, true)
 		guard.Start(atOffset(100, true))
-		b.Env.Now.Mono += 2 * HandOverTime
-		guard.record(b.Node('r'), &replicaAnswer{ReplicaStatus: tt.replica, at: b.Env.Now.Mono}, model.Probed{})
+		guard.Tick()
+		b.Env.Now.Mono += 3 * HandOverTime
+		if tt.replica.ID != "" {
+			guard.record(b.Node('r'), &replicaAnswer{ReplicaStatus: tt.replica, at: b.Env.Now.Mono}, model.Probed{})
+		}
 		if tt.accepted {
 			guard.AcceptData()
 		}

@@ -60,7 +60,7 @@ func (env *Env) OwnStatus() model.ReplicaStatus {
 	l := &env.Local
 	s := model.ReplicaStatus{Position: l.Position, Loading: l.Loading, Unsynced: l.Unsynced, MissedWrites: l.MissedWrites,
 		NoFailover: env.Cfg.ReplicaNoFailover || env.Cfg.ModuleNoFailover}
-	s.Keys = uint64(env.Cfg.KeyCount())
+	s.Keys, s.KeepsCopy = uint64(env.Cfg.KeyCount()), env.Cfg.KeepsCopy
 	s.HasKeys, s.Restarted = s.Keys > 0, l.PrimaryLinkAge < 0
 	return s
 }
