@@ -178,6 +178,12 @@ func TestDividedAfterFailoverOfTheOther(t *testing.T) {
 	if got := l.moves(5); got.divided != "r" {
 		t.Errorf("divided with %q, want the successor r", got.divided)
 	}
+	if refusal := l.admin(model.Forget{Node: nid("c").String()}); refusal != "" {
+		t.Fatal(refusal)
+	}
+	if got := l.moves(5); got.divided != "r" {
+		t.Errorf("after the old primary was forgotten, divided with %q, want r", got.divided)
+	}
 	l.admin(model.Undivide{Slot: 5, Node: nid("r")})
 	if got := l.moves(5); got != (moves{}) {
 		t.Errorf("%+v after the successor has no keys", got)

@@ -1,6 +1,8 @@
 package slots
 
 import (
+	"cmp"
+
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/protocol/step"
 )
@@ -292,12 +294,23 @@ func (gd *Guard) Forget(n *node) {
 		clear(gd.draining)
 		clear(gd.withheld)
 		gd.blind, gd.overtaken = nil, nil
+	} else {
+		gd.passDivisions(n)
 	}
 	for _, t := range []map[uint16]*node{gd.divided, gd.deleted, gd.movedIn, gd.revoked} {
 		for slot, o := range t {
 			if n == nil || o == n {
 				delete(t, slot)
 			}
+		}
+	}
+}
+
+// passDivisions makes the slots that are divided with n divided with the primary that has replaced it, if any.
+func (gd *Guard) passDivisions(n *node) {
+	for slot, o := range gd.divided {
+		if o == n {
+			gd.divided[slot] = cmp.Or(gd.nodes.SuccessorOf(n), n.Top())
 		}
 	}
 }
