@@ -186,7 +186,7 @@ const layers = `
 	transfer: keywriter saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
 	importer: keywriter libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer rdb
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
-	restorer: keywriter transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
+	restorer: compat ds keywriter transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp rdb archive dataset client cmdline terminal
 	cli: replclient prompt config hashslot resp client clusteradmin cmdline terminal
 

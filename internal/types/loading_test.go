@@ -46,7 +46,13 @@ func TestBorderlineElementsAreReadInBothFormsAndPassedOnInNeither(t *testing.T) 
 				t.Errorf("%v, form %d: HasBorderline misses the element", tt.t, form)
 			}
 
+			other, _ := ds.LPWithBacklens(lp, 1-form)
+			if !bytes.Equal(rdb.WithBacklens(tt.t, body, 1-form), slices.Concat(tt.head, rdb.AppendString(nil, other, true), tt.tail)) {
+				t.Errorf("%v, form %d: WithBacklens does not give the other form", tt.t, form)
+			}
+
 			w, replica := roomyHarness(t, 128), roomyHarness(t, 128)
+			w.c.Env.ShortBacklensReader = func() bool { return true }
 			if err := w.ask("RESTORE", "k", 0, string(rdb.AppendPayload(nil, tt.t, body))).Err(); err != nil {
 				t.Fatalf("%v, form %d: %v", tt.t, form, err)
 			}
@@ -67,6 +73,21 @@ func TestBorderlineElementsAreReadInBothFormsAndPassedOnInNeither(t *testing.T) 
 				t.Errorf("%v, form %d: DUMP has a listpack with the element, or is a stream without it", tt.t, form)
 			}
 		}
+	}
+}
+
+// Commands would be many times as long, and would lack the times of consumers.
+func TestBorderlineStreamIsPropagatedWholeUnlessAReplicaObjects(t *testing.T) {
+	w := newHarness(t)
+	w.c.Env.ShortBacklensReader = func() bool { return false }
+	w.ask("XADD", "k", "1-1", "f", strings.Repeat("x", 16378))
+	long := dumpOf(w, "k")
+	short := rdb.WithBacklens(rdb.TypeStream2, []byte(long[1:len(long)-10]), ds.ShortBacklens)
+
+	w.c.Changes, w.c.Effects, w.c.Dirty, w.c.NoVerbatim = nil, nil, 0, false
+	w.ask("RESTORE", "copy", 0, string(rdb.AppendPayload(nil, rdb.TypeStream2, short)))
+	if got := w.propagated(); len(got) != 1 || string(got[0][3]) != long {
+		t.Errorf("the replicas get %.30q, want RESTORE with the long form", got)
 	}
 }
 

@@ -53,6 +53,11 @@ func NeedsShortBacklens(info map[string]string) bool {
 	return VersionNumber(info["redis_version"]) >= ShortBacklensRedis || VersionNumber(info["valkey_version"]) >= ShortBacklensValkey
 }
 
+// ReadsBothBacklens reports whether the server with these fields of INFO is Skein 0.9.0 or later.
+func ReadsBothBacklens(info map[string]string) bool {
+	return VersionNumber(info["skein_version"]) >= VersionNumber("0.9.0")
+}
+
 // SubscribeDeniesOOM reports whether a Redis version refuses new subscriptions while it is out of
 // memory. Redis 8.8 does; Redis 8.0 and Valkey do not.
 func SubscribeDeniesOOM(version string) bool { return VersionNumber(version) >= VersionNumber("8.8.0") }

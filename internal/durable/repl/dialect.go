@@ -1,6 +1,8 @@
 package repl
 
 import (
+	"slices"
+
 	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -35,6 +37,16 @@ func (p *peer) dialectLocked() dialect {
 		d.backlens = ds.ShortBacklens
 	}
 	return d
+}
+
+// hasShortBacklensReader reports whether a replica needs short backlens, or is a Redis 8 that has not shown its release.
+func (r *Repl) hasShortBacklensReader() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.peers, func(p *peer) bool {
+		isRedis8 := p.offers&redisWay != 0 && p.version == 0
+		return isRedis8 || p.dialectLocked().backlens == ds.ShortBacklens
+	})
 }
 
 // dialect returns the dialect of the next snapshot, which is decided by the replica that has waited

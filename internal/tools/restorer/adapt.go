@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/skeindb/skein/internal/base/compat"
+	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/dataset"
 )
@@ -15,8 +17,8 @@ const maxPayload = 256 << 20
 // a hash's fields. Redis and Valkey cannot read each other's format of those; Skein reads both.
 func (t *target) adapt(k *dataset.Key, shiftMs int64) (_ *dataset.Key, whole bool, err error) {
 	whole = k.Type == rdb.TypeString || len(k.Body) <= maxPayload
-	if !t.allSkein && rdb.HasBorderline(k.Type, k.Body) {
-		whole = false // only some releases of Redis and Valkey read this body
+	if !t.readsBothBacklens && k.Type != rdb.TypeString {
+		k = t.withBacklens(k)
 	}
 	if !k.Type.HasFieldTTLs() {
 		return k, whole, nil
@@ -39,6 +41,17 @@ func (t *target) adapt(k *dataset.Key, shiftMs int64) (_ *dataset.Key, whole boo
 	const otherArguments = 256
 	size := len(adapted.Name) + len(adapted.Body) + otherArguments
 	return &adapted, size <= leastBulkLimit || size <= t.commandLimit(), nil
+}
+
+// withBacklens returns a key whose listpacks have the form that its node reads.
+func (t *target) withBacklens(k *dataset.Key) *dataset.Key {
+	form := ds.LongBacklens
+	if compat.NeedsShortBacklens(t.Primaries[t.Owners[t.slotOf(k)]].Info) {
+		form = ds.ShortBacklens
+	}
+	adapted := *k
+	adapted.Body = rdb.WithBacklens(k.Type, k.Body, form)
+	return &adapted
 }
 
 // askCommandLimit returns the bytes of a command that all primaries are known to accept, up to maxPayload.

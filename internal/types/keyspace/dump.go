@@ -233,9 +233,11 @@ func commonPayload(c *command.Ctx, o *store.Obj, portable bool) (payload []byte,
 }
 
 // propagatorOf returns the type of the value o, which was restored from v, if no payload of it suits all
-// servers. Otherwise it returns nil.
+// replicas. Otherwise it returns nil. Commands are much longer than a stream's payload, and lack the times of its
+// consumers, so only a replica that may need them gets them.
 func propagatorOf(c *command.Ctx, o *store.Obj, v *rdb.Value) command.RestorePropagator {
-	if !o.FieldsExpire() && (v.Kind() != rdb.KindStream || !v.HadBorderline()) {
+	needsCommands := v.Kind() == rdb.KindStream && v.HadBorderline() && c.Env.ShortBacklensReader != nil && c.Env.ShortBacklensReader()
+	if !needsCommands && !o.FieldsExpire() {
 		return nil
 	}
 	p, _ := c.DB.Store().Types.Decoding(c.Arg(3)[0]).(command.RestorePropagator)
