@@ -287,13 +287,11 @@ func (p *Peer) Send(m *model.Message) {
 	p.write(p.conns[0], m)
 }
 
-// SendBack sends a message on the last connection that it accepted: the node's
-// own outbound link.
-func (p *Peer) SendBack(m *model.Message) {
-	p.t.Helper()
+// pingOn sends PING on connection i.
+func (p *Peer) pingOn(i int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.write(p.conns[len(p.conns)-1], m)
+	p.write(p.conns[i], p.message(model.TypePing))
 }
 
 // Dial connects to a node's bus without introducing itself.
@@ -325,12 +323,16 @@ func Meet(bus int, peers ...*Peer) {
 		p.Send(p.Message(model.TypeMeet))
 	}
 	for i, p := range peers {
-		p.AwaitFrom(marks[i], "a connection back", func(r Received) bool { return r.Conn > 0 && r.Msg.Type == model.TypePing })
+		// Nodes that it met earlier ping it too.
+		node := p.AwaitFrom(marks[i], "PONG to its MEET", func(r Received) bool { return r.Conn == 0 && r.Msg.Type == model.TypePong }).Msg.Sender
+		back := p.AwaitFrom(marks[i], "a connection back", func(r Received) bool {
+			return r.Conn > 0 && r.Msg.Type == model.TypePing && r.Msg.Sender == node
+		}).Conn
 		// Its PONG to that gave the node its name. What follows on the same connection
 		// comes after that, and what it asks then, anywhere, counts whole.
 		mark := p.Mark()
-		p.SendBack(p.Message(model.TypePing))
-		p.AwaitFrom(mark, "PONG on its connection", func(r Received) bool { return r.Conn > 0 && r.Msg.Type == model.TypePong })
+		p.pingOn(back)
+		p.AwaitFrom(mark, "PONG on its connection", func(r Received) bool { return r.Conn == back && r.Msg.Type == model.TypePong })
 		p.Ping()
 	}
 }
