@@ -27,7 +27,7 @@ func TestCursorsOfOtherKinds(t *testing.T) {
 	if !ds.Stuck(Long.Decode(Long.Encode(cursor))) {
 		t.Error("a scan that is stuck goes on")
 	}
-	for n, want := range map[uint64]uint64{0: 0, 1 << 30: 0, 99_999_999_999_999: 0, 1 << 63: ds.CursorEnd} {
+	for n, want := range map[uint64]uint64{0: 0, 10: 0, 123_456: 0, 30_000_001: 0, 1 << 30: 0, 99_999_999_999_999: 0, 1 << 63: ds.CursorEnd} {
 		if got := Long.Decode(n); got != want {
 			t.Errorf("Decode(%d) = %x, want %x", n, got, want)
 		}
