@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/cluster/proxy/link"
@@ -15,6 +16,8 @@ import (
 type input struct {
 	wrote  atomic.Bool // it has had its first write
 	goesOn bool        // the last batch was full
+
+	overtaken bool // a later write has run before the one that is being settled
 }
 
 // beginBatch notes where a new input begins. A client that has given up sends no other.
@@ -27,6 +30,22 @@ func (c *Client) beginBatch(b engine.Batch) {
 
 // firstWrite notes a write, and reports whether the input has had none before.
 func (in *input) firstWrite() bool { return !in.wrote.Swap(true) }
+
+// noteOvertaking keeps a refused write from being dropped once a later one may have run.
+func (c *Client) noteOvertaking(calls []*link.Call) {
+	head := calls[0]
+	ran := func(one *link.Call) bool { return one.Settled() && one.MayWrite() }
+	c.input.overtaken = head.State() == link.Refused && head.MayWrite() && slices.ContainsFunc(calls[1:], ran)
+	if c.input.overtaken {
+		head.Waive(link.Droppable)
+	}
+}
+
+// ownsSlotOf reports whether a call only goes over a link to this node, where it keeps its place.
+func (c *Client) ownsSlotOf(one *link.Call) bool {
+	v := c.p.o.View()
+	return !one.ManySlots && int(v.Owners[max(one.Slot, 0)]) == v.Me
+}
 
 // Withdraw is called, on any goroutine, when the client has given up.
 func (c *Client) Withdraw() { c.withdrawal.Begin(c.p.links, c.ClientID()) }
