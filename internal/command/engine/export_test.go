@@ -1,4 +1,9 @@
 package engine
 
+import "math"
+
 // HasClaims reports whether some batch keeps later writes of its keys waiting.
 func (e *Engine) HasClaims() bool { return e.order.Any() }
+
+// HasUnreadClaims reports whether a client has given up with unread input.
+func (e *Engine) HasUnreadClaims() bool { return e.order.AheadUnread(math.MaxInt64) != nil }

@@ -85,11 +85,16 @@ const briefWait = 100 * time.Millisecond
 // mayDivert reports whether the session is a shared link whose other end would send a declined command on one of its own.
 func (d *dispatch) mayDivert() bool { return d != nil && d.Diverts && d.retried && d.trying }
 
+// declineSlow asks the other end to send the command again on a link of its own.
+func (s *Session) declineSlow() {
+	s.declineWith(outage.CodeSlow.With("").Text)
+	s.tally.notRun = true
+}
+
 // waitBriefly is followPause for gate.LinkWaitsBriefly.
 func (s *Session) waitBriefly(d *dispatch, w gate.Wait) (again bool) {
 	if w.Changed == d.lasting {
-		s.declineWith(outage.CodeSlow.With("").Text)
-		s.tally.notRun = true
+		s.declineSlow()
 		return false
 	}
 	return s.pauseBatch(func() {

@@ -90,6 +90,12 @@ type memConn struct {
 
 func (c *memConn) GaveUp() bool { return c.gaveUp.Load() }
 
+func (c *memConn) Silent() (unread int, silent bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.in), c.gaveUp.Load()
+}
+
 func (c *memConn) Write(b []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

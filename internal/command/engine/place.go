@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/writeorder"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -16,8 +17,36 @@ func (s *Session) keepPlace() {
 	if s.plans == nil || s.running >= s.runsTo || s.special&specialPrimary != 0 {
 		return
 	}
+	s.place.Wait(&s.e.order, (*waitingBatch)(s), s.rank())
 	s.placed = true
-	s.place.Wait(&s.e.order, (*waitingBatch)(s), s.began)
+}
+
+// rank orders the running command among those that keep a place.
+func (s *Session) rank() int64 {
+	if s.placed {
+		return s.place.Since()
+	}
+	if !s.e.order.Any() {
+		return s.began
+	}
+	if conn, ok := s.conn.(patientConn); ok {
+		return s.e.order.Rank(conn, s.began)
+	}
+	return s.began
+}
+
+// endClaims is called when the connection has ended.
+func (s *Session) endClaims() {
+	if conn, ok := s.conn.(patientConn); ok && s.e.order.Any() {
+		s.e.order.End(conn)
+	}
+}
+
+// lockInPlace is a handler's wait for locks.
+func (s *Session) lockInPlace(lock func() bool) bool {
+	s.keepPlace()
+	defer s.resumePlace()
+	return lock()
 }
 
 func (s *Session) resumePlace() {
@@ -36,10 +65,7 @@ func (s *Session) leavePlace() {
 
 // claimAhead returns the end of a claim for which the planned write has to wait, or nil.
 func (s *Session) claimAhead(spec *command.Spec) <-chan struct{} {
-	since := s.began
-	if s.placed {
-		since = s.place.Since()
-	}
+	since := s.rank()
 	if writesAllKeys(spec) || (spec == s.e.exec && slices.ContainsFunc(s.multi.queue, func(q queued) bool { return writesAllKeys(q.spec) })) {
 		return s.e.order.AheadOfAll(since)
 	}
@@ -48,14 +74,18 @@ func (s *Session) claimAhead(spec *command.Spec) <-chan struct{} {
 			return ended
 		}
 	}
-	return nil
+	if len(s.ctx.Keys) == 0 {
+		return nil
+	}
+	return s.e.order.AheadUnread(since)
 }
 
-// awaitClaim makes the planned write wait, and reports whether it is to be checked again. A shared link soon declines it
+// awaitClaim makes the planned write wait, and reports whether it is to be checked again. A shared link declines it
 // instead, so that the commands of other clients go on.
 func (s *Session) awaitClaim(w gate.Wait) (again bool) {
-	if d := s.dispatch.Load(); d.mayDivert() {
-		return s.waitBriefly(d, w)
+	if s.dispatch.Load().mayDivert() {
+		s.declineSlow()
+		return false
 	}
 
 	s.letOthersRun()
@@ -96,4 +126,16 @@ func (s *waitingBatch) Writes() (keys []uint64, all bool) {
 		add(p.spec, p.argv)
 	}
 	return keys, all
+}
+
+// Unread implements writeorder.Batch.
+func (s *waitingBatch) Unread() writeorder.Client {
+	conn, ok := s.conn.(patientConn)
+	if !ok || (*Session)(s).isLink() {
+		return nil
+	}
+	if unread, silent := conn.Silent(); silent && (unread > 0 || s.runsTo == maxBatch) {
+		return conn
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/testkit/testseed"
 )
 
@@ -32,12 +34,13 @@ func TestWaitingInputRunsWholeAndFirst(t *testing.T) {
 		{"SET other 1; SET busy old; SET free old", "SET free new", "$3 new"},
 		{"GET busy; SET free old; SET busy old", "MSET other 1 free new", "$3 new"},
 		{"SET busy old; SET free old", "MULTI; SET free new; EXEC", "$3 new"},
+		{"SCAN 0 COUNT 100; SET free old; SET busy old", "SET free new", "$3 new"},
 		{"SET busy old; DEL free", "SET free new", "$3 new"},
 		{"SET busy old; FLUSHDB; SET busy old", "SET free new", "$3 new"},
 	} {
 		l := newLab(t)
 		earlier, later, other := l.dial(), l.dial(), l.dial()
-		other.is("SET free first", "+OK")
+		other.is("MSET free first busy first", "+OK")
 		unlock := l.waitsAtLock(earlier, strings.Split(tt.earlier, "; ")...)
 		later.send(append(strings.Split(tt.later, "; "), "ECHO done")...)
 		l.awaitCall("(*Session).awaitClaim(")
@@ -53,6 +56,28 @@ func TestWaitingInputRunsWholeAndFirst(t *testing.T) {
 		}
 		other.is("GET free", tt.want)
 		other.is("GET busy", "$3 old")
+	}
+}
+
+func TestGivenUpInputBeyondTheBatchHoldsUpLaterWrites(t *testing.T) {
+	for _, tt := range []struct{ first, second []string }{
+		{[]string{"SET busy old"}, []string{"SET free old"}},
+		{append(slices.Repeat([]string{"SET busy old"}, 200), "SET free old"), nil},
+	} {
+		l := newLab(t)
+		earlier, later := l.dial(), l.dial()
+		unlock := l.waitsAtLock(earlier, tt.first...)
+		earlier.send(tt.second...)
+		l.until("the claim covers all keys", l.HasUnreadClaims)
+		later.send("SET free new")
+		l.awaitCall("(*Session).awaitClaim(")
+		l.dial().is("GET free", "$-1")
+
+		unlock()
+		earlier.want(strings.TrimSpace(strings.Repeat("+OK ", len(tt.first)+len(tt.second))))
+		earlier.hangUp()
+		later.want("+OK")
+		later.is("GET free", "$3 new")
 	}
 }
 
@@ -80,17 +105,30 @@ func TestClaimEndsBeforeOtherWaits(t *testing.T) {
 	}
 }
 
+// reportingLink is a sharedLink that reports the code of each batch's refusal.
+type reportingLink struct {
+	sharedLink
+	codes chan string
+}
+
+func (d *reportingLink) Dispatch(b engine.Batch) int {
+	n := d.sharedLink.Dispatch(b)
+	d.codes <- d.declined
+	return n
+}
+
 func TestSharedLinkDeclinesAWriteBehindAClaim(t *testing.T) {
 	l := newLab(t)
-	earlier, c, link := l.dial(), l.dial(), &sharedLink{}
+	earlier, c, link := l.dial(), l.dial(), &reportingLink{codes: make(chan string, 2)}
 	c.quiet()
 	c.s.SetDispatcher(link, engine.DispatchOptions{Link: true, NoBlock: true, Diverts: true})
 	l.waitsAtLock(earlier, "SET busy old", "SET free old")
 	c.send("SET free new")
-	l.awaitCall("(*Session).waitBriefly(")
-	c.send("GET free")
-	for !strings.HasSuffix(c.reply(), "-1\r\n") {
+	l.until("the link has ended the batch", func() bool { return len(link.codes) > 0 })
+	if code := <-link.codes; outage.Parse(code).Code != outage.CodeSlow {
+		t.Errorf("the write was declined with %q", code)
 	}
+	c.is("GET free", "$-1")
 }
 
 func TestPrimaryStreamPassesClaims(t *testing.T) {

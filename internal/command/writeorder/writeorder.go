@@ -32,6 +32,8 @@ type Batch interface {
 	// Writes returns the hashes of the keys that the batch has yet to write, or that it may write all. It is called on another
 	// goroutine, between Place.Wait and Place.Resume.
 	Writes() (keys []uint64, all bool)
+	// Unread returns the client if it waits in silence, and has sent more than the batch. It is called like Writes.
+	Unread() Client
 }
 
 // Table holds the claims of a node. Its zero value is empty. Any goroutine may use it.
@@ -42,6 +44,7 @@ type Table struct {
 	byKey   map[uint64][]*claim // each list has the oldest first
 	onAll   []*claim            // of batches that may write all keys
 	claims  []*claim
+	unread  []*claim // those with a client; the list is replaced, never changed
 	watched []*Place
 	looking bool // the timer is set, or a look is under way
 }
@@ -51,6 +54,8 @@ type claim struct {
 	keys  []uint64
 	all   bool
 	ended chan struct{}
+
+	client Client // set if it has unread input (unread.go)
 }
 
 // Any reports whether there are claims. It costs one load.
@@ -108,6 +113,12 @@ func (t *Table) remove(c *claim) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if c.client != nil {
+		if !slices.Contains(t.unread, c) {
+			return // both End and a timer remove it
+		}
+		t.unread = without(slices.Clone(t.unread))
+	}
 
 	for _, key := range c.keys {
 		t.byKey[key] = without(t.byKey[key])
@@ -193,7 +204,7 @@ func (p *Place) Leave(t *Table) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.claim != nil {
-		t.remove(p.claim)
+		t.release(p.claim)
 	}
 	p.batch, p.claim, p.waiting = nil, nil, false
 }
@@ -206,9 +217,14 @@ func (p *Place) look(t *Table) (again bool) {
 	if p.waiting && p.claim == nil && p.looks >= claimAtLook {
 		keys, all := p.batch.Writes()
 		slices.Sort(keys)
-		p.claim = &claim{p.since, slices.Compact(keys), all, make(chan struct{})}
+		p.claim = &claim{since: p.since, keys: slices.Compact(keys), all: all, ended: make(chan struct{})}
 		t.add(p.claim)
 	}
-	p.watched = p.batch != nil && p.claim == nil
+	if p.waiting && p.claim != nil && p.claim.client == nil {
+		if client := p.batch.Unread(); client != nil {
+			t.noteUnread(p.claim, client)
+		}
+	}
+	p.watched = p.batch != nil
 	return p.watched
 }

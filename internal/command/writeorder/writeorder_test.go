@@ -1,6 +1,7 @@
 package writeorder
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,14 @@ import (
 type keys []uint64
 
 func (k keys) Writes() ([]uint64, bool) { return k, k == nil }
+func (keys) Unread() Client             { return nil }
+
+// pipeline is a batch of the key 1, with more input behind it.
+type pipeline struct{ gaveUp atomic.Bool }
+
+func (*pipeline) Writes() ([]uint64, bool) { return keys{1}, false }
+func (p *pipeline) Unread() Client         { return p }
+func (p *pipeline) GaveUp() bool           { return p.gaveUp.Load() }
 
 func TestOnlyALongWaitMakesAClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -74,4 +83,36 @@ func TestWritesWaitOnlyForOlderClaimsOnTheirKeys(t *testing.T) {
 			t.Error("something is left of the claims")
 		}
 	})
+}
+
+func TestUnreadInputHoldsUpOthersOnlyOnceItIsGivenUp(t *testing.T) {
+	for _, tt := range []struct{ givesUp, ends bool }{{false, false}, {true, false}, {true, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			var table Table
+			var p Place
+			client := new(pipeline)
+			p.Wait(&table, client, 10)
+			time.Sleep(time.Minute)
+			client.gaveUp.Store(tt.givesUp)
+			if waits := table.AheadUnread(20) != nil; waits != tt.givesUp || table.AheadUnread(10) != nil {
+				t.Errorf("%+v: a later write waits: %v", tt, waits)
+			}
+
+			p.Leave(&table)
+			time.Sleep(longestRest / 2)
+			if first := table.Rank(client, 30) == 10; first != tt.givesUp || table.Any() != tt.givesUp {
+				t.Errorf("%+v: the rest of the input goes first: %v", tt, first)
+			}
+			if tt.ends {
+				table.End(client)
+				if table.Any() {
+					t.Error("the claim outlasts the connection")
+				}
+			}
+			time.Sleep(longestRest)
+			if table.Any() || len(table.unread) > 0 {
+				t.Errorf("%+v: the claim is left", tt)
+			}
+		})
+	}
 }

@@ -61,6 +61,14 @@ func (c *Conn) GaveUp() bool {
 	return true
 }
 
+// Silent reports whether the client is known to wait in silence, and how many of its bytes are still in the socket.
+func (c *Conn) Silent() (unread int, silent bool) {
+	if s := c.patience.silence.Load(); s != nil {
+		return s.unread, true
+	}
+	return 0, false
+}
+
 // keeps reports whether the client is still without its replies, and has sent no command since a silence began.
 func (c *Conn) keeps(s *silence) bool {
 	more := c.unread() - s.unread
