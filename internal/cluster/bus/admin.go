@@ -35,7 +35,13 @@ func (b *Bus) adminUntil(until stage, cmd model.Command) (model.AdminReply, erro
 	}
 	var reply model.AdminReply
 	var refusal error
-	if err := b.callForClient(until, func(m *protocol.Machine, now model.Times) { reply, refusal = m.Admin(now, cmd) }); err != nil {
+	err := b.callForClient(until, func(m *protocol.Machine, now model.Times) {
+		if _, promotes := cmd.(model.Failover); promotes { // before its first tick, the machine takes an empty replica for complete
+			m.Step(now, b.local())
+		}
+		reply, refusal = m.Admin(now, cmd)
+	})
+	if err != nil {
 		return model.AdminReply{}, err
 	}
 	return reply, refusal
