@@ -91,6 +91,9 @@ func (t *tool) fix(seed string) error {
 				return fmt.Errorf("keys of slot %d have just arrived at %s; run the command again", m.slots[0], m.to.Addr)
 			}
 		}
+		if err := t.awaitClosed(m.from, m.slots[0]); err != nil {
+			return err
+		}
 	}
 	for _, m := range finish {
 		if err := t.keyByKey(p, m, func(int) {}); err != nil {
@@ -101,6 +104,20 @@ func (t *tool) fix(seed string) error {
 		err = errFaulty
 	}
 	return err
+}
+
+// awaitClosed waits while the source of a cancelled move shows its slot as open: until it has learned that the target has no keys.
+func (t *tool) awaitClosed(source *health.Node, slot int) error {
+	return t.await(fmt.Sprintf("%s to close slot %d", source.Addr, slot), func() string {
+		table, err := t.table(source.Addr)
+		if err != nil {
+			return err.Error()
+		}
+		if _, open := table.Myself().Migrating[slot]; open {
+			return "the slot is open"
+		}
+		return ""
+	})
 }
 
 // untouched reports whether the source of a move still owns the slot and has all its keys.
