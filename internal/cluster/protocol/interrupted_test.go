@@ -61,6 +61,11 @@ func TestDividedByCommands(t *testing.T) {
 			l.setSlot(own, model.SlotMigrating, "b")
 			l.setSlot(own, model.SlotStable, "")
 		}, own, moves{divided: "b"}},
+		{"a second STABLE ends nothing while the other node runs", func(l *lab) {
+			l.setSlot(own, model.SlotMigrating, "c")
+			l.setSlot(own, model.SlotStable, "")
+			l.setSlot(own, model.SlotStable, "")
+		}, own, moves{divided: "c"}},
 		{"SETSLOT STABLE of a slot that was not moving does nothing", func(l *lab) {
 			l.setSlot(own, model.SlotStable, "")
 		}, own, moves{}},
@@ -436,5 +441,39 @@ func TestLateClaimOfOffer(t *testing.T) {
 		if l.claim("b", slot); l.m.self.Slots.Has(slot) {
 			t.Errorf("%s: kept against a second claim", tt.name)
 		}
+	}
+}
+
+// After a crash, a saved drain would keep the outdated keys of an older snapshot, and fix would bring them back.
+func TestOnlyADrainWithKeysIsSaved(t *testing.T) {
+	const slot = 4000
+	l := observerLab(t)
+	l.setSlot(slot, model.SlotImporting, "b")
+	l.keys[slot] = 2
+	l.setSlot(slot, model.SlotStable, "")
+	if saved := l.m.Conf().Divisions.Draining; len(saved) != 1 {
+		t.Fatalf("with keys, the saved drains are %v", saved)
+	}
+
+	delete(l.keys, slot)
+	l.run(model.TickPeriod)
+	if saved := l.m.Conf().Divisions.Draining; len(saved) != 0 || !l.moves(slot).draining {
+		t.Errorf("without keys, the saved drains are %v, and the view has %+v", saved, l.moves(slot))
+	}
+}
+
+func TestStableEndsADivisionWithADeadShard(t *testing.T) {
+	const slot = 5
+	l := observerLab(t)
+	l.setSlot(slot, model.SlotMigrating, "d")
+	l.setSlot(slot, model.SlotStable, "")
+	l.fail("d")
+	if !l.node("d").Lost() || l.moves(slot).divided != "d" {
+		t.Fatalf("after the failure: lost %v, %+v", l.node("d").Lost(), l.moves(slot))
+	}
+
+	l.setSlot(slot, model.SlotStable, "")
+	if got := l.moves(slot); got != (moves{}) {
+		t.Errorf("after STABLE: %+v", got)
 	}
 }

@@ -223,6 +223,7 @@ func (cm *Commands) SetSlot(c model.SetSlot) error {
 		cm.guard.openImport(c.Slot)
 		cm.markers.importing[slot] = n
 	case model.SlotStable:
+		cm.guard.giveUpLostPart(c.Slot)
 		switch mine := cur != nil && cm.slots.Owner(c.Slot) == cur; {
 		case mine && cm.markers.migrating[slot] != nil:
 			cm.guard.divide(c.Slot, cm.markers.migrating[slot])

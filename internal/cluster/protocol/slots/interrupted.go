@@ -65,6 +65,7 @@ func (gd *Guard) addNoted(s *model.SlotSet) {
 // drain is a slot of another primary of which this node may have keys.
 type drain struct {
 	armed bool // DELSLOTS has begun it, so the next IMPORTING means that its keys are about to leave
+	holds bool // self has keys of it. Only then is it saved, or a crash would revive the keys of an older file.
 	until model.Millis
 }
 
@@ -81,6 +82,13 @@ func (gd *Guard) Undivide(c model.Undivide) {
 			delete(gd.withheld, uint16(c.Slot))
 			gd.out.Todo |= step.TodoPong
 		}
+	}
+}
+
+// giveUpLostPart ends a slot's division with a dead shard, when an operator closes the slot.
+func (gd *Guard) giveUpLostPart(slot int) {
+	if n := gd.divided[uint16(slot)]; n != nil && n.Top().Lost() {
+		gd.Undivide(model.Undivide{Slot: slot, Node: n.Top().ID})
 	}
 }
 
@@ -116,17 +124,17 @@ func (gd *Guard) divide(slot int, n *node) {
 // startDrain makes self keep the keys of a slot that it does not own, or no longer owns.
 func (gd *Guard) startDrain(slot int, armed bool) {
 	if gd.env.Cfg.MoveGuard {
-		gd.draining[uint16(slot)] = drain{armed, gd.env.Now.Mono + drainTime}
+		gd.draining[uint16(slot)] = drain{armed: armed, holds: gd.env.Cfg.KeysInSlot(slot) > 0, until: gd.env.Now.Mono + drainTime}
 		gd.out.Save(false)
 		gd.out.ViewChanged = true
 	}
 }
 
-// Divisions lists the slots that are divided or draining.
+// Divisions lists the slots that are divided, or that drain and have keys left.
 func (gd *Guard) Divisions() model.Divisions {
 	owners := map[uint16]*node{}
-	for slot := range gd.draining {
-		if o := gd.slots.Owner(int(slot)); o != nil {
+	for slot, d := range gd.draining {
+		if o := gd.slots.Owner(int(slot)); o != nil && d.holds {
 			owners[slot] = o
 		}
 	}
@@ -147,7 +155,7 @@ func (gd *Guard) Restore(d model.Divisions) {
 	}
 	for _, m := range d.Draining {
 		if o := gd.slots.Owner(int(m.Slot)); o == nil || o.Shard != gd.self.Shard {
-			gd.draining[m.Slot] = drain{until: gd.env.Now.Mono + drainTime}
+			gd.draining[m.Slot] = drain{holds: true, until: gd.env.Now.Mono + drainTime}
 		}
 	}
 }
@@ -279,8 +287,16 @@ func (gd *Guard) openImport(slot int) {
 // TickDrains ends the drain of slots that have no keys left, and notes that self serves.
 func (gd *Guard) TickDrains() {
 	gd.resumed = gd.resumed || gd.env.State == model.StateOK
+	if gd.env.Local.Loading {
+		return
+	}
 	for slot, d := range gd.draining {
-		if gd.env.Now.Mono > d.until && gd.markers.importing[slot] == nil && gd.env.Cfg.KeysInSlot(int(slot)) == 0 {
+		if holds := gd.env.Cfg.KeysInSlot(int(slot)) > 0; holds != d.holds {
+			d.holds = holds
+			gd.draining[slot] = d
+			gd.out.Save(false)
+		}
+		if gd.env.Now.Mono > d.until && gd.markers.importing[slot] == nil && !d.holds {
 			delete(gd.draining, slot)
 			gd.out.Save(false)
 			gd.out.ViewChanged = true
