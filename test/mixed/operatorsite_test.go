@@ -170,7 +170,7 @@ func (s *site) ask(args ...any) (reply string, err error) {
 
 // insist is ask for a client that retries.
 func (s *site) insist(args ...any) (reply string) {
-	await(fmt.Sprint(args), func() string {
+	await(fmt.Sprintf("%v", args), func() string {
 		var err error
 		if reply, err = s.ask(args...); err != nil {
 			return err.Error()
