@@ -85,8 +85,9 @@ func TestFixEndsCalledOffMove(t *testing.T) {
 	for _, tool := range []string{"redis-cli", "skein"} {
 		t.Run(tool, func(t *testing.T) {
 			t.Parallel()
-			c := proc.FormShards(t, []int{0, 0}, "--cluster-node-timeout", "15000")
+			c := proc.FormShards(t, []int{0, 0}, "--cluster-node-timeout", "8000")
 			source, target := c.Nodes[0], c.Nodes[1]
+			waitClusterID(t, source, target) // until then, the owner takes the other node for Redis, and redis-cli's fix can fail
 			run := func(verb string) (string, error) {
 				if tool == "skein" {
 					return proc.Run(t, proc.ToolPatience, "", proc.Binary(t), append(strings.Fields("cluster "+strings.Replace(verb, "fix", "fix --yes", 1)), source.Addr())...)
