@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -31,7 +33,7 @@ func rewriteCalledOff(t *testing.T, c *proc.Cluster, was, value string) {
 	c.WaitAgreed(proc.Patience)
 	client := c.Client()
 	for i := range 4 {
-		if got, err := client.GetSet(context.Background(), fmt.Sprint("{b}", i), value).Result(); got != was {
+		if got, err := client.SetArgs(context.Background(), fmt.Sprint("{b}", i), value, redis.SetArgs{Get: true}).Result(); got != was {
 			t.Fatalf("%s: key %d is %q (%v), want %q", value, i, got, err, was)
 		}
 	}
