@@ -77,11 +77,26 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 // awaitConfirmed lets the last writes before a hand-over reach the whole in-sync set. The successor waits only until
 // it has them itself, and their clients are disconnected if this node loses its role before it may reply.
 func (b *Bus) awaitConfirmed(limit time.Duration) {
-	if safe := b.view.Load().Safe; safe.Holds() && safe.Leads {
+	if safe := b.view.Load().Safe; !safe.Holds() || !safe.Leads {
+		return
+	}
+	end := b.clock.After(limit)
+	select {
+	case <-b.opt.Engine.Confirmed():
+	case <-end:
+		return
+	case <-b.quit:
+		return
+	}
+
+	// On a busy machine the hand-over can be quicker than the clients that the confirmation has woken.
+	for b.opt.Engine.OwesReplies() {
 		select {
-		case <-b.opt.Engine.Confirmed():
-		case <-b.clock.After(limit):
+		case <-time.After(time.Millisecond):
+		case <-end:
+			return
 		case <-b.quit:
+			return
 		}
 	}
 }

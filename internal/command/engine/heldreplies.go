@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
 )
@@ -22,6 +24,11 @@ func (s *Session) endHeld() { s.traits.And(^uint32(traitHeld | traitHeldBlocking
 // NeedsOutcome reports whether it is still worth waiting for the confirmation of the session's writes. The proxy
 // port waits even without its client, to put back what that has popped.
 func (s *Session) NeedsOutcome() bool { return !s.Killed() || s.hasTrait(traitUndoes) }
+
+// OwesReplies reports whether a client's replies are held although only a confirmation is missing, which may have come.
+func (e *Engine) OwesReplies() bool {
+	return !e.Gates.Closed(gate.MinReplicas) && slices.ContainsFunc(e.Clients(), func(s *Session) bool { return s.hasTrait(traitHeld) })
+}
 
 // CloseOverdueClients disconnects the clients whose replies have waited too long for a replica or a majority.
 // It takes no slot locks.
