@@ -87,9 +87,9 @@ func TestFixEndsCalledOffMove(t *testing.T) {
 	for _, tool := range []string{"redis-cli", "skein"} {
 		t.Run(tool, func(t *testing.T) {
 			t.Parallel()
-			c := proc.FormShards(t, []int{0, 0}, "--cluster-node-timeout", "8000")
+			// Without an id, as in a new cluster, the nodes must still take each other for Skein.
+			c := proc.FormShards(t, []int{0, 0}, "--cluster-node-timeout", "8000", "--cluster-id-guard", "no")
 			source, target := c.Nodes[0], c.Nodes[1]
-			waitClusterID(t, source, target) // until then, the owner takes the other node for Redis, and redis-cli's fix can fail
 			run := func(verb string) (string, error) {
 				if tool == "skein" {
 					return proc.Run(t, proc.ToolPatience, "", proc.Binary(t), append(strings.Fields("cluster "+strings.Replace(verb, "fix", "fix --yes", 1)), source.Addr())...)

@@ -333,12 +333,15 @@ func TestBlindSuccessor(t *testing.T) {
 // A slot that another node had is not claimed as long as that node may delete its
 // keys on the claim: in headers, in UPDATEs and when it claims the slot itself.
 func TestClaimWaitsForKeysElsewhere(t *testing.T) {
-	for _, kind := range []string{"foreign", "own", "failed"} {
+	for _, kind := range []string{"foreign", "own", "own without an id", "failed"} {
 		l := observerLab(t)
 		b := l.node("b")
 		slot := b.Slots.Next(0)
-		if kind == "own" {
-			b.ClusterID = 9 // it drains
+		switch kind { // these drain
+		case "own":
+			b.ClusterID = 9
+		case "own without an id":
+			b.Features = model.FeatureVoters
 		}
 		l.admin(model.DelSlots{Slots: []int{slot}})
 		l.admin(model.AddSlots{Slots: []int{slot}})

@@ -104,6 +104,10 @@ func (n *Node) IsFail() bool { return n.Flags&model.FlagFail != 0 }
 // IsPFail reports whether self suspects n.
 func (n *Node) IsPFail() bool { return n.Flags&model.FlagPFail != 0 }
 
+// RunsSkein reports whether the node has shown that it is Skein. The oldest releases send no features, and a
+// cluster may have no id.
+func (n *Node) RunsSkein() bool { return n.Features != 0 || n.ClusterID != 0 }
+
 // InHandshake reports whether n's ID is not known yet.
 func (n *Node) InHandshake() bool { return n.Flags&model.FlagHandshake != 0 }
 

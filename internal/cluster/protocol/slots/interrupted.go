@@ -96,9 +96,9 @@ func (gd *Guard) giveUpLostPart(slot int) {
 const withholdTime model.Millis = 60000
 
 // withhold delays the claim of a divided slot if the other node may delete its keys because
-// of it. Nodes that drain instead send a cluster id.
+// of it. Skein drains instead.
 func (gd *Guard) withhold(slot int) {
-	if n := gd.divided[uint16(slot)]; n != nil && n.Top().ClusterID == 0 {
+	if n := gd.divided[uint16(slot)]; n != nil && !n.Top().RunsSkein() {
 		gd.withheld[uint16(slot)] = gd.env.Now.Mono + withholdTime
 	}
 }
