@@ -80,7 +80,12 @@ func (m *memory) List(_ context.Context, dir string, filter Filter) (names []str
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), nil
+	names = slices.Compact(names)
+	if filter.Enough > 0 {
+		names = names[:min(len(names), filter.Enough)]
+	}
+	m.requests += max(len(names)-1, 0) / 1000 // as in S3
+	return names, nil
 }
 
 func (m *memory) Remove(_ context.Context, name string) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,6 +59,9 @@ func (a *Archive) Expire(ctx context.Context, c Contents, d Decision, now Time, 
 			}
 		default:
 			err = a.storage.PutNew(ctx, fmt.Sprint(id, "/", expiredPrefix, int64(now)), nil)
+			if errors.Is(err, fs.ErrExist) { // a request whose reply was lost is repeated, and then meets its own mark
+				err = nil
+			}
 		}
 		if err != nil {
 			return deleted, err

@@ -2,10 +2,12 @@ package archive
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
@@ -139,5 +141,27 @@ func TestWeekOfLogStaysCheap(t *testing.T) {
 		if t.Logf("%s: %d requests, a manifest of %d bytes", name, w.m.requests, size); w.m.requests > 6 || size > 50<<10 {
 			t.Fail()
 		}
+	}
+}
+
+// repeating sends each conditional write twice, as a client does that has lost the first reply.
+type repeating struct{ *memory }
+
+func (r repeating) PutNew(ctx context.Context, name string, content []byte) error {
+	if err := r.memory.PutNew(ctx, name, content); err != nil {
+		return err
+	}
+	return r.memory.PutNew(ctx, name, content)
+}
+
+func TestLostRepliesToConditionalWritesFailNothing(t *testing.T) {
+	w := newWriter(t)
+	w.a.storage = repeating{w.m}
+	w.commit("ab")
+	w.takeOver().commit("c")
+
+	_, err := w.a.Expire(t.Context(), Contents{Backups: []*Backup{w.b}}, Decision{Delete: []string{w.b.ID}}, hour(9), time.Minute)
+	if marks := w.m.matching(expiredPrefix); err != nil || len(marks) != 1 || w.log() != "abc" {
+		t.Errorf("Expire: %v; the marks are %q, and the log is %q", err, marks, w.log())
 	}
 }

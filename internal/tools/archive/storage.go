@@ -39,7 +39,11 @@ type SizedUpload interface{ Expect(maxBytes int64) }
 type Remote func(location, endpoint string) (Storage, error)
 
 // Filter selects names. Its empty fields select all.
-type Filter struct{ Prefix, After, Before string }
+type Filter struct {
+	Prefix, After, Before string
+	// Enough allows the storage to return only that many names, the lowest. A list of any other length is complete.
+	Enough int
+}
 
 // Passes reports whether the filter selects a name.
 func (f Filter) Passes(name string) bool {

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -57,7 +58,7 @@ stopped or was never started. No private key is needed.`,
 		if *listen != "" {
 			return e.serve(cmd.Context(), *listen)
 		}
-		text, err := e.collect(cmd.Context())
+		text, err := e.collectAll(cmd.Context())
 		_, writeErr := io.WriteString(cmd.OutOrStdout(), text)
 		return cmp.Or(err, writeErr)
 	}
@@ -110,13 +111,25 @@ func (e *exporter) cached(ctx context.Context) string {
 	return e.text
 }
 
-// collect returns metrics also with an error. They then say that nothing can be restored.
+// collectAll repeats collect until it has read all backups, or makes no progress.
+func (e *exporter) collectAll(ctx context.Context) (string, error) {
+	for {
+		known := e.watcher.Known()
+		text, err := e.collect(ctx)
+		if !errors.Is(err, context.DeadlineExceeded) || e.watcher.Known() <= known {
+			return text, err
+		}
+	}
+}
+
+// collect returns metrics also with an error. They then say that nothing can be restored, unless
+// the time has only been too short for the older backups.
 func (e *exporter) collect(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
 	b, err := e.watcher.Latest(ctx)
 	age, maxAge, readable, gapEnd := math.Inf(1), singleMaxAge, 1.0, archive.Time(0)
-	if err != nil {
+	if err != nil && b == nil {
 		readable = 0
 	}
 	if b == nil {

@@ -26,6 +26,17 @@ func (c *credentials) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	return keys, nil
 }
 
+// InvalidateCredentials lets the SDK renew the credentials of a role that a server has rejected as expired.
+// The SDK looks for a method of this name.
+func (c *credentials) InvalidateCredentials(rejected aws.Credentials) {
+	c.mu.Lock()
+	cache, ok := c.provider.(*aws.CredentialsCache)
+	c.mu.Unlock()
+	if ok {
+		cache.InvalidateCredentials(rejected)
+	}
+}
+
 // current keeps the old provider while the files have no keys, as when they are being rewritten.
 func (c *credentials) current(ctx context.Context) aws.CredentialsProvider {
 	c.mu.Lock()

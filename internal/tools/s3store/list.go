@@ -68,6 +68,15 @@ func (b *bucket) list(ctx context.Context, c *s3.Client, dir string, filter arch
 		if !ascending || seen >= orderProof {
 			b.sorted.Store(ascending)
 		}
+		if b.sorted.Load() && seen > 0 {
+			if filter.Enough > 0 && len(names) >= filter.Enough {
+				slices.Sort(names)
+				return names[:filter.Enough], nil
+			}
+			if filter.Before != "" && last >= dir+filter.Before {
+				break
+			}
+		}
 		more, in.ContinuationToken = aws.ToBool(page.IsTruncated), page.NextContinuationToken
 		if more && aws.ToString(in.ContinuationToken) == "" {
 			return nil, fmt.Errorf("the S3 server cut the list of %s short", dir)

@@ -3,6 +3,7 @@ package s3store
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/md5"
 	"crypto/rand"
 	"encoding/base64"
@@ -24,6 +25,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/skeindb/skein/internal/tools/archive"
@@ -195,6 +197,66 @@ func TestRenewedCredentialsFileIsRead(t *testing.T) {
 		}
 		if got := <-sent; got != step.want {
 			t.Errorf("with the file %q: sent %s, want %s", step.content, got, step.want)
+		}
+	}
+}
+
+// role issues new credentials at each call. The SDK caches them like those of its own providers for roles.
+type role struct{ issued atomic.Int64 }
+
+func (*role) UsesRefreshLifecycle() bool { return true }
+
+func (r *role) Retrieve(context.Context) (aws.Credentials, error) {
+	n := r.issued.Add(1)
+	return aws.Credentials{AccessKeyID: fmt.Sprint("id/", n), SecretAccessKey: "secret", SessionToken: fmt.Sprint("token", n),
+		CanExpire: true, Expires: time.Now().Add(12 * time.Hour)}, nil
+}
+
+// The bucket rejects the credentials of a role long before the time at which they were said to expire.
+func TestRejectedCredentialsAreRenewed(t *testing.T) {
+	b := serve(t, func(w http.ResponseWriter, r *http.Request, _ []byte) {
+		if r.Header.Get("X-Amz-Security-Token") != "token2" {
+			http.Error(w, "<Error><Code>ExpiredToken</Code></Error>", http.StatusBadRequest)
+		}
+	}).(*bucket)
+	var source role
+	b.client.Load().Options().Credentials.(*credentials).provider = aws.NewCredentialsCache(&source)
+	b.LimitRetries()
+	if err := b.Remove(t.Context(), "file"); err != nil {
+		t.Errorf("after %d sets of credentials: %v", source.issued.Load(), err)
+	}
+}
+
+// The folder has ten pages of names. A list may end early only if the server sorts them.
+func TestListEndsWhereTheFilterDoes(t *testing.T) {
+	const pages, perPage = 10, orderProof
+	for _, tt := range []struct {
+		sorted          bool
+		filter          archive.Filter
+		names, requests int
+	}{
+		{true, archive.Filter{Before: "0150"}, 150, 2},
+		{true, archive.Filter{Enough: 150}, 150, 2},
+		{false, archive.Filter{Before: "0150"}, 150, pages},
+		{false, archive.Filter{Enough: 150}, pages * perPage, pages},
+	} {
+		var requests atomic.Int64
+		b := serve(t, func(w http.ResponseWriter, r *http.Request, _ []byte) {
+			requests.Add(1)
+			page, _ := strconv.Atoi(r.URL.Query().Get("continuation-token"))
+			fmt.Fprintf(w, "<R><IsTruncated>%t</IsTruncated><NextContinuationToken>%d</NextContinuationToken>", page+1 < pages, page+1)
+			for i := range perPage {
+				n := page*perPage + i
+				if !tt.sorted {
+					n = pages*perPage - 1 - n
+				}
+				fmt.Fprintf(w, "<Contents><Key>prefix/%04d</Key></Contents>", n)
+			}
+			io.WriteString(w, "</R>")
+		})
+		names, err := b.List(t.Context(), "", tt.filter)
+		if err != nil || len(names) != tt.names || names[0] != "0000" || int(requests.Load()) != tt.requests {
+			t.Errorf("%+v: got %d names in %d requests, %v", tt, len(names), requests.Load(), err)
 		}
 	}
 }
