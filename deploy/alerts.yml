@@ -1,16 +1,43 @@
 # Alert rules for Prometheus: rule_files: [alerts.yml]. The names of metrics are those of
 # redis_exporter, so most rules serve Redis and Valkey nodes behind it, too.
+# Nodes with the same labels job, namespace and service count as one deployment.
 groups:
   - name: skein
     rules:
       - alert: SlotsNotServed
-        expr: min(redis_cluster_state) == 0
+        # A node that knows no slots is waiting to join, unless all nodes have lost theirs.
+        expr: >-
+          ((redis_cluster_state == 0 or redis_cluster_slots_fail > 0 or redis_cluster_slots_assigned < 16384)
+          and on (job, instance) redis_cluster_slots_assigned > 0)
+          or (redis_cluster_slots_assigned == 0
+          unless on (job, namespace, service) redis_cluster_slots_assigned > 0
+          and on (job, namespace, service) max_over_time(redis_cluster_slots_assigned[1d]) > 0)
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: The cluster does not serve all keys
-          description: A primary is down and no replica has taken over, or a node is cut off. Run `skein status`.
+          summary: "The cluster does not serve all keys, as seen by {{ $labels.instance }}"
+          description: A primary is down and no replica has taken over, some slots have no owner, or a node is cut off. Run `skein status`.
           runbook: docs/guides/alerts.md#slotsnotserved
+      - alert: PrimaryDown
+        # Outside a cluster, the replication ID links a replica to the primary that it has lost.
+        expr: >-
+          max by (job, namespace, service, instance) (
+          (max_over_time(redis_instance_info{role="master", redis_mode="standalone"}[1d]) unless on (job, instance) redis_up == 1)
+          and on (job, master_replid) (redis_instance_info and on (job, instance) redis_master_link_up == 0))
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The primary {{ $labels.instance }} is down, and its replica is still waiting for it"
+          description: Start the primary again, or promote a replica.
+          runbook: docs/guides/alerts.md#primarydown
+      - alert: AllNodesDown
+        expr: max by (job, namespace, service) (up{job="skein"}) == 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: No node answers
+          description: All nodes are down, or Prometheus cannot scrape any of them. Run `skein status`.
+          runbook: docs/guides/alerts.md#allnodesdown
       - alert: NodeDown
         expr: up{job="skein"} == 0
         for: 1m
@@ -19,15 +46,54 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: One more failure in its shard can stop the cluster.
           runbook: docs/guides/alerts.md#nodedown
+      - alert: NodeMissing
+        # Service discovery drops the target of a pod that has no address, so NodeDown cannot match it.
+        expr: >-
+          (max by (job, namespace, service) (redis_skein_unreachable_nodes) > 0 unless on (job, namespace, service) up == 0)
+          or (max by (job, namespace, service) (max_over_time(up{job="skein"}[1h])) unless on (job, namespace, service) up)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A node is missing, and Prometheus has no failing target for it
+          description: Its pod may be Pending, or the other nodes cannot reach it. `skein status` names it.
+          runbook: docs/guides/alerts.md#nodemissing
+      - alert: NodeNotJoined
+        expr: redis_cluster_slots_assigned == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not a member of a cluster"
+          description: Add the node with `skein cluster add`, or stop it.
+          runbook: docs/guides/alerts.md#nodenotjoined
+      - alert: ClientsRefused
+        expr: redis_skein_refusing == 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "The primary {{ $labels.instance }} refuses or holds its clients ({{ $labels.reason }})"
+          description: Run `skein status`, which names the cause and the command that ends it.
+          runbook: docs/guides/alerts.md#clientsrefused
       - alert: WritesRefused
-        expr: increase(redis_errors_total{err=~"OOM|MISCONF|NOREPLICAS"}[5m]) > 0
+        # The restart of a shard's only replica causes NOREPLICAS, so that error pages only in its third minute.
+        expr: >-
+          increase(redis_errors_total{err=~"OOM|MISCONF"}[5m]) > 0
+          or (redis_errors_total{err="NOREPLICAS"} > redis_errors_total offset 1m
+          and redis_errors_total offset 1m > redis_errors_total offset 2m
+          and redis_errors_total offset 2m > redis_errors_total offset 3m)
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} refuses writes ({{ $labels.err }})"
           description: OOM means that a memory limit is reached, MISCONF that the disk cannot be written, and NOREPLICAS that too few replicas are in sync.
           runbook: docs/guides/alerts.md#writesrefused
+      - alert: WritesRefused
+        expr: increase(redis_errors_total{err="NOREPLICAS"}[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused writes ({{ $labels.err }})"
+          description: Too few replicas were in sync.
+          runbook: docs/guides/alerts.md#writesrefused
       - alert: MemoryNearlyUsed
-        expr: redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9
+        expr: redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9 unless on (job, instance) redis_instance_info{maxmemory_policy=~"allkeys-.*"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -115,7 +181,9 @@ groups:
           description: Run `skein status` to see which. Write the new file, and reload it with CONFIG SET tls-cert-file.
           runbook: docs/guides/alerts.md#certificateexpires
       - alert: BackupTooOld
-        expr: skein_backup_last_restorable_age_seconds > skein_backup_max_age_seconds or up{job="skein-backup"} == 0
+        expr: >-
+          skein_backup_last_restorable_age_seconds > skein_backup_max_age_seconds or up{job="skein-backup"} == 0
+          or (max_over_time(up{job="skein-backup"}[1h]) unless on (job, namespace, service) up)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -131,7 +199,7 @@ groups:
           description: Restores get slower, and old changes cannot be pruned. Read the log of `skein backup`.
           runbook: docs/guides/alerts.md#backupsnapshottooold
       - alert: BackupGap
-        expr: time() - skein_backup_last_gap_timestamp_seconds < 3600
+        expr: time() - (skein_backup_last_gap_timestamp_seconds > 0) < 3600
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -129,7 +129,7 @@ const layers = `
 	netio: procs connlimit engine clock stats uring alarm rawio progress
 	acl: command config engine glob clock
 	admin: command compat compress config engine gate glob rdb store
-	observe: procs resp command compat config engine hotkeys journal mem stats store
+	observe: procs resp command compat config engine gate hotkeys journal mem stats store
 	function: command compat engine gate glob lua lualib rdb resp stats store
 
 	# The packages below internal/search share one rule, and may import each other.

@@ -8,6 +8,7 @@ for p in redis-server redis-cli:redis-tools redis-benchmark:redis-tools redis-ch
 	command -v "${p%:*}" >/dev/null 2>&1 || missing="$missing ${p#*:}"
 done
 python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
+command -v promtool >/dev/null 2>&1 || missing="$missing prometheus"
 [ -z "$missing" ] && exit 0
 if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
 	echo "tools: installing$missing"
@@ -16,7 +17,12 @@ if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
 	policy=/usr/sbin/policy-rc.d
 	made=
 	if [ ! -e $policy ]; then printf '#!/bin/sh\nexit 101\n' >$policy && chmod +x $policy && made=1; fi
-	{ apt-get install -y -q $missing || { apt-get update -q && apt-get install -y -q $missing; }; } >/tmp/tools.$$ 2>&1
+	# Prometheus comes without the packages that it recommends, which would watch this machine.
+	install() {
+		apt-get install -y -q ${missing% prometheus} &&
+			{ [ "$missing" = "${missing% prometheus}" ] || apt-get install -y -q --no-install-recommends prometheus; }
+	}
+	{ install || { apt-get update -q && install; }; } >/tmp/tools.$$ 2>&1
 	rc=$?
 	[ -n "$made" ] && rm -f $policy
 	[ $rc -eq 0 ] || { tail -5 /tmp/tools.$$; echo "tools: apt-get failed; tests that need$missing will be skipped"; }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/admin"
 	"github.com/skeindb/skein/internal/command/observe"
@@ -17,6 +18,8 @@ func (s *Server) newObserver() *observe.Observer {
 			return observe.Traffic{BytesIn: n.BytesIn, BytesOut: n.BytesOut, Reads: n.ReadCalls, ReplIn: r.BytesIn.Load(), ReplOut: r.BytesOut.Load()}
 		},
 		SlotsPaused: func() bool { return s.mover != nil && s.mover.Pauses() },
+		Membership:  s.membership,
+		Connections: func() int { return s.net.CountedConnections() },
 		Container:   s.memory.Cgroup,
 		Counted:     s.memory.Used,
 		Buffers: func() observe.Buffers {
@@ -33,6 +36,20 @@ func (s *Server) newObserver() *observe.Observer {
 		},
 	}
 	return observe.New(o)
+}
+
+func (s *Server) membership() (m observe.Membership, inCluster bool) {
+	if s.bus == nil {
+		return m, false
+	}
+	v := s.bus.Current()
+	m.OwnsSlots = !v.Mine.Empty()
+	for _, n := range v.Nodes {
+		if n.Flags.Has(model.FlagPFail) || n.Flags.Has(model.FlagFail) {
+			m.Unreachable++
+		}
+	}
+	return m, true
 }
 
 // registerStats tells the observer which parts have statistics. All parts must exist by now.

@@ -21,6 +21,7 @@ import (
 // Every panel of the Grafana board and every alert rule works on what a real Prometheus
 // has scraped from a cluster: each query returns data, each rule loads.
 func TestBoards(t *testing.T) {
+	proc.Long(t)
 	prometheus, err := exec.LookPath("prometheus")
 	if err != nil {
 		t.Skip("there is no prometheus (Debian package prometheus)")

@@ -113,11 +113,13 @@ func TestIndexListsEveryUserPage(t *testing.T) {
 func TestEveryAlertHasARunbook(t *testing.T) {
 	t.Parallel()
 	const page = "docs/guides/alerts.md"
-	rules := strings.Split(readFile(t, root+"/deploy/alerts.yml"), "- alert: ")[1:]
+	rules := strings.Split(readFile(t, root+"/deploy/alerts.yml")+readFile(t, root+"/deploy/chart/files/release-alerts.yml"), "- alert: ")[1:]
 	var alerts, runbooks []string
 	for _, rule := range rules {
 		name, _, _ := strings.Cut(rule, "\n")
-		alerts = append(alerts, name)
+		if !slices.Contains(alerts, name) {
+			alerts = append(alerts, name)
+		}
 		if want := page + "#" + anchor(name) + "\n"; !strings.Contains(rule, want) {
 			t.Errorf("alert %s does not link to %s", name, want)
 		}

@@ -28,7 +28,18 @@ metadata:
   labels:
     {{- include "skein.labels" . | nindent 4 }}
 spec:
-  {{- .Files.Get "files/alerts.yml" | fromYaml | toYaml | nindent 2 }}
+  {{- $groups := (.Files.Get "files/alerts.yml" | fromYaml).groups }}
+  {{- $backup := .Values.backup | default dict }}
+  {{- $scraped := .Values.metrics.monitor }}
+  {{- $wanted := dict "skein-pods" true "skein-nodes" $scraped "skein-backup" (and $scraped (or $backup.continuous $backup.schedule)) }}
+  {{- $own := .Files.Get "files/release-alerts.yml" | replace "NAMESPACE" .Release.Namespace | replace "RELEASE" (include "skein.name" .) | fromYaml }}
+  {{- range $own.groups }}
+  {{- if get $wanted .name }}
+  {{- $groups = append $groups . }}
+  {{- end }}
+  {{- end }}
+  groups:
+    {{- toYaml $groups | nindent 4 }}
 {{- end }}
 {{- if .Values.metrics.dashboard }}
 ---

@@ -248,7 +248,7 @@ var rowMetrics = []struct {
 func rowLabels(f *stats.Field) string {
 	switch f.Family {
 	case "db", "evicted_keys_db":
-		return "db=" + label(f.Name)
+		return "db=" + label("db"+f.Key)
 	case "cmdstat_":
 		return "cmd=" + label(f.Key)
 	case "repl_lag":

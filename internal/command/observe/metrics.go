@@ -35,6 +35,7 @@ func (ob *Observer) Metrics() []byte {
 	// The percentiles are exported as a summary, straight from the histograms.
 	sections := slices.DeleteFunc(selectSections([]string{"everything"}), func(s stats.Section) bool { return s == stats.LatencyStats })
 	set := ob.collect(append(sections, stats.ClusterInfo), 0, false)
+	addRefusalCounters(set)
 
 	b := metric{"up", gauge, "1: the node answers."}.appendTo(nil, " 1")
 	var labels []string
@@ -53,7 +54,7 @@ func (ob *Observer) Metrics() []byte {
 		}
 		b = metric{m.name, kind, f.Help}.appendTo(b, " "+number(f.Value))
 	}
-	for _, m := range ob.others() {
+	for _, m := range append(ob.others(), ob.availability()...) {
 		b = m.appendTo(b, m.samples...)
 	}
 	for _, m := range rowMetrics {

@@ -41,6 +41,8 @@ type Options struct {
 	Container func() (limit, room int64)
 	// SlotsPaused reports whether writes wait for a hand-over of slots.
 	SlotsPaused func() bool
+	Membership  func() (m Membership, inCluster bool)
+	Connections func() int // those that maxclients limits
 }
 
 // Traffic holds the totals from which the observer computes rates.

@@ -290,6 +290,9 @@ func (s *Server) Limits() Limits { return *s.limits.Load() }
 // Connections returns the number of connections.
 func (s *Server) Connections() int { return int(s.live.Load()) }
 
+// CountedConnections returns the number of connections that count towards maxclients.
+func (s *Server) CountedConnections() int { return int(s.live.Load() - s.uncounted.Load()) }
+
 // Stats returns the totals of all connections.
 func (s *Server) Stats() (t Stats) {
 	for i := range s.traffic {
