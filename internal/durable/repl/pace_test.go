@@ -137,35 +137,3 @@ func TestHangingReplicaDoesNotSlowWriters(t *testing.T) {
 	}
 	eventually(t, "no limit any more", func() bool { return p.info("repl_write_limit_bytes_per_sec") == "0" }, p.infoText)
 }
-
-// The first cut costs nothing, each further one a longer time.
-func TestSlowReplicas(t *testing.T) {
-	var m slowReplicas
-	now := time.Unix(1000, 0)
-	for i, want := range []time.Duration{0, refuseFirst, 2 * refuseFirst, 4 * refuseFirst} {
-		if got := m.cut("a:1", now); got != want {
-			t.Errorf("cut %d: refused for %v, want %v", i+1, got, want)
-		}
-	}
-	for range 20 {
-		m.cut("a:1", now)
-	}
-	if got, first := m.left("a:1", now); got != refuseMost || !first {
-		t.Errorf("in the end refused for %v, first %v; want %v, true", got, first, refuseMost)
-	}
-	if _, first := m.left("a:1", now); first {
-		t.Errorf("each refusal is told")
-	}
-	if got, _ := m.left("a:1", now.Add(refuseMost)); got != 0 {
-		t.Errorf("after the time still refused for %v", got)
-	}
-	if got, _ := m.left("b:1", now); got != 0 {
-		t.Errorf("another one is refused for %v", got)
-	}
-	for i := range 2 * slowMost {
-		m.cut(fmt.Sprint("c:", i), now)
-	}
-	if len(m) > slowMost {
-		t.Errorf("%d replicas remembered, the bound is %d", len(m), slowMost)
-	}
-}

@@ -9,11 +9,15 @@ import (
 // asks for everything. With the same link and the same load it would be cut off again,
 // for ever, and each round costs the primary a walk and memory up to the limit. So a
 // replica that was cut off gets one more full sync at once. If that fails too, its
-// requests are refused for a time that doubles with each further failure.
+// requests are refused for a time that doubles with each further failure, or until the load is over.
 const (
 	refuseFirst = time.Minute
 	refuseMost  = time.Hour
 	slowMost    = 1000 // replicas remembered
+
+	// The load is over when the stream has grown for quietTime at a quietPart of its rate between the last two cuts.
+	quietTime = 5 * time.Second
+	quietPart = 4
 )
 
 // slowReplicas holds the replicas that were cut off and have not caught up since, by ip
@@ -24,15 +28,29 @@ type slowReplica struct {
 	cuts  int
 	until time.Time // full syncs are refused until then; zero: they are not refused
 	told  bool      // the refusal has been logged
+
+	cutAt, looked streamPoint // the last cut, and the last check whether the load is over
+	rate          float64     // of the stream between the last two cuts
+}
+
+// streamPoint is the length of the stream at some time.
+type streamPoint struct {
+	at     time.Time
+	offset int64
+}
+
+// rateSince returns how many bytes a second were written after an earlier point.
+func (p streamPoint) rateSince(earlier streamPoint) float64 {
+	return float64(p.offset-earlier.offset) / max(p.at.Sub(earlier.at), time.Millisecond).Seconds()
 }
 
 // cut records that name was cut off and returns how long it is refused.
-func (m *slowReplicas) cut(name string, now time.Time) time.Duration {
+func (m *slowReplicas) cut(name string, now streamPoint) time.Duration {
 	if *m == nil {
 		*m = slowReplicas{}
 	}
 	for k, x := range *m {
-		if len(*m) >= slowMost && now.After(x.until) {
+		if len(*m) >= slowMost && now.at.After(x.until) {
 			delete(*m, k)
 		}
 	}
@@ -45,22 +63,30 @@ func (m *slowReplicas) cut(name string, now time.Time) time.Duration {
 		(*m)[name] = x
 	}
 	x.cuts++
+	x.rate, x.cutAt, x.looked = now.rateSince(x.cutAt), now, now
 	if x.cuts < 2 {
 		return 0
 	}
 	d := min(refuseFirst<<min(x.cuts-2, 10), refuseMost)
-	x.until, x.told = now.Add(d), false
+	x.until, x.told = now.at.Add(d), false
 	return d
 }
 
 // left returns how much longer name is refused a full sync.
-func (m slowReplicas) left(name string, now time.Time) (d time.Duration, first bool) {
+func (m slowReplicas) left(name string, now streamPoint) (d time.Duration, first bool) {
 	x := m[name]
-	if x == nil || !now.Before(x.until) {
+	if x == nil || !now.at.Before(x.until) {
 		return 0, false
 	}
+	if now.at.Sub(x.looked.at) >= quietTime {
+		if now.rateSince(x.looked) <= x.rate/quietPart {
+			x.until = time.Time{}
+			return 0, false
+		}
+		x.looked = now
+	}
 	first, x.told = !x.told, true
-	return x.until.Sub(now), first
+	return x.until.Sub(now.at), first
 }
 
 // cutOffLocked records that a replica is cut off for a limit on its output. The caller
@@ -69,7 +95,7 @@ func (r *Repl) cutOffLocked(p *peer, lag int64, now time.Time) {
 	name := p.nameLocked()
 	r.Stats.CutOff.Add(1)
 	text := fmt.Sprintf("Client %s scheduled to be closed ASAP for overcoming of output buffer limits. It lags %d bytes behind the stream.", name, lag)
-	if refused := r.slow.cut(name, now); refused > 0 {
+	if refused := r.slow.cut(name, streamPoint{now, r.log.Offset()}); refused > 0 {
 		text += fmt.Sprintf(" It was also disconnected earlier, before it was in sync: its full syncs are refused for %d seconds.", int(refused.Seconds()))
 	}
 	r.slog.Warn(text)
@@ -81,7 +107,7 @@ func (r *Repl) refusedFull(p *peer) (text string, refused bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	name := p.nameLocked()
-	left, first := r.slow.left(name, r.clock.Now())
+	left, first := r.slow.left(name, streamPoint{r.clock.Now(), r.log.Offset()})
 	if left <= 0 {
 		return "", false
 	}
