@@ -107,7 +107,9 @@ func (gd *Guard) Tick() {
 	if gd.state == nil {
 		return
 	}
-	if !rc.shown.Waiting && gd.env.Since(rc.Began) >= MinReplicaWait && (rc.MajorityAt == 0 || (safe && gd.copies.AwaitsMember())) {
+	// Members that have forgotten the shard still answer, but do not vote.
+	lacksVotes := rc.MajorityAt == 0 || (rc.successor != nil && gd.env.Since(rc.chosenAt) >= HandOverPatience)
+	if !rc.shown.Waiting && gd.env.Since(rc.Began) >= MinReplicaWait && (lacksVotes || (safe && gd.copies.AwaitsMember())) {
 		rc.shown.Waiting, gd.out.ViewChanged = true, true
 	}
 	if safe {

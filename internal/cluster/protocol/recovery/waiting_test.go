@@ -52,6 +52,27 @@ func TestPrimaryAnswersWhileItWaitsForOtherNodes(t *testing.T) {
 	}
 }
 
+// Members that have forgotten a shard still answer its nodes, but never elect one.
+func TestPrimaryAnswersIfItsReplicaIsNotElected(t *testing.T) {
+	b := parttest.New("ar", membership.Neighbours{})
+	b.Replicate('r', 'a')
+	guard := newGuard(b, true)
+	guard.Start(atOffset(100, true))
+	newer := model.ReplicaStatus{Position: atOffset(101, true)}
+	guard.record(b.Node('r'), &replicaAnswer{ReplicaStatus: newer, at: b.Env.Now.Mono}, model.Probed{})
+
+	for _, step := range []struct {
+		after model.Millis
+		want  bool
+	}{{0, false}, {HandOverPatience - 1, false}, {1, true}} {
+		b.Env.Now.Mono += step.after
+		guard.Tick()
+		if v := guard.View(); v.Waiting != step.want || !v.Loading {
+			t.Errorf("%+v, want Waiting %v", v, step.want)
+		}
+	}
+}
+
 // The node must remember through a restart that it may have given up a replica's newer data, but not that it has merely served.
 func TestRecoveryTellsWhetherItHasOverruledAReplica(t *testing.T) {
 	for _, tt := range []struct {
