@@ -112,7 +112,7 @@ func operate(t *testing.T, p proc.Program, book runbook, seed uint64, plan []str
 	s.settle()
 	s.writeAll()
 	for i, name := range plan {
-		s.dice = rand.New(rand.NewPCG(seed, uint64(i)+2)) // so that both servers stay in step
+		s.dice = rand.New(rand.NewPCG(seed, uint64(i)+2)) // so that both servers get the same choices
 		writes := s.chance()
 		t.Logf("%s: %s; appendonly %v, writes afterwards %v", p.Name, name, s.logsWrites, writes)
 		book.procedures[name](s)
