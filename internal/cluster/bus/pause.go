@@ -92,7 +92,7 @@ func (b *Bus) awaitConfirmed(limit time.Duration) {
 	// On a busy machine the hand-over can be quicker than the clients that the confirmation has woken.
 	for b.opt.Engine.OwesReplies() {
 		select {
-		case <-time.After(time.Millisecond):
+		case <-b.clock.After(time.Millisecond):
 		case <-end:
 			return
 		case <-b.quit:
