@@ -323,6 +323,9 @@ func (q List) splice(r mem.Ref, off, del, ins int) (mem.Ref, qlNode) {
 	if n.compressed() {
 		return q.move(r, need, off, del, ins)
 	}
+	if inner := n.prev() != 0 && n.next() != 0; inner && del > ins && need < have-have/16 { // pushes will not fill it again
+		return q.move(r, need, off, del, ins)
+	}
 	if need <= have && (ins > del || need > have/2 || have <= 128) {
 		n.splice(off, del, ins, min(have-need, qlMaxLead))
 		return r, n
