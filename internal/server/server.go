@@ -100,6 +100,7 @@ type Server struct {
 	expirer  *expire.Expirer
 	defrag   *defrag.Defragmenter
 	strings  *recompress.Converter
+	repacker *recompress.Repacker
 	net      *netio.Server
 	bus      *bus.Bus          // nil in standalone mode
 	cluster  *commands.Cluster // nil in standalone mode
@@ -295,13 +296,15 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.migrator = bykey.New(moves)
 	s.defrag = defrag.New(s.engine, cfg)
 	s.defrag.Urgency = s.memory.Holes(s.defrag.Wake)
-	s.strings = recompress.New(s.engine, s.memoryAsPrimary, func() bool {
+	holey := func() bool {
 		holey := s.defrag.Urgency.Urgent()
 		if holey {
 			s.defrag.Wake() // during a load, there is no tick that would
 		}
 		return holey
-	})
+	}
+	s.strings = recompress.New(s.engine, s.memoryAsPrimary, holey)
+	s.repacker = recompress.NewRepacker(s.engine, s.memoryAsPrimary, holey)
 	s.memory.DropCursors = s.search.DropCursors
 	s.shutdown = shutdown.New(shutdown.Options{Config: cfg, Log: log, Engine: s.engine, Scripts: &s.functions, Saver: s.saver, AOF: s.aof,
 		Repl: s.repl, Durability: s.durability, Bus: s.bus, Context: s.ctx, Stop: s.stop,
@@ -317,7 +320,10 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	}
 	s.warnOfUnusedPassword()
 	s.acl.OnLimited(s.engine.SetLimited)
-	s.evict = s.memory.NewEvictor(func(short func() bool) { s.strings.PaceReplay(s.ctx, short) })
+	s.evict = s.memory.NewEvictor(func(short func() bool) {
+		s.repacker.PaceReplay(s.ctx, short)
+		s.strings.PaceReplay(s.ctx, short)
+	})
 	s.data.Progress.Pace = func(last bool) { s.strings.PaceSnapshot(s.ctx, last) }
 	s.engine.Hooks = s.hooks()
 	s.evict.Reclaim = s.expirer.Reclaim
@@ -355,9 +361,10 @@ func (s *Server) table() *command.Table {
 		s.repl.Specs(), s.migrator.Specs(), s.operatorSpecs()), s.Config.Renames)
 }
 
-// finishLoad runs when the files are read, and clients still get LOADING. Strings that have yet to be
-// compressed must not make the node evict keys or refuse the first writes.
+// finishLoad runs when the files are read, and clients still get LOADING. Keys that have yet to be
+// repacked or compressed must not make the node evict keys or refuse the first writes.
 func (s *Server) finishLoad() {
+	s.repacker.FinishLoad(s.ctx)
 	s.strings.FinishLoad(s.ctx)
 	s.switchAOFLater()
 }
@@ -389,6 +396,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.wg.Go(func() { s.memory.WatchContainer(ctx) })
 	s.wg.Go(func() { s.defrag.Run(ctx) })
 	s.wg.Go(func() { s.strings.Run(ctx) })
+	s.wg.Go(func() { s.repacker.Run(ctx) })
 	s.wg.Go(func() { s.search.Catalog.Run(ctx) })
 	// Clients that connect early must not write before the data is loaded.
 	if s.bus != nil {
@@ -611,6 +619,7 @@ func (s *Server) cron(ctx context.Context) {
 		s.memory.Tick()
 		s.defrag.Tick()
 		s.strings.Tick()
+		s.repacker.Tick()
 		if n%int(time.Second/cronEvery) == 0 {
 			s.heap.Tick()
 			s.engine.Hot.Tick()

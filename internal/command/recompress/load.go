@@ -60,10 +60,3 @@ func (v *Converter) await(ctx context.Context, short func(Memory) bool) {
 		}
 	}
 }
-
-// stalled reports whether the walk has long been waiting. Some holes go only by eviction, which begins after the load.
-func (v *Converter) stalled() bool {
-	const patience = 10 * time.Second
-	since := v.restedAt.Load()
-	return since != nil && time.Since(*since) > patience
-}

@@ -1,8 +1,9 @@
 // Package recompress compresses existing strings in the background: all of them when string-compression is
 // switched on, and later those that were written before their database had a dictionary that suits them.
 // It has useless dictionaries retired, and moves their values to others. It also reports on compression in INFO.
+// With or without compression, it repacks the keys that commands have left larger than a load would.
 //
-// Read recompress.go, then squeeze.go for data that does not fit, and load.go for how a load waits.
+// Read walk.go and recompress.go, then squeeze.go for data that does not fit, load.go for how a load waits, and repack.go.
 package recompress
 
 import (
@@ -11,7 +12,6 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/stats"
-	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/compress"
@@ -20,8 +20,7 @@ import (
 
 // Converter walks the databases whose strings can be made smaller.
 type Converter struct {
-	engine  *engine.Engine
-	holey   func() bool
+	walker
 	memory  func() Memory
 	squeeze squeeze
 	wake    chan struct{}
@@ -29,13 +28,12 @@ type Converter struct {
 
 	switchedOn atomic.Bool // since the last walk began
 	walking    atomic.Bool
-	restedAt   atomic.Pointer[time.Time] // since when the walk has not advanced; nil while it does
 }
 
 // New returns a Converter. Its owner calls Run once and Tick regularly. Converting leaves holes in the heap,
 // so it waits while holey reports that they endanger a memory limit.
 func New(e *engine.Engine, memory func() Memory, holey func() bool) *Converter {
-	return &Converter{engine: e, memory: memory, holey: holey, wake: make(chan struct{}, 1), idle: make(chan bool)}
+	return &Converter{walker: walker{engine: e, holey: holey}, memory: memory, wake: make(chan struct{}, 1), idle: make(chan bool)}
 }
 
 // SetEnabled applies the setting. One goroutine at a time may call it.
@@ -125,63 +123,25 @@ func (v *Converter) convert(ctx context.Context) {
 	}
 }
 
-const (
-	// The work under one lock ends after stepBytes of values. Looking at a key counts as keyBytes.
-	stepBytes = 32 << 10
-	keyBytes  = 64
-
-	// A walk takes a quarter of a processor, unless it is urgent.
-	workTime = 2 * time.Millisecond
-	restTime = 3 * workTime
-)
-
-// walk visits each key of a database, including those of slots that are still arriving.
+// walk converts the strings of a database.
 func (v *Converter) walk(ctx context.Context, db *store.DB, which compress.Revisit) {
-	st, turns := v.engine.Store, yield.New()
-	defer turns.End()
+	st := v.engine.Store
 	defer v.restedAt.Store(nil)
-	work, began := 0, time.Now()
 	var storedBytes, freedBytes int64
 	dictionaryBytes := st.Strings.Stats().Memory
-	visit := func(o *store.Obj) {
-		work += keyBytes
+	visit := func(o *store.Obj) (work int) {
 		if layout := o.Layout(); layout != store.Raw && layout != store.Compressed {
-			return
+			return 0
 		}
 		before := len(o.Bytes())
-		work += o.Recompress(which)
+		work = o.Recompress(which)
 		if o.Layout() == store.Compressed {
 			storedBytes += int64(before)
 			freedBytes += int64(before - len(o.Bytes()))
 		}
+		return work
 	}
-
-	pin, pos := db.Pin(), uint64(0)
-	for slot := db.NextOccupied(0); slot < store.Slots && ctx.Err() == nil && st.Strings.Enabled(); {
-		if time.Since(began) > workTime && !v.urgent() || v.holey() || !v.engine.LockOrSkip(uint16(slot)) {
-			now := time.Now()
-			v.restedAt.CompareAndSwap(nil, &now)
-			time.Sleep(restTime)
-			began = time.Now()
-			continue
-		}
-
-		v.restedAt.Store(nil)
-		for work = 0; work < stepBytes; {
-			pos = db.ScanSlot(uint16(slot), pos, 1, visit)
-			if pos == 0 {
-				break
-			}
-		}
-		st.Unlock(uint16(slot))
-		if pos == 0 {
-			slot = db.NextOccupied(slot + 1)
-		}
-		if now := db.Pin(); now != pin { // the keys were gathered in one slot
-			pin, slot, pos = now, db.NextOccupied(0), 0
-		}
-		turns.Pass()
-	}
+	v.visitAll(ctx, db, job{visit: visit, wanted: st.Strings.Enabled, urgent: v.urgent})
 
 	if which == compress.AllValues {
 		db.Compressor().Walked(storedBytes, freedBytes-max(st.Strings.Stats().Memory-dictionaryBytes, 0))

@@ -50,6 +50,9 @@ func TestHashKeepsItsContentInEveryLayout(t *testing.T) {
 			default:
 				k.relocate(nil)
 			}
+			if rnd.IntN(3) == 0 {
+				k.repack()
+			}
 			if len(model) == 0 {
 				continue
 			}

@@ -8,8 +8,8 @@ import (
 )
 
 // The layout of a hash follows from its own content and from the encoding that Redis would give it, never from other
-// keys. One exception keeps maps and counters fast: a hash starts to share its names only when it is loaded, or
-// gets several fields from one command, and stops if it servesAsMap. So a load only ever shares more.
+// keys. One exception keeps maps and counters fast: a hash starts to share its names only when it is loaded, gets several
+// fields from one command, or is repacked later (repack.go), and stops if it servesAsMap. So a load only ever shares more.
 //
 //	Redis's encoding   shared names   own names           fields expire
 //	listpack           shared         listpack            listpackTTL

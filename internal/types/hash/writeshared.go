@@ -25,6 +25,10 @@ func setShared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 		openRow(o, &r)
 		field, value := pairs[0], pairs[1]
 		i, _ := r.Names.Index(field)
+		if i < 0 && len(pairs) == 2 && servesAsMap(o) {
+			unshare(o)
+			return int(command.BoolInt(setOwn(c, o, field, value, 0)))
+		}
 		if i < 0 && len(pairs) == 2 && r.Len() < maxFields && r.Fits(field, value, maxBytes) && isRecordName(field) {
 			insertShared(o, &r, field, value)
 			return 1
@@ -114,7 +118,7 @@ func changeNames(o *store.Obj, old, names fieldnames.List) {
 	}
 }
 
-// servesAsMap reports whether a hash keeps losing fields while no other has its names. It is faster with its own
+// servesAsMap reports whether a hash keeps losing fields, or was repacked, while no other has its names. It is faster with its own
 // names, and about as large. Additions do not count, because jobs get many, and a long row takes them faster than a listpack.
 func servesAsMap(o *store.Obj) bool {
 	v := o.Bytes()

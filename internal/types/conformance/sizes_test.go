@@ -1,0 +1,200 @@
+package conformance
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testkit/labtest"
+	"github.com/skeindb/skein/skeintest"
+)
+
+// The size of data must not depend on the route by which it came, or what fits on a primary would not fit on its replica.
+
+// histories are recipes, as in the samples, after which a value is larger than after a load, unless something sees to that.
+func histories() []*sample {
+	text := func(n int) string { return strings.Repeat("v", n) }
+	byField := "10 HSET $key name-of-column-$i $i"
+	var all []*sample
+	for name, lines := range map[string][]string{
+		"a record by field":          {byField},
+		"a record with a long value": {"HSET $key description " + text(100), byField},
+		"a wide record":              {"HSET $key description " + text(100), "40 HSET $key name-of-column-$i $i"},
+		"a record that was large":    {byField, "HSET $key description " + text(100) + " draft " + text(5000), "HDEL $key draft"},
+		"a record that had a TTL":    {byField, "HEXPIRE $key 1000 FIELDS 1 name-of-column-1", "HPERSIST $key FIELDS 1 name-of-column-1"},
+		"a session that has shrunk":  {"HSET $key context " + text(1800) + " flash " + text(450), "HSET $key flash x"},
+		"counters":                   {"40 HINCRBY $key page-$i 1"},
+		"tokens that expire":         {"3 HSET $key 1000000$i " + text(100), "3 HEXPIRE $key 1000 FIELDS 1 1000000$i"},
+		"a map that was large":       {"3 HSET $key 1000000$i $i", "HSET $key 9 " + text(5000), "HDEL $key 9"},
+		"a shorter string":           {"SET $key " + text(1000), "SET $key " + text(800)},
+		"a shorter long string":      {"SET $key " + text(50_000), "SET $key " + text(40_000)},
+		"a trimmed list":             {"30 RPUSH $key $i" + text(40), "LTRIM $key 0 23"},
+		"a thinned list":             {"1500 RPUSH $key $i" + text(60) + " " + text(50), "LREM $key 0 " + text(50)},
+		"a thinned set":              {"30 SADD $key $i" + text(40), "6 SREM $key $i" + text(40)},
+		"a thinned sorted set":       {"30 ZADD $key $i $i" + text(40), "ZREMRANGEBYRANK $key 0 5"},
+		"a shorter document":         {`JSON.SET $key $ {"a":"` + text(800) + `","b":"` + text(200) + `"}`, "JSON.DEL $key $.b"},
+	} {
+		all = append(all, &sample{key: name, create: lines})
+	}
+	return all
+}
+
+func (k *keyspace) repack() {
+	limits, db := store.DefaultLimits(), k.DB(0)
+	for slot := db.NextOccupied(0); slot < store.Slots; slot = db.NextOccupied(slot + 1) {
+		db.ScanSlot(uint16(slot), 0, 1<<30, func(o *store.Obj) { o.Repack(&limits) })
+	}
+}
+
+func withinATenth(sizes ...int64) bool { return slices.Max(sizes)*10 <= slices.Min(sizes)*11 }
+
+func TestRepackedValuesAreAsLargeAsLoadedOnes(t *testing.T) {
+	// Nothing repacks these yet: a tree that a load fills more densely, and a buffer that a load leaves out.
+	stayLarger := map[string]bool{"suggest:big": true, "tdigest:big": true}
+	for _, s := range slices.Concat(histories(), samples(t)) {
+		t.Run(s.key, func(t *testing.T) {
+			written, loaded := newKeyspace(t), newKeyspace(t)
+			written.SetCompression(false)
+			loaded.SetCompression(false)
+			var keys []string
+			for len(keys) < 20 && written.Heap.Used() < 100<<10 {
+				key := fmt.Sprint("{k}", len(keys))
+				written.run(expand(s.create, key, 1)...)
+				loaded.run.do("RESTORE", key, "0", written.run.do("DUMP", key).Text())
+				keys = append(keys, key)
+			}
+
+			states, encoding := written.states(nil), written.run.do("OBJECT", "ENCODING", keys[0]).Text()
+			written.repack()
+			sameStates(t, written.states(nil), states)
+			if got := written.run.do("OBJECT", "ENCODING", keys[0]).Text(); got != encoding {
+				t.Errorf("the encoding has changed from %s to %s", encoding, got)
+			}
+			if a, b := written.Heap.Used(), loaded.Heap.Used(); withinATenth(a, b) == stayLarger[s.key] {
+				t.Errorf("%d keys take %d bytes, and %d after a load", len(keys), a, b)
+			}
+
+			written.DB(0).Clear(false)
+			written.awaitEmpty(t)
+			if saved := written.Names.Saved(); saved != 0 {
+				t.Errorf("a saving of %d bytes is left", saved)
+			}
+		})
+	}
+}
+
+func TestRepackingKeepsFieldsAndValuesInOneOrder(t *testing.T) {
+	k := newKeyspace(t)
+	for _, lines := range [][]string{
+		{"9 HSET $key z-column-$i z-column-$i", "HSET $key a a"},
+		{"9 HSET $key z-column-$i z-column-$i", "HSET $key a a" + strings.Repeat(".", 100)},
+		{"HSET $key a a" + strings.Repeat(".", 100), "40 HSET $key z-column-$i z-column-$i"},
+		{"12 HSET $key 1000000$i 1000000$i" + strings.Repeat(".", 100), "12 HEXPIRE $key 10$i FIELDS 1 1000000$i"},
+	} {
+		k.run.do("DEL", "h")
+		k.run(expand(lines, "h", 1)...)
+		fields := k.run.do("HKEYS", "h").Elems
+		k.repack()
+		for i, value := range k.run.do("HVALS", "h").Elems {
+			if strings.TrimRight(value.Text(), ".") != fields[i].Text() {
+				t.Fatalf("field %d was %s, and value %d is %s", i, fields[i].Text(), i, value.Text())
+			}
+		}
+	}
+}
+
+func TestScanOfAHashGoesOnAfterRepacking(t *testing.T) {
+	k := newKeyspace(t)
+	k.run(expand([]string{"HSET $key description " + strings.Repeat("v", 100), "60 HSET $key column-$i $i"}, "h", 1)...)
+	seen, pages := map[string]bool{}, 0
+	for cursor := "0"; pages == 0 || cursor != "0"; pages++ {
+		page := k.run.do("HSCAN", "h", cursor, "COUNT", "1", "NOVALUES")
+		for _, field := range page.Elems[1].Elems {
+			seen[field.Text()] = true
+		}
+		cursor = page.Elems[0].Text()
+		k.repack()
+	}
+	if len(seen) != 61 || pages != 2 {
+		t.Errorf("the scan found %d fields in %d pages, want 61 in 2", len(seen), pages)
+	}
+}
+
+func TestRepackedMapTakesBackItsNames(t *testing.T) {
+	k := newKeyspace(t)
+	k.run(expand([]string{"10 HINCRBY $key page-$i 1"}, "map", 1)...)
+	k.repack()
+	before, _ := k.Names.Size()
+	k.run.do("HINCRBY", "map", "another", "1")
+	if after, _ := k.Names.Size(); before != 1 || after != 0 {
+		t.Errorf("%d lists of names after repacking, and %d after a new field; want 1 and 0", before, after)
+	}
+}
+
+func (run server) number(t *testing.T, section, field string) int64 {
+	t.Helper()
+	_, rest, _ := strings.Cut(run.do("INFO", section).Text(), "\n"+field+":")
+	text, _, _ := strings.Cut(rest, "\r")
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		t.Fatalf("%s: %v", field, err)
+	}
+	return n
+}
+
+const records = 5000
+
+// writeRecords writes about 9 MB of records, one field at a time. A load makes 1.5 MB of that.
+func (run server) writeRecords() {
+	var commands [][]string
+	recipe := []string{"6 HSET $key " + strings.Repeat("name", 60) + "$i " + strings.Repeat("v", 40)}
+	for i := range records {
+		commands = append(commands, expand(recipe, fmt.Sprint("{tag}", i), 1)...)
+	}
+	run(commands...)
+}
+
+func TestDataIsEquallyLargeOnEveryNode(t *testing.T) {
+	_, restarted := start(t, skeintest.Settings{"string-compression": "no"})
+	restarted.writeRecords()
+	restarted.do("DEBUG", "RELOAD")
+	want := restarted.number(t, "memory", "allocator_allocated")
+	onShard := func(primary *skeintest.Node) {
+		t.Helper()
+		for _, n := range append(primary.Replicas(), primary) {
+			run := connect(t, n)
+			labtest.Eventually(t, func() string {
+				keys, got := run.do("DBSIZE").Int, run.number(t, "memory", "allocator_allocated")
+				if keys != records || !withinATenth(got, want) {
+					return fmt.Sprintf("%v has %d keys in %d bytes, and a node that has loaded them needs %d", n, keys, got, want)
+				}
+				return ""
+			})
+		}
+	}
+
+	c := skeintest.Cluster(t, 2, 1)
+	source, target, slot := c.Owner("tag"), c.Owner("b"), int(hashslot.Slot([]byte("tag")))
+	connect(t, source).writeRecords()
+	onShard(source)
+	c.MoveSlots(slot, slot, target)
+	onShard(target)
+}
+
+func TestReplayedCommandsFitWhereALoadWould(t *testing.T) {
+	n, run := start(t, skeintest.Settings{"appendonly": "yes", "auto-aof-rewrite-percentage": "0", "string-compression": "no",
+		"maxmemory": "5mb", "maxmemory-policy": "allkeys-lru"})
+	run.do("CONFIG", "SET", "maxmemory", "0") // until the restart
+	run.writeRecords()
+	n.Restart()
+
+	run = connect(t, n)
+	run.do("SET", "one more", "key")
+	if keys := run.do("DBSIZE").Int; keys != records+1 {
+		t.Errorf("%d of %d keys are left", keys, records+1)
+	}
+}

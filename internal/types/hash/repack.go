@@ -1,0 +1,92 @@
+package hash
+
+import (
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/fieldnames"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/hash/row"
+	"github.com/skeindb/skein/internal/types/hash/ttlpack"
+)
+
+// Commands leave a hash with its own names, or in a table, where a change would cost them time. These methods later give
+// it the layout that a load would. A listpack keeps its order; a hash that looks like a table may get another.
+
+var _, _, _ store.RepackingLayout = listpackLayout{}, tableLayout{}, tableTTLLayout{}
+
+// Repack implements store.RepackingLayout, also for packedLayout.
+func (listpackLayout) Repack(o *store.Obj, _ *store.Limits) {
+	share(o)
+	suspectMap(o)
+}
+
+// Repack implements store.RepackingLayout.
+func (tableLayout) Repack(o *store.Obj, l *store.Limits) {
+	t := hashTable(o)
+	n, size, recordNames := t.Len(), 0, true
+	if n > maxSortedFields {
+		return
+	}
+	for field, value := range t.Each {
+		size += len(field) + len(value)
+		recordNames = recordNames && isRecordName(field)
+		if size > maxPackedBytes || (n > maxPackedFields && !recordNames) || len(field) > fieldnames.MaxNameBytes || isLongMapEntry(field, value, l.HashValue) {
+			return
+		}
+	}
+
+	d := row.NewDraft(true)
+	defer d.Release()
+	for field, value := range t.Each {
+		d.Set(field, value)
+	}
+	if id := layoutFor(d, recordNames, l.HashEntries); id != hashtable {
+		storeDraft(o, d, id)
+		suspectMap(o)
+	}
+}
+
+// Repack implements store.RepackingLayout.
+func (tableTTLLayout) Repack(o *store.Obj, l *store.Limits) {
+	t := ttlTable(o)
+	n, size := t.Len(), 0
+	fits := n <= min(maxPackedFields, l.HashEntries)
+	t.Each(func(field, value []byte, at int64) bool {
+		size += len(field) + len(value)
+		// When only such entries are left, a load makes a table of them, which must not come as a surprise.
+		lastingMapEntry := at == 0 && isLongMapEntry(field, value, l.HashValue)
+		fits = fits && size <= maxPackedBytes && !lastingMapEntry
+		return fits
+	})
+	if !fits {
+		return
+	}
+
+	const overhead = 3 * 10 // of a field, its value and its time
+	block := ds.SliceBuf{B: make([]byte, 0, ds.LPEmptySize+size+n*overhead)}
+	ds.LPInit(&block)
+	t.Each(func(field, value []byte, at int64) bool {
+		ttlpack.Append(&block, field, value, at)
+		return true
+	})
+	if !fitsPacked(n, len(block.B)) {
+		return
+	}
+	ttlpack.Sort(block.B)
+	copy(o.Reset(packedTTL, len(block.B)), block.B)
+	addSaved(o, saving(packedTTL, n, 0))
+}
+
+// suspectMap makes a hash that has just begun to share take back its names at the next change of them, unless another hash
+// has come to use them (servesAsMap).
+func suspectMap(o *store.Obj) {
+	if isShared(o.Layout()) && o.DB().Store().Names.References(row.Ref(o.Bytes())) == 1 {
+		row.SetMisses(o.Bytes(), row.MaxMisses)
+	}
+}
+
+// fixOrder repacks a hash now if that could change its order later. Programs pair the replies of HKEYS and HVALS.
+func fixOrder(o *store.Obj, l *store.Limits) {
+	if id := o.Layout(); id == packed || id == hashtable || id == hashtableTTL {
+		o.Repack(l)
+	}
+}
