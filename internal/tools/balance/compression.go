@@ -102,5 +102,8 @@ func (u *usage) arriving(p *health.Picture, m Move, hashBytes float64) (all, exp
 	if growth := p.ByID(m.From).HashGrowth(p.ByID(m.To)); growth > 0 && hashBytes > 0 {
 		all += float64(growth) * u.strings.hashes.sum(m.Slots) / hashBytes
 	}
+	if u.names != nil && p.ByID(m.To).PacksHashes() {
+		all += min(u.names.growth(m.Slots), float64(p.ByID(m.From).NameListBytes()))
+	}
 	return all, u.expiring.sum(m.Slots) * all / max(before, 1)
 }

@@ -1,5 +1,5 @@
 // Package balance estimates the keys, memory or load of each slot (measure.go, usage.go), plans the moves
-// that even them out (plan.go), and finds targets without room (intake.go, room.go, compression.go).
+// that even them out (plan.go), and finds targets without room (intake.go, room.go, compression.go, names.go).
 // It only reads: the dashboard shows a plan, and
 // "skein cluster rebalance" carries one out.
 package balance
@@ -113,6 +113,7 @@ type probe struct {
 
 	unpacks   bool    // some of its keys go to a node that does not pack hashes
 	hashBytes float64 // the memory of its hashes, if unpacks is set
+	names     bool    // count its lists of field names
 }
 
 func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error) {
@@ -167,7 +168,12 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 	u := p.usage[db]
 	if p.expands || p.shrinks || p.unpacks {
 		u.strings = new(stringUsage)
-		p.conn.Ask(replyTime, "CLIENT", "NO-TOUCH", "ON") // if this is refused, STRLEN counts as a use of each key
+	}
+	if p.names {
+		u.names = p.newNameUsage()
+	}
+	if u.strings != nil || u.names != nil {
+		p.conn.Ask(replyTime, "CLIENT", "NO-TOUCH", "ON") // if this is refused, STRLEN and HKEYS count as a use of each key
 	}
 	for cursor, done := "0", false; !done; done = cursor == "0" {
 		page, err := p.conn.Ask(replyTime, "SCAN", cursor, "COUNT", "1000")
@@ -197,6 +203,11 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 		}
 		if u.strings != nil {
 			if err := p.addStrings(db, keys, replies); err != nil {
+				return err
+			}
+		}
+		if u.names != nil {
+			if err := p.addNames(db, keys, replies); err != nil {
 				return err
 			}
 		}

@@ -120,6 +120,7 @@ func (s *survey) add(ctx context.Context, ids []string) error {
 				pr.expands = pr.expands || expands(pr.node, to)
 				pr.unpacks = pr.unpacks || pr.node.HashGrowth(to) > 0
 				pr.shrinks = pr.shrinks || shrinks(pr.node, to)
+				pr.names = pr.names || s.namesMatter(m)
 			}
 		}
 		s.probes[id] = pr

@@ -13,6 +13,7 @@ type usage struct {
 	all, expiring Weights // expiring is known only with probe.ttls
 	indexes       []*searchIndex
 	strings       *stringUsage // only with probe.expands or probe.shrinks
+	names         *nameUsage   // only with probe.names
 }
 
 // searchIndex is what it takes to divide the memory of an index among the slots.

@@ -11,6 +11,9 @@ const packingField = "hash_packing_saved_bytes"
 // PacksHashes reports whether the node shares field names and packs small hashes. Redis, Valkey and Skein up to 0.7.0 do not.
 func (n *Node) PacksHashes() bool { return n.info[packingField] != "" }
 
+// NameListBytes returns the memory of the lists of field names that the node's hashes share.
+func (n *Node) NameListBytes() int64 { return number(n.info["hash_name_list_bytes"]) }
+
 // HashGrowth returns about how many more bytes the node's hashes would take on another node.
 func (n *Node) HashGrowth(other *Node) int64 {
 	if other.PacksHashes() {
