@@ -146,3 +146,22 @@ func TestContainerHoldsAReplayOfCompressedData(t *testing.T) {
 		Args: []string{"-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, group, proc.Binary(t), "server"}}
 	startWithKeys(t, n, keys)
 }
+
+// Records that were written field by field take 100 MB until they are repacked, and a tenth of that afterwards.
+func TestContainerHoldsAReplayOfRecords(t *testing.T) {
+	proc.Long(t)
+	group := memoryGroup(t, 64<<20)
+	t.Parallel()
+	const records = 60_000
+	n := proc.StartNode(t, proc.Skein(t), "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
+	n.Must("SET", "0:0", "x")
+	for first := 0; first < records; first += 10 {
+		n.Must("EVAL", `for i = ARGV[1], ARGV[1] + 9 do for f = 1, 6 do redis.call('HSET', 'record' .. i, ARGV[2] .. f, i) end end return 1`,
+			0, first, strings.Repeat("name", 60))
+	}
+	n.Stop()
+
+	n.Program = proc.Program{Name: "skein", Path: "/bin/sh", Skein: true,
+		Args: []string{"-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, group, proc.Binary(t), "server"}}
+	startWithKeys(t, n, records+1)
+}
