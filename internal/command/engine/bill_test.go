@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/evict"
 	"github.com/skeindb/skein/internal/command/gate"
@@ -104,4 +105,42 @@ func TestWritesLeaveTheSharedLinkOnlyAboveTheirShare(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Method: an hour passes while a write waits for a lock, or while it runs.
+func TestWriteIsBilledForItsRunTimeAndNotForItsWait(t *testing.T) {
+	const share = 1000
+	for _, tt := range []struct {
+		input, waitsIn string
+		billed         bool
+	}{
+		{"SET busy 1", "(*Engine).lockPlainly(", false},
+		{"MSET free 1 busy 1", "(*Engine).lockPlainly(", false},
+		{"MULTI; SET free 1; SET busy 1; EXEC", "(*Engine).lockPlainly(", false},
+		{"SCRIPTED SET,free,1 SET,busy,1", "(*Store).LockMore(", false},
+		{"SCRIPTED SET,free,1 HOLD", "newScriptLab.func", true},
+	} {
+		clk := new(clock.Clock)
+		l := newScriptLab(t, func(o *engine.Options) { o.Clock = clk })
+		l.Brake.Limit(nil, share)
+		c := l.dial()
+
+		commands := strings.Split(tt.input, "; ")
+		for _, command := range commands[:len(commands)-1] {
+			c.do(command)
+		}
+
+		l.Store.Lock(slotOf("busy"))
+		c.send(commands[len(commands)-1])
+		l.awaitCall(tt.waitsIn)
+		clk.Move(time.Hour)
+		l.Store.Unlock(slotOf("busy"))
+		l.goOn()
+		c.reply()
+
+		c.hangUp()
+		if ran := c.s.Billed() * share; (ran >= time.Hour/2) != tt.billed {
+			t.Errorf("%s is billed for %v", tt.input, ran)
+		}
+	}
 }

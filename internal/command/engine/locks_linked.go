@@ -91,6 +91,7 @@ func (s *Session) LockMore(set store.StripeSet) (ok bool) {
 	}
 	s.awaitsLock(true)
 	defer s.awaitsLock(false)
+	defer s.unbillSince(s.lap())
 	if l.kind, l.set = heldSet, have; l.undeclared {
 		e.Store.LockMore(&l.set, &set)
 		return true

@@ -417,6 +417,7 @@ func (r *Script) lock(spec *command.Spec) string {
 	}
 	s.awaitsLock(true)
 	defer s.awaitsLock(false)
+	defer s.unbillSince(s.lap())
 	if l.undeclared {
 		waited = e.Store.LockMore(&l.set, &set)
 	} else { // a safety net: inspection has promised that the script uses only declared keys
