@@ -52,8 +52,9 @@ func (l *targetLag) update(sent, acked int64, state State, maySlow bool, now tim
 		l.drainUntil = now.Add(drainPatience)
 	}
 
+	// After the snapshot, to keep pace is no longer enough. At the writers' full speed, the hand-over would wait in vain.
 	share := l.target.Share(now)
-	if share != upkeep.Unlimited && state != Snapshotting { // to keep pace is no longer enough
+	if !l.drainUntil.IsZero() || (share != upkeep.Unlimited && state != Snapshotting) {
 		share = upkeep.LeastShare
 	}
 	l.brake.Limit(l.slots, share)

@@ -38,6 +38,31 @@ func TestOutrunTargetSlowsWritersAndDelaysThePause(t *testing.T) {
 	}
 }
 
+// Method: an offset is a millisecond of run time. The target is a second behind, and just as fast as the writers.
+func TestWritersAreSlowedWhileTheHandOverWaits(t *testing.T) {
+	l := targetLag{brake: new(upkeep.Brake), slots: &upkeep.Slots{1}}
+	l.busy.Store(true)
+	now, tick := time.Unix(1000, 0), float64(tickEvery.Milliseconds())
+	var sent, acked float64
+	step := func(speed float64, state State) {
+		now = now.Add(tickEvery)
+		sent, acked = sent+tick*min(1, float64(l.brake.Share(0))), acked+tick*speed
+		l.update(int64(sent), int64(acked), state, true, now)
+	}
+	for sent < 1000 {
+		step(0, Snapshotting)
+	}
+
+	began := now
+	step(1, WaitingToPause)
+	for l.draining(now) {
+		step(1, WaitingToPause)
+	}
+	if waited := now.Sub(began); waited > 3*time.Second || sent-acked >= 500 || l.brake.On() {
+		t.Errorf("the hand-over waits %v, and then has a backlog of %v ms; writers are slowed: %v", waited, sent-acked, l.brake.On())
+	}
+}
+
 func TestSlowLinkDoesNotSlowWritersByTime(t *testing.T) {
 	l := targetLag{brake: new(upkeep.Brake), slots: &upkeep.Slots{1}}
 	now := time.Unix(1000, 0)
