@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,16 +48,18 @@ func TestRestoreLeavesNoPartOfAKey(t *testing.T) {
 		name, command string // without a command, the restore is interrupted and repeated
 		add           bool
 		fields        string
+		policy        string
 	}{
-		{"interrupted", "", true, "20"},
-		{"interrupted in another mode", "", false, "20"},
-		{"the first fields are lost", "FLUSHALL", true, "20"},
-		{"a client creates the key", "HSET h own 1", true, "1"},
-		{"a client creates a key that is to be overwritten", "HSET h own 1", false, "20"},
+		{"interrupted", "", true, "20", "noeviction"},
+		{"interrupted in another mode", "", false, "20", "noeviction"},
+		{"the first fields are lost", "FLUSHALL", true, "20", "allkeys-lru"},
+		{"they are lost from a draft without a TTL", "FLUSHALL", true, "20", "volatile-lru"},
+		{"a client creates the key", "HSET h own 1", true, "1", "noeviction"},
+		{"a client creates a key that is to be overwritten", "HSET h own 1", false, "20", "noeviction"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			target := skeintest.Cluster(t, 1, 0).Owner("h")
-			do(t, target, "CONFIG SET proto-max-bulk-len 1mb")
+			do(t, target, "CONFIG SET proto-max-bulk-len 1mb maxmemory-policy "+tt.policy)
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
 
@@ -90,6 +93,64 @@ func TestRestoreLeavesNoPartOfAKey(t *testing.T) {
 				t.Errorf("a field has the TTL %s", ttl)
 			}
 		})
+	}
+}
+
+func TestDraftIsNoVictimOfAVolatilePolicy(t *testing.T) {
+	t.Parallel()
+	dir := largeHash(t)
+	for _, rules := range []string{"+hlen", "-hlen"} {
+		target := skeintest.Server(t)
+		do(t, target, "CONFIG SET proto-max-bulk-len 1mb maxmemory-policy volatile-lru", "ACL SETUSER default "+rules)
+		var sent atomic.Int32
+		login := client.Login{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := client.Dial(ctx, addr)
+			return tripwire{conn, "HMSET", func() {
+				if sent.Add(1) == 5 { // memory runs short for a moment
+					do(t, target, "CONFIG SET maxmemory 1")
+					c := connect(t, target)
+					c.Call("SET", "other", "1") // it evicts what it can, and is refused
+					c.Close()
+					do(t, target, "CONFIG SET maxmemory 0")
+				}
+			}}, err
+		}}
+
+		check(t, restorer.Run(t.Context(), restorer.Options{Yes: true, ShiftTTL: true}, []string{dir}, login, target.Addr(), nil, io.Discard))
+		wantText(t, do(t, target, "INFO stats"), "\nevicted_keys:0\r")
+		wantText(t, do(t, target, "HEXISTS h f0")+do(t, target, "HEXISTS h f19"), "11")
+	}
+}
+
+// The target has room for the value, but not for the value beside the draft that an interruption has left.
+func TestLeftoverDraftDoesNotCountAgainstTheRepeat(t *testing.T) {
+	t.Parallel()
+	var commands []string
+	for i := range 40 {
+		commands = append(commands, fmt.Sprintf("HSETEX h EX 9000 FIELDS 1 f%d %s", i, strings.Repeat("v", 400_000)))
+	}
+	dir := backupOf(t, append(commands, "CONFIG SET rdbcompression no")...)
+
+	for _, mode := range []string{"--merge", "--add"} {
+		target := skeintest.Server(t)
+		do(t, target, "SET other 1", "CONFIG SET proto-max-bulk-len 1mb maxmemory 28mb")
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		var sent atomic.Int32
+		login := client.Login{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := client.Dial(ctx, addr)
+			return tripwire{conn, "HMSET", func() {
+				if sent.Add(1) == 39 {
+					interrupt()
+					conn.Close()
+				}
+			}}, err
+		}}
+		wantText(t, restorer.Run(ctx, restorer.Options{Yes: true, Merge: true, ShiftTTL: true}, []string{dir}, login, target.Addr(), nil, io.Discard), "interrupted")
+		wantText(t, target.Keys(), "skein-restore-partial")
+
+		must(t, restorer.Command(nil), "--yes", mode, "--shift-ttl", dir, target.Addr())
+		wantText(t, fmt.Sprint(target.Keys(), do(t, target, "HLEN h")), "[h other]40")
 	}
 }
 

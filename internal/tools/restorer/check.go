@@ -36,8 +36,13 @@ type needs struct {
 
 	fieldTTLs  bool               // are set with commands
 	crossRules map[int]crossRules // by database
-	drafts     bool               // some value is too large for one command
+	drafts     map[dbKey]bool     // the names under which values are built that are too large for one command
 	unreadable error              // of a value that cannot be adapted
+}
+
+type dbKey struct {
+	db   int
+	name string
 }
 
 type partDB struct {
@@ -121,7 +126,8 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		n.unreadable = err
 		return
 	} else if !whole {
-		n.drafts = true
+		partial, complete := draftNames(k.Name)
+		n.drafts[dbKey{k.DB, partial}], n.drafts[dbKey{k.DB, complete}] = true, true
 		n.fieldTTLs = n.fieldTTLs || k.Type.HasFieldTTLs()
 		return
 	}

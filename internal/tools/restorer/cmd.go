@@ -247,6 +247,7 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source, loans string
 	r.out.Linef("Checking %s.", src.Name)
 	n := &r.needs
 	n.samples, n.parts, n.crossRules, n.Functions = map[format]sample{}, map[partDB]partSize{}, map[int]crossRules{}, map[string]string{}
+	n.drafts = map[dbKey]bool{}
 	if n.scale, err = r.target.Scale(); err != nil {
 		return nil, err
 	} else if n.scale != nil {

@@ -27,9 +27,11 @@ type draft struct {
 	// Its names, in the key's slot. A replica that is promoted has the second only if it has got all of the value.
 	partial, complete string
 	begunInPlace      bool
+	expires           bool // while it is partial
 }
 
 // draftLifetime is the TTL of a partial draft. It also shows that the draft was not evicted and begun again halfway.
+// Under a volatile-* policy a TTL would invite eviction, so there the draft has none, and its length is checked instead.
 const draftLifetime = 7 * 24 * time.Hour
 
 var errDraftLost = errors.New("the target has evicted or deleted a part of it")
@@ -40,7 +42,8 @@ func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
 		return err
 	}
 
-	d := draft{w: w, key: k, partial: draftName(k.Name, "partial"), complete: draftName(k.Name, "complete")}
+	d := draft{w: w, key: k, expires: !w.plan.Policy(w.t.Primaries[w.t.Owners[w.t.slotOf(k)]], k.DB).Volatile()}
+	d.partial, d.complete = draftNames(k.Name)
 	for try := 1; ; try++ { // the commands can be repeated only as a whole
 		kept, err := d.restore(string(expiry))
 		if err == nil {
@@ -56,6 +59,10 @@ func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
 			return err
 		}
 	}
+}
+
+func draftNames(key []byte) (partial, complete string) {
+	return draftName(key, "partial"), draftName(key, "complete")
 }
 
 // draftName begins with the key's name, so that the same ACL patterns allow it. Each run gets the same one, and so
@@ -148,16 +155,17 @@ func (d *draft) fill(name, expiry string) error {
 		return err
 	}
 
-	expiring := false
+	expiring, length := false, lengthCheck{}
 	send := func(fieldTTLs bool) error {
 		return new(archive.Splitter).Commands(commands.Bytes(), func(argv [][]byte, _ []byte) error {
 			if archive.Is(argv[0], "hpexpireat") != fieldTTLs {
 				return nil
 			}
-			_, err := d.run(resp.AppendCommand(nil, argv...))
-			if err == nil && name == d.partial && !expiring {
+			reply, err := d.run(resp.AppendCommand(nil, argv...))
+			length.add(argv, reply)
+			if err == nil && name == d.partial && d.expires && !expiring {
 				expiring = true
-				err = d.expect("PEXPIRE", d.partial, strconv.FormatInt(draftLifetime.Milliseconds(), 10))
+				err = d.expect(1, "PEXPIRE", d.partial, strconv.FormatInt(draftLifetime.Milliseconds(), 10))
 			}
 			return err
 		})
@@ -166,7 +174,7 @@ func (d *draft) fill(name, expiry string) error {
 		return err
 	}
 	if name == d.partial {
-		if err := d.expect("PERSIST", name); err != nil {
+		if err := d.checkWhole(length); err != nil {
 			return err
 		}
 	}
@@ -174,6 +182,22 @@ func (d *draft) fill(name, expiry string) error {
 		return err
 	}
 	_, err := d.do("PEXPIREAT", name, expiry)
+	return err
+}
+
+// checkWhole returns errDraftLost if the partial draft has been deleted since its first command.
+func (d *draft) checkWhole(length lengthCheck) error {
+	if d.expires {
+		return d.expect(1, "PERSIST", d.partial)
+	}
+	if length.command == "" {
+		return nil
+	}
+
+	err := d.expect(length.elements, length.command, d.partial)
+	if client.HasCode(err, "NOPERM", "ERR") { // a restore needs no right to read, and only a client can have deleted this draft
+		return nil
+	}
 	return err
 }
 
@@ -189,10 +213,10 @@ func (d *draft) rename(command, from, to string) (int64, error) {
 	return reply, err
 }
 
-// expect runs a command that replies 1 unless the draft has been lost.
-func (d *draft) expect(args ...string) error {
+// expect runs a command that has a known reply unless the draft has been lost.
+func (d *draft) expect(want int64, args ...string) error {
 	reply, err := d.do(args...)
-	if err == nil && reply != 1 {
+	if err == nil && reply != want {
 		return fmt.Errorf("key %.100q: %w", d.key.Name, errDraftLost)
 	}
 	return err

@@ -65,6 +65,7 @@ func (r *restore) makePlan(loans string) error {
 		AssumeRoom: r.AssumeRoom,
 		Replaces:   func(string) bool { return r.whole() && !r.Add },
 		Keeps:      func(db int) bool { return r.Add && r.inUse && t.covers(db) },
+		Leftover:   func(db int, key []byte) bool { return r.needs.drafts[dbKey{db, string(key)}] },
 		Overwrites: func(db int, key []byte) bool {
 			deleted := r.Replace && t.covers(db) && glob.Match([]byte(r.Match), key, false)
 			return deleted || r.needs.names.has(db, key) || string(key) == markerKey
@@ -117,7 +118,7 @@ const maxAttempts = 5
 // carryOut changes the data of the target. It starts over if a primary is replaced meanwhile, because
 // the successor may lack any step.
 func (r *restore) carryOut(ctx context.Context, src *dataset.Source, m *marker) error {
-	if t := r.target; r.Add && r.needs.drafts {
+	if t := r.target; r.Add && len(r.needs.drafts) > 0 {
 		found, err := t.AskIn(t.db, t.markerNode(t.db), "EXISTS", markerKey) // the user may lack GET
 		r.afterUnfinished = err != nil || found.Int > 0
 	}
@@ -237,7 +238,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 // partWriter returns a writer for the keys of a part.
 func (r *restore) partWriter(ctx context.Context, p *dataset.Part) *writer {
 	w := r.target.writer(ctx)
-	w.out.AwaitRoom = r.plan.Compresses()
+	w.plan, w.out.AwaitRoom = r.plan, r.plan.Compresses()
 	if r.ShiftTTL {
 		w.shiftMs = archive.TimeOf(r.began).Sub(p.Time).Milliseconds()
 	}

@@ -14,12 +14,14 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/keywriter"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // writer turns keys into commands for the target. One goroutine uses it. Its connections are closed when its context ends.
 type writer struct {
 	ctx              context.Context
 	t                *target
+	plan             *transfer.Plan // nil unless it restores keys
 	out              keywriter.Writer
 	shiftMs          int64
 	payload, command []byte

@@ -102,6 +102,9 @@ func (p *Plan) weigh(r *room) error {
 		if p.o.Overwrites == nil || p.o.Flush {
 			return written(db)
 		}
+		if p.o.Leftover != nil && p.o.Leftover(db, key) {
+			return true
+		}
 		same := p.o.Overwrites(db, key)
 		if d := p.from.Databases[db]; same && d != nil && p.keeps(db) { // the key stays, and that of the source is left out
 			r.Added = max(r.Added-d.sizeAt(r.compresses)/max(d.Keys, 1), 0)
