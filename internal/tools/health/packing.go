@@ -14,7 +14,8 @@ func (n *Node) PacksHashes() bool { return n.info[packingField] != "" }
 // NameListBytes returns the memory of the lists of field names that the node's hashes share.
 func (n *Node) NameListBytes() int64 { return number(n.info["hash_name_list_bytes"]) }
 
-// HashGrowth returns about how many more bytes the node's hashes would take on another node.
+// HashGrowth returns about how many more bytes the node's hashes would take on an older Skein. Redis and Valkey may need
+// several times that.
 func (n *Node) HashGrowth(other *Node) int64 {
 	if other.PacksHashes() {
 		return 0
@@ -33,9 +34,14 @@ func (e *examination) packing(replica *Node) {
 	if !replica.Compresses() {
 		need += primary.Saved
 	}
+
+	amount := "at least"
+	if replica.LinkUp && !replica.Syncing && !replica.Loading { // it has the data, so it shows what that takes
+		amount, need = "about", max(need, replica.CountedMemory())
+	}
 	if limit == 0 || growth <= limit/100 || need <= limit {
 		return
 	}
-	e.add(atRisk, replica, fmt.Sprintf("%s needs more memory for hashes than its primary %s. The data takes about %s there, and its limit is %s",
-		replica.Addr, primary.Addr, terminal.Size(need), terminal.Size(limit)), "Upgrade that replica, or raise its limit.", "")
+	e.add(atRisk, replica, fmt.Sprintf("%s needs more memory for hashes than its primary %s. The data takes %s %s there, and its limit is %s",
+		replica.Addr, primary.Addr, amount, terminal.Size(need), terminal.Size(limit)), "Upgrade that replica, or raise its limit.", "")
 }
