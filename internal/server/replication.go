@@ -29,7 +29,7 @@ func (s *Server) newRepl() {
 	}
 	if c.ClusterEnabled.Get() {
 		o.Cluster = replCluster{s}
-		o.Fit = func(nodeID string) bool { return s.bus.IsFit(nodeID) }
+		o.Members = replCluster{s}.members
 	}
 	s.repl = repl.New(o)
 	c.OnChanges(func([]config.Change) error { s.repl.ForgetSlow(); return nil }, "client-output-buffer-limit", "repl-write-floor")
@@ -52,6 +52,19 @@ func (c replCluster) PrimaryID() string {
 		return id.String()
 	}
 	return ""
+}
+
+// members is repl.Options.Members.
+func (c replCluster) members() (all []repl.Member) {
+	v := c.s.bus.View()
+	for _, n := range v.Nodes {
+		if n.Primary == v.Myself().ID {
+			all = append(all, repl.Member{ID: n.ID.String(), IP: n.Addr.IP, Ports: [2]int{int(n.Addr.Port), int(n.Addr.TLSPort)}, Skein: n.Skein,
+				Answers: n.Answers && !n.Flags.Any(model.FlagFail|model.FlagPFail),
+				Unfit:   n.Flags.Has(model.FlagNoFailover) || n.Health.Any(model.HealthCannotServe|model.HealthConfUnsaved)})
+		}
+	}
+	return all
 }
 
 // replStorage implements repl.Storage.

@@ -30,40 +30,27 @@ func (b *Bus) Leads() bool {
 	return me.Flags.Has(model.FlagPrimary) && !me.Slots.Empty()
 }
 
-// HasAnsweringReplica reports whether a replica of this node answers on the bus. It may be elected in
-// this node's place, even without a replication link.
-func (b *Bus) HasAnsweringReplica() bool {
-	v := b.view.Load()
-	for _, n := range v.Nodes {
-		if n.Answers && isLiveReplica(n, v.Myself().ID) {
-			return true
-		}
-	}
-	return false
-}
-
-// IsFit reports whether nothing is known against a replica as this node's successor.
-func (b *Bus) IsFit(nodeID string) bool {
-	id, _ := model.ParseID(nodeID)
-	n := b.view.Load().Node(id)
-	return n == nil || (!n.Flags.Has(model.FlagNoFailover) && !n.Health.Any(model.HealthCannotServe|model.HealthConfUnsaved))
+// Successors are the replicas to which this node may hand over, by node ID.
+type Successors struct {
+	Ordered                string // it has everything, and obeys an order in the replication stream; may be ""
+	Preferred, LastResorts []string
 }
 
 // HandOver returns when a replica has taken over from this node, or at once if this is not a primary
-// with slots. If by names a replica, HandOver calls order to put the failover command into the
-// replication stream. Otherwise it connects to a replica that has reached offset in the stream with
+// with slots. If to.Ordered names a replica, HandOver calls order to put the failover command into the
+// replication stream. Otherwise it connects to a successor that has reached offset in the stream with
 // the given replication ID.
-func (b *Bus) HandOver(ctx context.Context, by string, order func(cmd []byte), id string, offset int64) error {
+func (b *Bus) HandOver(ctx context.Context, to Successors, order func(cmd []byte), id string, offset int64) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
 	defer cancel()
 	if !b.Leads() {
 		return nil
 	}
-	if by != "" {
+	if by := to.Ordered; by != "" {
 		b.opt.Log.Info("Perform auto failover to replica " + by + " on shutdown.")
 		order(resp.AppendCommandStrings(nil, "CLUSTER", "FAILOVER", "FORCE", "REPLICAID", by))
 	} else {
-		best := b.replicaWith(ctx, id, uint64(offset))
+		best := b.replicaWith(ctx, to, id, uint64(offset))
 		if best == nil {
 			b.opt.Log.Info("Unable to find a replica to perform the auto failover on shutdown.")
 			return errNoSuccessor
@@ -85,17 +72,18 @@ func (b *Bus) HandOver(ctx context.Context, by string, order func(cmd []byte), i
 	return nil
 }
 
-// replicaWith returns a replica that has the stream id up to offset and can be elected, or nil.
-func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *model.NodeView {
+// preferencePatience is how long a last resort that has everything waits for the answers of the other replicas.
+const preferencePatience = 500 * time.Millisecond
+
+// replicaWith returns a successor that has the stream id up to offset, or nil.
+func (b *Bus) replicaWith(ctx context.Context, to Successors, id string, offset uint64) (best *model.NodeView) {
 	v := b.view.Load()
 	answers := make(chan *model.NodeView, len(v.Nodes))
 	asked := 0
 	for _, n := range v.Nodes {
-		if n.Primary != v.Myself().ID || n.Flags.Has(model.FlagFail) || n.Addr.IP == "" {
+		named := slices.Contains(to.Preferred, n.ID.String()) || slices.Contains(to.LastResorts, n.ID.String())
+		if !named || n.Flags.Has(model.FlagFail) || n.Addr.IP == "" {
 			continue
-		}
-		if v.Safe.Holds() && !slices.ContainsFunc(v.Safe.Must, func(m model.Member) bool { return m.ID == n.ID }) {
-			continue // nobody would vote for it
 		}
 		asked++
 		go func() {
@@ -105,11 +93,21 @@ func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *model.
 			answers <- n
 		}()
 	}
-	for range asked {
-		found := <-answers
-		if found != nil {
-			return found // the other questions end with ctx
+
+	var late <-chan time.Time
+	for range asked { // the questions that are still open end with ctx
+		select {
+		case <-late:
+			return best
+		case found := <-answers:
+			if found == nil {
+				continue
+			}
+			if len(to.Preferred) == 0 || slices.Contains(to.Preferred, found.ID.String()) {
+				return found
+			}
+			best, late = found, b.clock.After(preferencePatience)
 		}
 	}
-	return nil
+	return best
 }

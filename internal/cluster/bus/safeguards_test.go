@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
@@ -63,9 +64,43 @@ func TestHandOverNeedsAReplicaWithEveryWrite(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, v, _ := besideScriptedNode(map[string]string{"INFO": string(resp.AppendBulkString(nil, strings.ReplaceAll(tt.info, " ", "\r\n")))})
-			v.Safe.On = tt.outsider
-			if chosen := b.replicaWith(t.Context(), "x", 100) != nil; chosen != tt.want {
+			var to Successors
+			if !tt.outsider {
+				to.Preferred = []string{v.Nodes[1].ID.String()}
+			}
+			if chosen := b.replicaWith(t.Context(), to, "x", 100) != nil; chosen != tt.want {
 				t.Errorf("%+v: chosen: %v", tt, chosen)
+			}
+		})
+	}
+}
+
+func TestHandOverTakesALastResortOnlyIfThePreferredReplicaDoesNotAnswer(t *testing.T) {
+	level := string(resp.AppendBulkString(nil, "role:slave\r\nmaster_replid:x\r\nslave_repl_offset:100"))
+	for delay, want := range map[time.Duration]string{preferencePatience / 2: "b", time.Hour: "r"} {
+		synctest.Test(t, func(t *testing.T) {
+			b, v, _ := besideScriptedNode(map[string]string{"INFO": level})
+			other, _, _ := besideScriptedNode(map[string]string{"INFO": level})
+			slow := &model.NodeView{ID: fakepeer.ID("b"), Primary: v.Nodes[0].ID, Addr: model.Addr{IP: "127.0.0.2"}}
+			v.Nodes = append(v.Nodes, slow)
+			prompt := b.opt.Transport.(clientPorts).dial
+			b.opt.Transport = clientPorts{dial: func(ctx context.Context, a model.Addr) (net.Conn, error) {
+				if a != slow.Addr {
+					return prompt(ctx, a)
+				}
+				select {
+				case <-time.After(delay):
+					return other.opt.Transport.(clientPorts).dial(ctx, a)
+				case <-ctx.Done():
+					return nil, ctx.Err()
+				}
+			}}
+
+			ctx, cancel := context.WithTimeout(t.Context(), handOverPatience)
+			defer cancel()
+			to := Successors{Preferred: []string{slow.ID.String()}, LastResorts: []string{v.Nodes[1].ID.String()}}
+			if got := b.replicaWith(ctx, to, "x", 100); got == nil || got.ID != fakepeer.ID(want) || ctx.Err() != nil {
+				t.Errorf("with an answer after %v: chose %v (%v), want %s", delay, got, ctx.Err(), want)
 			}
 		})
 	}

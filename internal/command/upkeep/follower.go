@@ -61,9 +61,11 @@ func (f *Follower) Lag(stream *Timeline, now time.Time) time.Duration {
 	return stream.Age(f.offset, now)
 }
 
-// Stalled reports whether the follower has work, and makes no progress.
-func (f *Follower) Stalled(stream *Timeline, now time.Time) bool {
-	return min(now.Sub(f.advancedAt), stream.Age(f.offset, now)) > stalledAfter
+// Adrift reports whether the follower says nothing about how fast writers may be. It has work and makes no
+// progress, or it is far behind without being busy, as behind a slow link. Redis never says that it is busy.
+func (f *Follower) Adrift(stream *Timeline, now time.Time) bool {
+	stalled := min(now.Sub(f.advancedAt), stream.Age(f.offset, now)) > stalledAfter
+	return stalled || (f.standing == keepingUp && f.Lag(stream, now) >= outrunLag)
 }
 
 // Late reports whether the follower is busy and advancing, but clearly behind. It may or may not be catching up.

@@ -80,54 +80,21 @@ type Lag struct {
 func (r *Repl) InSync() (n, of int, lagging []Lag) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	needed, end := r.neededLocked()
+	needed, _ := r.neededLocked()
 	for _, p := range r.peers {
 		if p.hasLocked(needed, inMemory) {
 			n++
 		} else if p.isCopyLocked() {
-			age, _ := p.lagLocked(r.clock.Now())
-			lagging = append(lagging, Lag{p.nameLocked(), p.stateLocked(), end - p.ackOff.Load(), r.clock.Since(p.ackAt.Time()), age})
+			lagging = append(lagging, p.describeLagLocked())
 		}
 	}
 	return n, n + len(lagging), lagging
 }
 
-// catchingUpFor is how long after its last acknowledgement a replica counts as slow, and not as hung.
-const catchingUpFor = 3 * time.Second
-
-// CanHandOver reports whether a fit replica that may be elected has everything. It returns false while another one
-// is still catching up from so far behind that it would need a full sync with that successor.
-func (r *Repl) CanHandOver(fit func(nodeID string) bool) (can bool) {
-	backlog := r.o.Settings().BacklogSize
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	needed, end := r.neededLocked()
-	for _, p := range r.peers {
-		streaming := p.isCopyLocked() && p.state == peerOnline && r.clock.Since(p.ackAt.Time()) < catchingUpFor
-		if streaming && end-p.ackOff.Load() > backlog/2 {
-			return false
-		}
-		can = can || (p.hasLocked(needed, inMemory) && r.mayLead(p.nodeID) && fit(p.nodeID))
-	}
-	return can
-}
-
-// Successor returns the node id of a replica that has everything and would obey an order
-// in the stream to take over. It returns "" if there is none, or if another replica would
-// not understand the order. It prefers one that is fit.
-func (r *Repl) Successor(fit func(nodeID string) bool) (node string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	needed, _ := r.neededLocked()
-	for _, p := range r.peers {
-		if p.isCopyLocked() && p.version < takesOrders {
-			return ""
-		}
-		if p.hasLocked(needed, inMemory) && p.nodeID != "" && r.mayLead(p.nodeID) && (node == "" || fit(p.nodeID)) {
-			node = p.nodeID
-		}
-	}
-	return node
+func (p *peer) describeLagLocked() Lag {
+	_, end := p.r.neededLocked()
+	age, _ := p.lagLocked(p.r.clock.Now())
+	return Lag{p.nameLocked(), p.stateLocked(), end - p.ackOff.Load(), p.r.clock.Since(p.ackAt.Time()), age}
 }
 
 // AskAcks makes the replicas report their progress at once rather than within a second.

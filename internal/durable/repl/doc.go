@@ -11,7 +11,7 @@
 // holds the result. What repl needs from the layers above it is in three interfaces: Cluster, Storage
 // and RoleObserver.
 //
-// Read repl.go, roles.go, peer.go, copies.go, transfer.go, follower.go, handshake.go, fullsync.go, apply.go,
+// Read repl.go, roles.go, peer.go, copies.go, successors.go, transfer.go, follower.go, handshake.go, fullsync.go, apply.go,
 // diverged.go, then the commands: commands.go, wait.go, failover.go, info.go. A full sync over two connections is in
 // side.go, sidelink.go and ahead.go. Safe writes are in safe.go.
 //

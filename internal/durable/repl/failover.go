@@ -81,7 +81,7 @@ func (r *Repl) failoverCommand(c *command.Ctx) {
 		c.Error("ERR No failover in progress.")
 	case st.Replica():
 		c.Error("ERR FAILOVER is not valid when server is a replica.")
-	case r.countPeers((*peer).canSucceedLocked) == 0:
+	case r.countPeers((*peer).isServerLocked) == 0:
 		c.Error("ERR FAILOVER requires connected replicas.")
 	case next.force && (!hasTimeout || !named):
 		c.Error("ERR FAILOVER with force option requires both a timeout and target HOST and IP.")
@@ -102,13 +102,10 @@ func (r *Repl) failoverCommand(c *command.Ctx) {
 	}
 }
 
-// canSucceedLocked reports whether p is a server that this node could follow. The caller holds r.mu.
-func (p *peer) canSucceedLocked() bool { return p.isCopyLocked() && p.port != 0 }
-
 // acceptsLocked reports whether the request allows p as its target. The caller holds r.mu.
 func (f failoverRequest) acceptsLocked(p *peer) bool {
 	ip, port := p.addrLocked()
-	return p.canSucceedLocked() && (f.target.Host == "" || f.target == role.Address{Host: ip, Port: port})
+	return p.isServerLocked() && (f.target.Host == "" || f.target == role.Address{Host: ip, Port: port})
 }
 
 func targetName(a role.Address) string {

@@ -23,7 +23,7 @@ func (r *Repl) tickLag(s *Settings) {
 	share := upkeep.Unlimited
 	r.mu.Lock()
 	now := r.noteStreamLocked()
-	if s.WriteFloor > 0 && !r.IsReplica() {
+	if s.WriteFloor > 0 && len(r.peers) > 0 && !r.IsReplica() {
 		share = r.shareLocked(now)
 	}
 	r.mu.Unlock()
@@ -56,11 +56,10 @@ func (r *Repl) noteStreamLocked() (now time.Time) {
 	return now
 }
 
-// shareLocked returns the share that the fastest possible successor allows.
+// shareLocked returns the share that the fastest fit successor allows.
 func (r *Repl) shareLocked(now time.Time) (share upkeep.Share) {
-	for _, p := range r.peers {
-		advancing := p.isCopyLocked() && p.state == peerOnline && !p.progress.Stalled(&r.lag.stream, now)
-		if advancing && (r.o.Fit == nil || r.o.Fit(p.nodeID)) {
+	for _, c := range r.candidatesLocked() {
+		if p := c.link; c.rank == fit && p != nil && p.state == peerOnline && !p.progress.Adrift(&r.lag.stream, now) {
 			share = max(share, p.progress.Share(now))
 		}
 	}

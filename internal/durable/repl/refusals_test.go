@@ -57,14 +57,19 @@ func TestReplicaTakesOverOnlyFromItsOwnHistory(t *testing.T) {
 
 // silentReplica connects a replica with the node ID idA, which acknowledges only what the test tells it to.
 func silentReplica(n *node, port int) (ack func(words string)) {
-	n.change(func(s *Settings) { s.Timeout, s.PingPeriod = time.Hour, time.Hour })
-	n.repl.log.StartBacklog(1 << 20)
-	n.repl.log.UpdateEngine()
+	keepQuiet(n)
 	c := n.client()
 	c.want(fmt.Sprint("REPLCONF version 9.1.2 set-cluster-node-id ", idA, " listening-port ", port), "+OK")
 	c.want(fmt.Sprint("PSYNC ", n.info("master_replid"), " ", n.repl.Offset()+1), "+CONTINUE")
 	n.awaitInfo("state=online")
 	return func(words string) { io.WriteString(c.c, "REPLCONF ACK "+words+"\r\n") }
+}
+
+// keepQuiet lets followers join n at its present offset, which only writes advance.
+func keepQuiet(n *node) {
+	n.change(func(s *Settings) { s.Timeout, s.PingPeriod = time.Hour, time.Hour })
+	n.repl.log.StartBacklog(1 << 20)
+	n.repl.log.UpdateEngine()
 }
 
 func TestRejectedFailoverLeavesThePrimaryInPlace(t *testing.T) {
@@ -114,10 +119,9 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 		t.Errorf("with too few members, a write is answered: %v, and a read: %v", write, read)
 	}
 
-	anyone := func(string) bool { return true }
-	member := n.repl.Successor(anyone)
+	member, _, _ := n.repl.Successors()
 	n.repl.SetSafe(insync.State{On: true, Leads: true})
-	if outsider := n.repl.Successor(anyone); member != idA || outsider != "" {
+	if outsider, _, _ := n.repl.Successors(); member != idA || outsider != "" {
 		t.Errorf("the successor is %q while the replica is a member, and then %q", member, outsider)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/command/admin"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
@@ -166,10 +167,10 @@ func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration, 
 	for told := false; ; told = true {
 		// A replica without a link matters only if no other can take this node's place.
 		switch in, of, _ := c.o.Repl.InSync(); {
-		case handsOver && c.o.Bus != nil && c.o.Bus.Leads() && c.o.Repl.CanHandOver(c.o.Bus.IsFit):
+		case handsOver && c.o.Bus != nil && c.o.Bus.Leads() && c.o.Repl.CanHandOver():
 			return true
 		case in < of:
-		case in > 0 || c.o.Bus == nil || !c.o.Bus.Leads() || !c.o.Bus.HasAnsweringReplica():
+		case c.o.Bus == nil || !c.o.Bus.Leads() || !c.o.Repl.SuccessorLacksWrites():
 			return true
 		case time.Since(began) > connectTime:
 			c.o.Log.Warn("No replica has connected before the shutdown. If one is elected, it may lack writes")
@@ -196,7 +197,9 @@ func (c *Coordinator) leaveCluster(ctx context.Context, how admin.Shutdown, dead
 	}
 	if how.Failover {
 		id, offset := c.o.Repl.Place()
-		if err := c.o.Bus.HandOver(ctx, c.o.Repl.Successor(c.o.Bus.IsFit), c.o.Repl.Append, id, offset); err != nil {
+		var to bus.Successors
+		to.Ordered, to.Preferred, to.LastResorts = c.o.Repl.Successors()
+		if err := c.o.Bus.HandOver(ctx, to, c.o.Repl.Append, id, offset); err != nil {
 			c.o.Log.Warn("No replica took over from this primary before the shutdown", "err", err)
 			if in, of, _ := c.o.Repl.InSync(); in < of && !how.Now { // any of them may be elected now
 				c.awaitReplicas(ctx, time.Until(deadline), false)

@@ -1,22 +1,15 @@
 package shutdown
 
-import (
-	"cmp"
-	"slices"
-	"strings"
-
-	"github.com/skeindb/skein/internal/durable/repl"
-)
+import "strings"
 
 // reportUnreplicated logs how much of a primary's stream no replica has confirmed, and where those writes remain.
 // saved are the paths to which this shutdown has written all data.
 func (c *Coordinator) reportUnreplicated(saved []string) {
-	in, _, lagging := c.o.Repl.InSync()
-	if in > 0 || len(lagging) == 0 || c.o.Repl.IsReplica() {
+	nearest, lacks := c.o.Repl.Unreplicated()
+	if !lacks || c.o.Repl.IsReplica() {
 		return
 	}
 
-	nearest := slices.MinFunc(lagging, func(a, b repl.Lag) int { return cmp.Compare(a.Bytes, b.Bytes) })
 	facts := []any{"nearest_replica", nearest.Name, "state", nearest.State, "bytes", nearest.Bytes}
 	if nearest.Age > 0 {
 		facts = append(facts, "oldest_write_age_ms", nearest.Age.Milliseconds())
