@@ -51,13 +51,15 @@ func (w *Watcher) Known() int { return len(w.known) }
 
 // Latest returns the manifest without its older history, or nil if there is no backup with current data of all shards.
 // It fails if a backup that began later cannot be read, because a restore may then refuse to choose.
-// If ctx ends while it reads backups that began earlier, it returns both the best so far and an error.
+// If ctx ends before it has seen every backup once, it returns both the best so far and an error, provided
+// that it has made progress and has read the result of the last call again.
 func (w *Watcher) Latest(ctx context.Context) (*Backup, error) {
 	ids, err := w.Archive.ids(ctx)
 	if err != nil {
 		return nil, err
 	}
 	w.beginCall(ids)
+	knownBefore := w.Known()
 	slices.Reverse(ids)
 	due := w.due(ids)
 
@@ -99,10 +101,12 @@ func (w *Watcher) Latest(ctx context.Context) (*Backup, error) {
 
 	sortBackups(found)
 	best := found[len(found)-1]
-	if last, ok := w.known[w.latest]; !ok || last.call == w.calls { // or else the call has failed before it could compare them
+	last, exists := w.known[w.latest]
+	compared := !exists || last.call == w.calls // with the result of the last call
+	if compared {
 		w.latest = best.ID
 	}
-	if err != nil && ctx.Err() != nil {
+	if err != nil && ctx.Err() != nil && compared && w.Known() > knownBefore {
 		return best, fmt.Errorf("the older backups in %s have not all been read yet: %w", w.Archive, ctx.Err())
 	} else if err != nil {
 		return nil, err

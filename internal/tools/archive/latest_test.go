@@ -106,6 +106,41 @@ func TestWatcherKeepsTheProgressOfCallsThatRunOutOfTime(t *testing.T) {
 	t.Error("the watcher never reaches the oldest backup")
 }
 
+// The storage is too slow to reach a continuous backup that is older, but has the last restorable time.
+func TestWatcherFailsIfItCannotReachTheLatestBackup(t *testing.T) {
+	oldest := newWriter(t)
+	oldest.another(1, false)
+	oldest.b.To = hour(100)
+	oldest.commit("a")
+	storage := &hurried{memory: oldest.m}
+	slowly := func(watcher *Watcher) (*Backup, error) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		storage.cancel = cancel
+		storage.left.Store(1)
+		return watcher.Latest(ctx)
+	}
+	wantError := func(when string, watcher *Watcher) {
+		t.Helper()
+		if b, err := slowly(watcher); b != nil || !errors.Is(err, context.Canceled) {
+			t.Errorf("%s: Latest() returns a backup: %t, and %v; want only the error of the context", when, b != nil, err)
+		}
+	}
+
+	restarted := &Watcher{Archive: &Archive{storage: storage}}
+	if b, err := slowly(restarted); b == nil {
+		t.Fatalf("the first call does not return the best so far: %v", err)
+	}
+	wantError("without progress", restarted)
+
+	watcher := &Watcher{Archive: restarted.Archive}
+	storage.left.Store(100)
+	wantLatest(t, watcher, oldest)
+	wantError("after it was found", watcher)
+	oldest.another(2, false)
+	wantError("with a new backup", watcher)
+}
+
 // A bucket that forbids deletions keeps every manifest. All but the last are damaged here, so only that one will do.
 func TestLastOfManyManifestsIsFoundWithFewRequests(t *testing.T) {
 	for _, last := range []int64{999, 1000, 1001, 1999, 2000, 3500, 40_000} {
