@@ -5,13 +5,15 @@ groups:
   - name: skein
     rules:
       - alert: SlotsNotServed
-        # A node that knows no slots is waiting to join, unless all nodes have lost theirs.
+        # A node without slots counts if its target, or its pod at another address, has known some.
+        # It does not if a cluster that still has slots has removed a member, or misses one: that may be this node.
         expr: >-
           ((redis_cluster_state == 0 or redis_cluster_slots_fail > 0 or redis_cluster_slots_assigned < 16384)
           and on (job, instance) redis_cluster_slots_assigned > 0)
-          or (redis_cluster_slots_assigned == 0
-          unless on (job, namespace, service) redis_cluster_slots_assigned > 0
-          and on (job, namespace, service) max_over_time(redis_cluster_slots_assigned[1d]) > 0)
+          or (((redis_cluster_slots_assigned == 0 and max_over_time(redis_cluster_slots_assigned[1d]) > 0)
+          or (redis_cluster_slots_assigned{pod!=""} == 0 and on (job, namespace, pod) max_over_time(redis_cluster_slots_assigned[1d]) > 0))
+          unless on (job, namespace, service)
+          (redis_cluster_slots_assigned > 0 and (resets(redis_cluster_known_nodes[25h]) > 0 or redis_skein_unreachable_nodes > 0)))
         for: 30s
         labels: {severity: page}
         annotations:
@@ -19,11 +21,14 @@ groups:
           description: A primary is down and no replica has taken over, some slots have no owner, or a node is cut off. Run `skein status`.
           runbook: docs/guides/alerts.md#slotsnotserved
       - alert: PrimaryDown
-        # Outside a cluster, the replication ID links a replica to the primary that it has lost.
+        # Outside a cluster, the replication IDs that a node has had link it to a lost primary. That primary
+        # has been replaced if one of those nodes is now a primary with replicas, which may still be in a full sync.
         expr: >-
           max by (job, namespace, service, instance) (
           (max_over_time(redis_instance_info{role="master", redis_mode="standalone"}[1d]) unless on (job, instance) redis_up == 1)
-          and on (job, master_replid) (redis_instance_info and on (job, instance) redis_master_link_up == 0))
+          and on (job, master_replid) (max_over_time(redis_instance_info[1d]) and on (job, instance) redis_master_link_up == 0)
+          unless on (job, master_replid)
+          (max_over_time(redis_instance_info[1d]) and on (job, instance) (redis_connected_slaves > 0 unless redis_master_link_up)))
         for: 1m
         labels: {severity: page}
         annotations:
@@ -31,7 +36,8 @@ groups:
           description: Start the primary again, or promote a replica.
           runbook: docs/guides/alerts.md#primarydown
       - alert: AllNodesDown
-        expr: max by (job, namespace, service) (up{job="skein"}) == 0
+        # A new deployment, whose nodes have never answered, pages nobody.
+        expr: max by (job, namespace, service) (up{job="skein"}) == 0 and on (job, namespace, service) max_over_time(up{job="skein"}[1d]) == 1
         for: 2m
         labels: {severity: page}
         annotations:
@@ -74,12 +80,14 @@ groups:
           description: Run `skein status`, which names the cause and the command that ends it.
           runbook: docs/guides/alerts.md#clientsrefused
       - alert: WritesRefused
-        # The restart of a shard's only replica causes NOREPLICAS, so that error pages only in its third minute.
+        # The restart of a shard's only replica causes NOREPLICAS, so that error pages only after more than two minutes.
+        # A shorter time can touch three minutes in a row, but not four.
         expr: >-
           increase(redis_errors_total{err=~"OOM|MISCONF"}[5m]) > 0
           or (redis_errors_total{err="NOREPLICAS"} > redis_errors_total offset 1m
           and redis_errors_total offset 1m > redis_errors_total offset 2m
-          and redis_errors_total offset 2m > redis_errors_total offset 3m)
+          and redis_errors_total offset 2m > redis_errors_total offset 3m
+          and redis_errors_total offset 3m > redis_errors_total offset 4m)
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} refuses writes ({{ $labels.err }})"
@@ -93,7 +101,7 @@ groups:
           description: Too few replicas were in sync.
           runbook: docs/guides/alerts.md#writesrefused
       - alert: MemoryNearlyUsed
-        expr: redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9 unless on (job, instance) redis_instance_info{maxmemory_policy=~"allkeys-.*"}
+        expr: redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:

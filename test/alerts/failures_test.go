@@ -52,6 +52,13 @@ var outages = []failure{
 		r.awaitOutage(n)
 		r.record(lasting, shows("redis_cluster_slots_assigned", "0", n))
 	}},
+	{"one of two clusters in a job has lost all slots", names("SlotsNotServed"), nil, func(r *recording) {
+		r.cluster([]int{0})
+		n := r.cluster([]int{0}).Nodes[0]
+		n.Must("CLUSTER", "RESET", "HARD")
+		r.awaitOutage(n)
+		r.record(lasting, shows("redis_cluster_slots_assigned", "0", n))
+	}},
 	{"the loss of the majority", names("SlotsNotServed"), names("PrimaryUnreachable"), func(r *recording) {
 		c := r.cluster([]int{0, 0}, "--cluster-require-full-coverage", "no")
 		c.Nodes[1].Kill()
@@ -63,6 +70,20 @@ var outages = []failure{
 		primary.Kill()
 		r.awaitOutage(replica)
 		r.record(lasting, shows("redis_master_link_up", "0", replica))
+	}},
+	{"a dead standalone primary whose replica restarts without files", names("PrimaryDown"), nil, func(r *recording) {
+		primary, replica := r.pair()
+		primary.Kill()
+		replica.Kill()
+		r.must(os.RemoveAll(replica.Path("dump.rdb")))
+		replica.Start()
+		r.awaitOutage(replica)
+		r.record(lasting, shows("redis_master_link_up", "0", replica))
+	}},
+	{"a replica that is left behind by a promotion", names("PrimaryDown"), nil, func(r *recording) {
+		_, other := promoteOneOfTwoReplicas(r)
+		r.awaitOutage(other)
+		r.record(lasting, shows("redis_master_link_up", "0", other))
 	}},
 	{"stalled safe writes", names("SafeWritesStalled"), nil, func(r *recording) {
 		c := r.cluster([]int{1}, "--cluster-safe-writes", "yes")
@@ -112,6 +133,19 @@ func refusal(reason string, cause func(*recording, *proc.Node), warns ...string)
 	}}
 }
 
+// promoteOneOfTwoReplicas kills a standalone primary. The other replica still follows it.
+func promoteOneOfTwoReplicas(r *recording) (promoted, other *proc.Node) {
+	primary, promoted := r.pair()
+	other = r.start("--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
+	proc.WaitForSync(r.T, primary, other)
+	r.record(time.Minute)
+	promoted.Must("REPLICAOF", "NO", "ONE")
+	primary.Must("SET", "key", "that the promoted node lacks")
+	proc.WaitForSync(r.T, primary, other)
+	primary.Kill()
+	return promoted, other
+}
+
 func failSave(r *recording, n *proc.Node) {
 	n.Must("CONFIG", "SET", "save", "3600 1")
 	r.must(os.MkdirAll(n.Path("dump.rdb/in-the-way"), 0o755))
@@ -137,7 +171,7 @@ var nodeFailures = []failure{
 	}},
 	{"NOREPLICAS again and again", names("WritesRefused"), nil, func(r *recording) {
 		n := r.standalone()
-		for range 3 {
+		for range 4 {
 			refuseOneWrite(r, n, time.Minute)
 		}
 	}},
@@ -152,7 +186,13 @@ var nodeFailures = []failure{
 	}},
 	{"nearly full memory", nil, names("MemoryNearlyUsed"), func(r *recording) {
 		n := r.standalone()
-		fillMemory(n)
+		fillMemory(r, n)
+		r.record(lasting)
+	}},
+	{"a database without eviction fills a cache", nil, names("MemoryNearlyUsed"), func(r *recording) {
+		n := r.standalone("--maxmemory-policy", "allkeys-lru")
+		n.Must("CONFIG", "SET", "database-maxmemory-policy", "1 noeviction")
+		fillMemory(r, n)
 		r.record(lasting)
 	}},
 	{"a nearly full container", nil, names("ContainerMemoryNearlyUsed"), func(r *recording) {
@@ -209,9 +249,9 @@ func refuseOneWrite(r *recording, n *proc.Node, then time.Duration) {
 	r.record(then, shows(`redis_skein_refusing{reason="NOREPLICAS"}`, "0", n))
 }
 
-// fillMemory makes a node use 93% of maxmemory.
-func fillMemory(n *proc.Node) {
-	n.Must("SETRANGE", "big", 32<<20, "x")
+// fillMemory makes a node use 93% of maxmemory, for database 1.
+func fillMemory(r *recording, n *proc.Node) {
+	r.must(n.NewClient(1).SetRange(r.Context(), "big", 32<<20, "x").Err())
 	n.Must("CONFIG", "SET", "maxmemory", n.InfoInt("memory", "used_memory")*100/93)
 }
 
@@ -232,6 +272,16 @@ var podFailures = []failure{
 		r.standalone()
 		r.add(lasting, nil)
 	}},
+	{"the only pod comes back empty at another address", names("SlotsNotServed"), nil, func(r *recording) {
+		member, empty := memberAndEmptyNode(r)
+		r.add(time.Minute, scrapes{podLabels("skein-0-0", "10.0.0.1"): member})
+		r.add(lasting, scrapes{podLabels("skein-0-0", "10.0.0.2"): empty})
+	}},
+	{"the pods of a new release pull their image, and are evicted", nil, names("NodeDown"), func(r *recording) {
+		r.groups = append(r.groups, "skein-nodes")
+		r.add(lasting, scrapes{podLabels("skein-0-0", "10.0.0.1"): nil})
+		r.add(lasting, nil)
+	}},
 	{"the pods of a new release are pending", nil, names("PodPending", "BackupPodMissing"), func(r *recording) {
 		r.groups = append(r.groups, "skein-nodes", "skein-backup")
 		r.add(longest, pendingPod("skein-join-6d4cf56db6-x2x9k"))
@@ -240,6 +290,20 @@ var podFailures = []failure{
 		r.add(time.Minute, scrapes{backupLabels: backupMetrics(r)})
 		r.add(lasting, nil)
 	}},
+}
+
+func podLabels(name, host string) string {
+	return fmt.Sprintf(`%s,pod=%q,instance="%s:9121"`, nodeLabels, name, host)
+}
+
+// memberAndEmptyNode returns the samples of a node with and without slots, and records neither.
+func memberAndEmptyNode(r *recording) (member, empty samples) {
+	n := r.cluster([]int{0}).Nodes[0]
+	member = r.record(interval, served(n))[labelsOf(n)]
+	n.Must("CLUSTER", "RESET", "HARD")
+	empty = r.record(interval, shows("redis_cluster_slots_assigned", "0", n))[labelsOf(n)]
+	r.phases = nil
+	return member, empty
 }
 
 // pendingPod returns what kube-state-metrics reports of such a pod.

@@ -17,8 +17,7 @@ var patient = []string{"--cluster-node-timeout", "60000"}
 func TestHealthyNodesAndBackupsRaiseNothing(t *testing.T) {
 	r := newRecording(t)
 	r.groups = append(r.groups, "skein-nodes", "skein-backup")
-	cache := r.start("--maxmemory-policy", "allkeys-lru")
-	fillMemory(cache)
+	r.start()
 	backup := backupMetrics(r)
 	all := r.record(longest)
 	all[backupLabels] = backup
@@ -36,7 +35,8 @@ func TestReleaseWithoutBackupsRaisesNothing(t *testing.T) {
 	r.evaluate(silent())
 }
 
-// Both nodes of a shard restart as replicas, with a planned failover in between. Each is away for 90 s.
+// Both nodes of a shard restart as replicas, with a planned failover in between. Each is away for 90 s,
+// and a client keeps writing, so that its last refusal shows in the scrape after that.
 func TestRollingRestartPagesNobody(t *testing.T) {
 	t.Parallel()
 	for _, safe := range []string{"no", "yes"} {
@@ -46,10 +46,16 @@ func TestRollingRestartPagesNobody(t *testing.T) {
 			primary, replica := c.Nodes[0], c.Nodes[3]
 			for range 2 {
 				replica.Stop()
-				if safe == "yes" {
-					r.awaitRefusal(primary, "NOREPLICAS")
+				write := func() {
+					if safe == "yes" {
+						r.awaitRefusal(primary, "NOREPLICAS")
+					}
 				}
-				r.record(90*time.Second, served(primary))
+				for range 3 {
+					write()
+					r.record(interval, served(primary))
+				}
+				write()
 				replica.Start()
 				r.record(interval)
 				c.WaitHealthy(proc.Patience)
@@ -83,6 +89,45 @@ func failOver(r *recording, replica *proc.Node) {
 		}
 		return "the node is still a replica"
 	})
+}
+
+func TestFullSyncAfterAStandaloneFailoverPagesNobody(t *testing.T) {
+	r := newRecording(t)
+	promoted, other := promoteOneOfTwoReplicas(r)
+	promoted.Must("CONFIG", "SET", "repl-diskless-sync-delay", 600)
+	other.Must("REPLICAOF", "127.0.0.1", promoted.Port)
+	r.record(lasting, shows("redis_master_link_up", "0", other), shows("redis_connected_slaves", "1", promoted))
+	r.evaluate(pages())
+}
+
+func TestNewNodeAfterARetiredClusterPagesNobody(t *testing.T) {
+	r := newRecording(t)
+	member, empty := memberAndEmptyNode(r)
+	r.add(time.Minute, scrapes{nodeLabels + `,instance="old"`: member, podLabels("old-0-0", "10.0.0.1"): member})
+	r.add(lasting, scrapes{nodeLabels + `,instance="new"`: empty, podLabels("new-0-0", "10.0.0.1"): empty})
+	r.evaluate(pages())
+}
+
+func TestRemovedNodeThatKeepsRunningPagesNobody(t *testing.T) {
+	r := newRecording(t)
+	c := r.cluster([]int{1}, patient...)
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	r.skein("cluster", "remove", "--yes", primary.Addr(), replica.Addr())
+	r.record(lasting, shows("redis_cluster_slots_assigned", "0", replica), served(primary))
+	r.evaluate(pages())
+}
+
+func TestNewNodeAtTheAddressOfAFailedReplicaPagesNobody(t *testing.T) {
+	r := newRecording(t)
+	c := r.cluster([]int{1})
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	replica.Kill()
+	r.record(time.Minute, shows("redis_skein_unreachable_nodes", "1", primary), served(primary))
+	r.must(os.Remove(replica.Path("nodes.conf")))
+	r.must(os.RemoveAll(replica.Path("dump.rdb")))
+	replica.Start()
+	r.record(lasting, shows("redis_cluster_slots_assigned", "0", replica), shows("redis_skein_unreachable_nodes", "1", primary), served(primary))
+	r.evaluate(pages())
 }
 
 func TestNewReplicaThatLoadsForMinutesPagesNobody(t *testing.T) {

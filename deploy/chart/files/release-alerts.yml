@@ -20,7 +20,7 @@ groups:
         # A new release, whose pods have never run, pages nobody.
         expr: >-
           absent(up{job="skein", namespace="NAMESPACE", service="RELEASE-nodes"})
-          and on () max_over_time(up{job="skein", namespace="NAMESPACE", service="RELEASE-nodes"}[1d])
+          and on () max_over_time(up{job="skein", namespace="NAMESPACE", service="RELEASE-nodes"}[1d]) == 1
         for: 2m
         labels: {severity: page}
         annotations:
