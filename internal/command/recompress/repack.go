@@ -18,7 +18,7 @@ type Repacker struct {
 	tick   chan struct{}
 	turn   chan struct{} // holds a token during a walk
 
-	dirty, heapBytes int64        // at the last Tick
+	dirty, heapBytes int64        // at their last change
 	quiet            atomic.Int64 // ticks since one of them has changed
 }
 
@@ -28,7 +28,7 @@ const (
 
 	// Each tick tries firstSample keys, until sampledTicks have passed without a change. secondSample confirms a promise.
 	firstSample, secondSample = store.MaxDraws, 1024
-	sampledTicks              = 50
+	sampledTicks              = store.OrderTicks + 20
 
 	// The pause after a walk is so many times as long as the walk. It ends if memory is tight, or after restingTicks without a change.
 	pauseFactor  = 4
@@ -44,7 +44,9 @@ func NewRepacker(e *engine.Engine, memory func() Memory, holey func() bool) *Rep
 // Tick makes the repacker check whether it has work. It does not block. One goroutine at a time may call it.
 func (r *Repacker) Tick() {
 	dirty, heapBytes := r.engine.Dirty(), r.engine.Store.Heap.Used()
-	if dirty != r.dirty || heapBytes != r.heapBytes {
+	r.engine.Store.TickOrders()
+	// The samples themselves change the heap a little, which must not keep them going.
+	if dirty != r.dirty || max(heapBytes-r.heapBytes, r.heapBytes-heapBytes) > heapBytes/minGainShare {
 		r.dirty, r.heapBytes = dirty, heapBytes
 		r.quiet.Store(0)
 	}

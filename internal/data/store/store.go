@@ -79,6 +79,7 @@ type Store struct {
 	hidden hiddenSlots
 	lazy   lazyFreer
 	access accessSettings
+	orders keptOrders
 
 	dueKeys sync.Pool // of *dueKeys
 

@@ -2,7 +2,9 @@ package balance
 
 import (
 	"hash/maphash"
+	"math"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -21,6 +23,8 @@ type nameUsage struct {
 	seed  maphash.Seed
 	oneIn uint64 // of so many lists, one is counted
 	lists map[uint64]*nameList
+
+	refused bool // the user may not read some hash
 }
 
 type nameList struct {
@@ -38,7 +42,7 @@ func (p *probe) newNameUsage() *nameUsage {
 	return &nameUsage{seed: maphash.MakeSeed(), oneIn: uint64(1 + p.node.Keys/maxSampledKeys), lists: map[uint64]*nameList{}}
 }
 
-// addNames adds the hashes among some keys, whose memory is in sizes. It leaves out those that it may not read.
+// addNames adds the hashes among some keys, whose memory is in sizes.
 func (p *probe) addNames(db int, keys, sizes []resp.Reply) error {
 	var commands [][]string
 	for i, key := range keys {
@@ -53,6 +57,7 @@ func (p *probe) addNames(db int, keys, sizes []resp.Reply) error {
 
 	var reads [][]string
 	for i, kind := range types {
+		p.usage[db].names.noteRefusal(kind)
 		if kind.Text() == "hash" {
 			reads = append(reads, []string{"HKEYS", commands[i][1]})
 		}
@@ -62,9 +67,14 @@ func (p *probe) addNames(db int, keys, sizes []resp.Reply) error {
 		return err
 	}
 	for i, names := range lists {
+		p.usage[db].names.noteRefusal(names)
 		p.usage[db].names.add(p.slotOf(db, []byte(reads[i][1])), names.Elems)
 	}
 	return nil
+}
+
+func (u *nameUsage) noteRefusal(r resp.Reply) {
+	u.refused = u.refused || client.HasCode(r.Err(), "NOPERM")
 }
 
 // add counts a hash with these names.
@@ -95,8 +105,12 @@ func (u *nameUsage) add(slot uint16, names []resp.Reply) {
 	}
 }
 
-// growth returns how many more bytes the lists of some slots take on another node than MEMORY USAGE says.
+// growth returns how many more bytes the lists of some slots take on another node than MEMORY USAGE says. There is no
+// limit if some hash could not be read.
 func (u *nameUsage) growth(slots []int) (bytes float64) {
+	if u.refused {
+		return math.Inf(1)
+	}
 	var moves Weights
 	for _, slot := range slots {
 		moves[slot] = 1

@@ -63,6 +63,12 @@ func TestMoveCountsWholeListsOfNames(t *testing.T) {
 				t.Fatalf("got %v, %v; want one shortage", shortages, err)
 			}
 
+			run(source, []string{"ACL", "SETUSER", "default", "-hkeys"})
+			unread, err := balance.Shortages(t.Context(), watcher.Look(t.Context()), connect, []balance.Move{move})
+			if err != nil || len(unread) != 1 || unread[0].Added < shortages[0].Added {
+				t.Errorf("without HKEYS: %v, %v; want no less than %v", unread, err, shortages)
+			}
+
 			run(target, []string{"CONFIG", "SET", "maxmemory", "0"})
 			c.MoveSlots(slot, slot, target)
 			taken, _ := strconv.ParseInt(client.Fields(run(target, []string{"INFO", "memory"}))["allocator_allocated"], 10, 64)

@@ -107,6 +107,37 @@ func TestRepackingKeepsFieldsAndValuesInOneOrder(t *testing.T) {
 	}
 }
 
+func TestReadsOnlyPostponeRepacking(t *testing.T) {
+	k := newKeyspace(t)
+	k.run(expand([]string{"HSET $key z " + strings.Repeat("v", 100), "9 HSET $key column-$i $i"}, "h", 1)...)
+	pairs := k.run.do("HGETALL", "h").Elems
+	if got := k.run.do("HKEYS", "h").Elems[0].Text(); got != pairs[0].Text() {
+		t.Errorf("HKEYS begins with %s, and HGETALL with %s", got, pairs[0].Text())
+	}
+
+	for range store.OrderTicks {
+		k.TickOrders()
+	}
+	k.repack()
+	if lists, _ := k.Names.Size(); lists != 1 {
+		t.Errorf("%d lists of names, want 1", lists)
+	}
+}
+
+func TestMapInATableIsRepackedOnce(t *testing.T) {
+	for _, change := range [][]string{{"HSET", "map", "another", "1"}, {"HDEL", "map", "item-1"}} {
+		k := newKeyspace(t)
+		k.run(expand([]string{"25 HSET $key item-$i " + strings.Repeat("v", 80)}, "map", 1)...)
+		k.repack()
+		before, _ := k.Names.Size()
+		k.run.do(change...)
+		k.repack()
+		if after, _ := k.Names.Size(); before != 1 || after != 0 {
+			t.Errorf("%d lists of names after repacking, and %d after %v and another repacking; want 1 and 0", before, after, change)
+		}
+	}
+}
+
 func TestScanOfAHashGoesOnAfterRepacking(t *testing.T) {
 	k := newKeyspace(t)
 	k.run(expand([]string{"HSET $key description " + strings.Repeat("v", 100), "60 HSET $key column-$i $i"}, "h", 1)...)

@@ -15,15 +15,17 @@ var _, _, _ store.RepackingLayout = listpackLayout{}, tableLayout{}, tableTTLLay
 
 // Repack implements store.RepackingLayout, also for packedLayout.
 func (listpackLayout) Repack(o *store.Obj, _ *store.Limits) {
-	share(o)
-	suspectMap(o)
+	if o.Layout() == listpack || !o.OrderKept() {
+		share(o)
+		suspectMap(o)
+	}
 }
 
 // Repack implements store.RepackingLayout.
 func (tableLayout) Repack(o *store.Obj, l *store.Limits) {
 	t := hashTable(o)
 	n, size, recordNames := t.Len(), 0, true
-	if n > maxSortedFields {
+	if n > min(maxSortedFields, l.HashEntries) || t.Marked() || o.OrderKept() {
 		return
 	}
 	for field, value := range t.Each {
@@ -49,7 +51,7 @@ func (tableLayout) Repack(o *store.Obj, l *store.Limits) {
 func (tableTTLLayout) Repack(o *store.Obj, l *store.Limits) {
 	t := ttlTable(o)
 	n, size := t.Len(), 0
-	fits := n <= min(maxPackedFields, l.HashEntries)
+	fits := n <= min(maxPackedFields, l.HashEntries) && !o.OrderKept()
 	t.Each(func(field, value []byte, at int64) bool {
 		size += len(field) + len(value)
 		// When only such entries are left, a load makes a table of them, which must not come as a surprise.
@@ -84,9 +86,19 @@ func suspectMap(o *store.Obj) {
 	}
 }
 
-// fixOrder repacks a hash now if that could change its order later. Programs pair the replies of HKEYS and HVALS.
-func fixOrder(o *store.Obj, l *store.Limits) {
-	if id := o.Layout(); id == packed || id == hashtable || id == hashtableTTL {
-		o.Repack(l)
+// markMap keeps a hash that has taken back its names from being repacked again, if it is a table. Each of its changes would undo that.
+func markMap(o *store.Obj) {
+	if o.Layout() == hashtable {
+		hashTable(o).Mark()
+	}
+}
+
+// keepOrder postpones a repacking that would change the order of a hash. Programs pair the replies of HKEYS and HVALS.
+func keepOrder(o *store.Obj) {
+	switch o.Layout() {
+	case packed, hashtable, hashtableTTL:
+		if hashLen(o) <= maxSortedFields {
+			o.KeepOrder()
+		}
 	}
 }

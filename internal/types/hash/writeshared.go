@@ -27,6 +27,7 @@ func setShared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 		i, _ := r.Names.Index(field)
 		if i < 0 && len(pairs) == 2 && servesAsMap(o) {
 			unshare(o)
+			markMap(o)
 			return int(command.BoolInt(setOwn(c, o, field, value, 0)))
 		}
 		if i < 0 && len(pairs) == 2 && r.Len() < maxFields && r.Fits(field, value, maxBytes) && isRecordName(field) {
@@ -70,6 +71,7 @@ func deleteOneShared(o *store.Obj, field []byte) (deleted bool) {
 		d.Delete(field)
 		storeDraft(o, d, layoutFor(d, false, math.MaxInt))
 		d.Release()
+		markMap(o)
 		return true
 	}
 
