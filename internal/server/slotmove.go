@@ -42,7 +42,7 @@ func (s *Server) newMover() {
 		},
 		FollowsSkein: func() bool {
 			p := primary()
-			return p != nil && p.Skein
+			return p != nil && p.RunsSkein()
 		},
 		Settings: func() byslot.Settings {
 			return byslot.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),

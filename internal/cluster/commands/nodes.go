@@ -62,7 +62,7 @@ func (cl *Cluster) nodeLine(v *model.View, i int, st model.NodeStatus, tls bool,
 				line = fmt.Appendf(line, " [%d-<-%s]", slot, from.ID)
 			} else if owner := v.Owner(slot); owner != nil && cl.bus.Drains(slot) {
 				line = fmt.Appendf(line, " [%d-<-%s]", slot, owner.ID)
-			} else if other := v.DividedWith(slot); other != nil && ((!other.Skein && !other.Catalog) || other.Flags.Has(model.FlagFail)) { // a running Skein node shows it itself
+			} else if other := v.DividedWith(slot); other != nil && (!other.RunsSkein() || other.Flags.Has(model.FlagFail)) { // a running Skein node shows it itself
 				line = fmt.Appendf(line, " [%d->-%s]", slot, other.ID)
 			}
 		}

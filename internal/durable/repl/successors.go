@@ -50,8 +50,10 @@ func (r *Repl) candidatesLocked() (all []candidate) {
 		case !p.isCopyLocked():
 		case i >= 0:
 			all = append(all, candidate{p, members[i].ID, r.rankOf(members[i].ID, members[i].Unfit), true})
-		case p.nodeID != "" || (r.o.Members == nil && p.isServerLocked()): // a node's link may come before the news on the bus
-			all = append(all, candidate{p, p.nodeID, r.rankOf(p.nodeID, p.declines), true})
+		case p.nodeID != "": // it has been forgotten, or its link has come before the news on the bus
+			all = append(all, candidate{p, p.nodeID, r.rankOf(p.nodeID, r.o.Members != nil || p.declines), true})
+		case r.o.Members == nil && p.isServerLocked():
+			all = append(all, candidate{p, "", r.rankOf("", p.declines), true})
 		case p.isServerLocked():
 			unknown = append(unknown, p)
 		}

@@ -41,7 +41,7 @@ func TestOnlyAFitFollowerEndsTheWaitForASuccessor(t *testing.T) {
 		ordered    string
 	}{
 		"Skein or Valkey 9":         {options: skein, member: member(asIs), fit: true, holds: true, ordered: otherID},
-		"not yet known on the bus":  {options: skein, fit: true, holds: true, ordered: otherID},
+		"not known on the bus":      {options: skein, holds: true, ordered: otherID},
 		"without failover":          {options: skein, member: member(func(m *Member) { m.Unfit = true }), holds: true, ordered: otherID},
 		"outside the in-sync set":   {options: skein, member: member(asIs), safe: true, holds: true},
 		"Redis":                     {options: redis, member: member(asIs), fit: true, holds: true},
