@@ -60,6 +60,7 @@ func (c *Client) track(b engine.Batch, i int) {
 	if c.caching == nil {
 		c.caching = &caching{c: c, identity: c.identity, at: map[model.NodeID]*registration{}, holding: true}
 		c.caching.order.caching = c.caching
+		c.caching.followView() // or a move from before its time would flush its cache
 	}
 	c.caching.register(true)
 }

@@ -20,7 +20,19 @@ func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 	writer.await("SET b 1", "OK")
 	counter := dial(t, cluster.Owner("a").Replicas()[0].ProxyAddr()) // its write causes no notification
 	caching := dial(t, cluster.Owner("c").Replicas()[0].ProxyAddr())
-	caching.want("HELLO 3; CLIENT TRACKING ON; LLEN {b}jobs", "...; OK; 0")
+	// A new cluster may still flush caches, for a primary that begins its first term or answers late.
+	afterInvalidations := func(command, want string) {
+		t.Helper()
+		caching.send(command)
+		for got := caching.next(); got != want; got = caching.next() {
+			if !matches(got, "[invalidate ...") {
+				t.Fatalf("%s: the caching client got %q, want %q", command, got, want)
+			}
+		}
+	}
+	caching.do("HELLO 3")
+	afterInvalidations("CLIENT TRACKING ON", "OK")
+	afterInvalidations("LLEN {b}jobs", "0")
 	near, far, other := dial(t, primary.ProxyAddr()), dial(t, entry), dial(t, cluster.Owner("c").ProxyAddr())
 	near.want("SUBSCRIBE __keyspace@0__:{b}jobs", "[subscribe ...")
 	far.want("SUBSCRIBE __keyspace@0__:{b}jobs", "[subscribe ...")
@@ -53,12 +65,7 @@ func TestDemotionRepeatsCommandsThatHaveWrittenNothing(t *testing.T) {
 	idle.want("LRANGE {b}jobs 0 -1", "[2]")
 
 	caching.hears("[invalidate nil]")
-	caching.send("PING")
-	for got := caching.next(); got != "PONG"; got = caching.next() {
-		if !matches(got, "[invalidate ...") {
-			t.Fatalf("the caching client got %q", got)
-		}
-	}
+	afterInvalidations("PING", "PONG")
 }
 
 func TestPlannedFailoverAnswersTheLastWrites(t *testing.T) {
