@@ -60,8 +60,7 @@ func (e *examination) run() []Finding {
 		if n.Replica {
 			e.replica(n, outage)
 			e.compression(n)
-			e.packing(n)
-			e.tooLargeToPromote(n)
+			e.room(n)
 		} else if n.Witness {
 			e.witness(n, outage)
 		}

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
@@ -23,11 +24,18 @@ func (n *Node) HashGrowth(other *Node) int64 {
 	return number(n.info[packingField])
 }
 
-// packing reports a replica that lacks room for the hashes that its primary packs.
-func (e *examination) packing(replica *Node) {
+// room reports a replica on which the data does not fit, once, and with the cause if that is known.
+func (e *examination) room(replica *Node) {
+	if !e.packing(replica) {
+		e.tooLargeToPromote(replica)
+	}
+}
+
+// packing reports a replica that lacks room for the hashes that its primary packs, and returns whether it has.
+func (e *examination) packing(replica *Node) bool {
 	primary := e.p.ByID(replica.Primary)
 	if primary == nil || replica.Memory == 0 || !primary.Up || !replica.Up {
-		return
+		return false
 	}
 	growth, limit := primary.HashGrowth(replica), replica.MemoryLimit()
 	need := primary.CountedMemory() + growth
@@ -40,8 +48,14 @@ func (e *examination) packing(replica *Node) {
 		amount, need = "about", max(need, replica.CountedMemory())
 	}
 	if limit == 0 || growth <= limit/100 || need <= limit {
-		return
+		return false
 	}
-	e.add(atRisk, replica, fmt.Sprintf("%s needs more memory for hashes than its primary %s. The data takes %s %s there, and its limit is %s",
-		replica.Addr, primary.Addr, amount, terminal.Size(need), terminal.Size(limit)), "Upgrade that replica, or raise its limit.", "")
+
+	advice := "Raise its limit if its machine has the memory, or lower the maxmemory of the primary."
+	if strings.HasPrefix(replica.Kind, "skein") {
+		advice = "Upgrade that replica, or raise its limit."
+	}
+	e.add(atRisk, replica, fmt.Sprintf("%s needs more memory for hashes than its primary %s. The data takes %s %s there, and its limit is %s, so after a failover it would %s",
+		replica.Addr, primary.Addr, amount, terminal.Size(need), terminal.Size(limit), outcomeWhenFull(replica)), advice, "")
+	return true
 }

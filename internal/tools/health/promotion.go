@@ -15,14 +15,17 @@ func (e *examination) tooLargeToPromote(n *Node) {
 		return
 	}
 
-	outcome := "evict keys"
-	if nothingToEvict(n.info) {
-		outcome = "refuse writes"
-	}
-	text := fmt.Sprintf("%s uses %s, and its limit is %s, so after a failover it would %s", n.title(), terminal.Size(used), terminal.Size(limit), outcome)
+	text := fmt.Sprintf("%s uses %s, and its limit is %s, so after a failover it would %s", n.title(), terminal.Size(used), terminal.Size(limit), outcomeWhenFull(n))
 	if limit != n.MaxMemory {
 		e.add(atRisk, n, text, "Raise the memory limit of its container.", "")
 		return
 	}
 	e.add(atRisk, n, text, "Compare its settings with those of its primary. If its machine has the memory, raise the limit", e.cli(n, moreMemory(used)))
+}
+
+func outcomeWhenFull(n *Node) string {
+	if nothingToEvict(n.info) {
+		return "refuse writes"
+	}
+	return "evict keys"
 }
