@@ -141,17 +141,63 @@ func TestLeftoverDraftDoesNotCountAgainstTheRepeat(t *testing.T) {
 			conn, err := client.Dial(ctx, addr)
 			return tripwire{conn, "HMSET", func() {
 				if sent.Add(1) == 39 {
+					do(t, target, "ACL SETUSER default -del")
 					interrupt()
-					conn.Close()
 				}
 			}}, err
 		}}
-		wantText(t, restorer.Run(ctx, restorer.Options{Yes: true, Merge: true, ShiftTTL: true}, []string{dir}, login, target.Addr(), nil, io.Discard), "interrupted")
+		var out strings.Builder
+		wantText(t, restorer.Run(ctx, restorer.Options{Yes: true, Merge: true, ShiftTTL: true}, []string{dir}, login, target.Addr(), nil, &out), "interrupted")
 		wantText(t, target.Keys(), "skein-restore-partial")
+		wantText(t, out.String(), `unfinished value as "h:skein-restore-partial-`)
+		do(t, target, "ACL SETUSER default +del")
 
-		must(t, restorer.Command(nil), "--yes", mode, "--shift-ttl", dir, target.Addr())
+		var exact atomic.Bool
+		login.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := client.Dial(ctx, addr)
+			return tripwire{conn, "SAMPLES\r\n$1\r\n0\r\n", func() { exact.Store(true) }}, err
+		}
+		o := restorer.Options{Yes: true, Merge: mode == "--merge", Add: mode == "--add", ShiftTTL: true}
+		check(t, restorer.Run(t.Context(), o, []string{dir}, login, target.Addr(), nil, io.Discard))
 		wantText(t, fmt.Sprint(target.Keys(), do(t, target, "HLEN h")), "[h other]40")
+		if !exact.Load() {
+			t.Error("the draft was measured from a sample, by which Valkey can be far off")
+		}
 	}
+}
+
+func TestUnfinishedRestoreDeletesItsDraft(t *testing.T) {
+	t.Parallel()
+	dir := largeHash(t)
+	for _, cause := range []string{"OOM", "interrupted"} {
+		target := skeintest.Server(t)
+		do(t, target, "CONFIG SET proto-max-bulk-len 1mb maxmemory-policy volatile-lru")
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		var sent atomic.Int32
+		login := client.Login{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := client.Dial(ctx, addr)
+			return tripwire{conn, "HMSET", func() {
+				if n := sent.Add(1); n == 5 && cause == "OOM" {
+					do(t, target, "CONFIG SET maxmemory 1")
+				} else if n == 5 {
+					interrupt()
+				}
+			}}, err
+		}}
+
+		wantText(t, restorer.Run(ctx, restorer.Options{Yes: true, ShiftTTL: true}, []string{dir}, login, target.Addr(), nil, io.Discard), cause)
+		wantText(t, target.Keys(), "[skein:restore-in-progress]")
+	}
+}
+
+func TestRepeatRemovesADraftThatItDoesNotBuild(t *testing.T) {
+	t.Parallel()
+	dir, target := largeHash(t), skeintest.Server(t) // it takes the value in one command
+	do(t, target, "HSET h:skein-restore-partial-a6t f0 v", "SET h:skein-restore-partial-own 1")
+
+	must(t, restorer.Command(nil), "--yes", "--merge", "--shift-ttl", dir, target.Addr())
+	wantText(t, target.Keys(), "[h h:skein-restore-partial-own]")
 }
 
 func TestOnlyAValueInPiecesNeedsMoreRights(t *testing.T) {

@@ -56,9 +56,10 @@ func (in *Intake) Shortage() Shortage {
 }
 
 // Weigh measures every key of the node. Those that are about to go count as Freed, and the others as Keys.
-func (in *Intake) Weigh(ctx context.Context, connect Connect, goes func(db int, key []byte) bool) error {
+// The node estimates a large value from a few elements, unless exact, which may be nil, reports its key.
+func (in *Intake) Weigh(ctx context.Context, connect Connect, exact, goes func(db int, key []byte) bool) error {
 	const staying, going = 0, 1 // in place of slots
-	pr := &probe{node: in.Node, ttls: true, slotOf: func(db int, key []byte) uint16 {
+	pr := &probe{node: in.Node, ttls: true, exact: exact, slotOf: func(db int, key []byte) uint16 {
 		if goes(db, key) {
 			return going
 		}

@@ -101,11 +101,12 @@ type probe struct {
 	node    *health.Node
 	conn    *client.Conn
 	slotOf  func(db int, key []byte) uint16
-	sampled bool           // memory is estimated from some keys of each slot
-	ttls    bool           // find out which keys expire
-	expands bool           // some keys go to a node where they are no longer compressed
-	shrinks bool           // some go to a node that compresses them
-	usage   map[int]*usage // for Memory, by database
+	exact   func(db int, key []byte) bool // all elements of these keys are measured; may be nil
+	sampled bool                          // memory is estimated from some keys of each slot
+	ttls    bool                          // find out which keys expire
+	expands bool                          // some keys go to a node where they are no longer compressed
+	shrinks bool                          // some go to a node that compresses them
+	usage   map[int]*usage                // for Memory, by database
 	slots   []int
 	weights []float64 // in the order of slots
 
@@ -186,6 +187,9 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 		commands := make([][]string, len(keys))
 		for i, key := range keys {
 			commands[i] = []string{"MEMORY", "USAGE", key.Text()}
+			if p.exact != nil && p.exact(db, key.Str) {
+				commands[i] = append(commands[i], "SAMPLES", "0")
+			}
 			if ttls {
 				commands = append(commands, []string{"PTTL", key.Text()})
 			}

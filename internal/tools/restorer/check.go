@@ -36,7 +36,7 @@ type needs struct {
 
 	fieldTTLs  bool               // are set with commands
 	crossRules map[int]crossRules // by database
-	drafts     map[dbKey]bool     // the names under which values are built that are too large for one command
+	drafts     map[dbKey]bool     // the names under which any run may build values that are too large for one command
 	unreadable error              // of a value that cannot be adapted
 }
 
@@ -87,6 +87,14 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 	if n.keys++; r.ShiftTTL {
 		now = p.Time
 	}
+	var shiftMs int64
+	if r.ShiftTTL {
+		shiftMs = 1 // its size does not matter here
+	}
+	adapted, whole, err := r.target.adapt(k, shiftMs)
+	if err == nil {
+		n.noteDrafts(adapted, whole) // also if it has expired since an earlier run
+	}
 	if k.ExpireAtMs != 0 && k.ExpireAtMs <= int64(now)/int64(time.Millisecond) {
 		n.expired++
 		return
@@ -117,17 +125,11 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 			n.crossRules[k.DB] = crossRules{n.crossRules[k.DB].count + 1, fmt.Sprintf("from %.100q to %.100q", k.Name, name)}
 		}
 	}
-	var shiftMs int64
-	if r.ShiftTTL {
-		shiftMs = 1 // its size does not matter here
-	}
-	k, whole, err := r.target.adapt(k, shiftMs)
+	k = adapted
 	if err != nil {
 		n.unreadable = err
 		return
 	} else if !whole {
-		partial, complete := draftNames(k.Name)
-		n.drafts[dbKey{k.DB, partial}], n.drafts[dbKey{k.DB, complete}] = true, true
 		n.fieldTTLs = n.fieldTTLs || k.Type.HasFieldTTLs()
 		return
 	}

@@ -3,6 +3,7 @@ package restorer
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -23,9 +24,11 @@ import (
 // that, it is built in place.
 type draft struct {
 	w   *writer
+	out *writer // sends its commands, and outlives an interruption by discardTime
 	key *dataset.Key
 	// Its names, in the key's slot. A replica that is promoted has the second only if it has got all of the value.
 	partial, complete string
+	begun             bool // something may exist under those names
 	begunInPlace      bool
 	expires           bool // while it is partial
 }
@@ -33,6 +36,9 @@ type draft struct {
 // draftLifetime is the TTL of a partial draft. It also shows that the draft was not evicted and begun again halfway.
 // Under a volatile-* policy a TTL would invite eviction, so there the draft has none, and its length is checked instead.
 const draftLifetime = 7 * 24 * time.Hour
+
+// discardTime is how long a restore that has failed or is interrupted tries to delete a draft.
+const discardTime = 10 * time.Second
 
 var errDraftLost = errors.New("the target has evicted or deleted a part of it")
 
@@ -42,7 +48,15 @@ func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
 		return err
 	}
 
-	d := draft{w: w, key: k, expires: !w.plan.Policy(w.t.Primaries[w.t.Owners[w.t.slotOf(k)]], k.DB).Volatile()}
+	// An interruption lets the current command finish, which could otherwise create the draft again after its deletion.
+	ctx, hangUp := context.WithCancel(context.WithoutCancel(w.ctx))
+	defer hangUp()
+	hangUpSoon := func() { time.AfterFunc(discardTime, hangUp) }
+	defer context.AfterFunc(w.ctx, hangUpSoon)()
+	out := w.t.writer(ctx)
+	out.out.AwaitRoom = w.out.AwaitRoom
+
+	d := draft{w: w, out: out, key: k, expires: !w.plan.Policy(w.t.Primaries[w.t.Owners[w.t.slotOf(k)]], k.DB).Volatile()}
 	d.partial, d.complete = draftNames(k.Name)
 	for try := 1; ; try++ { // the commands can be repeated only as a whole
 		kept, err := d.restore(string(expiry))
@@ -56,9 +70,44 @@ func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
 
 		repeatable := errors.Is(err, keywriter.ErrUncertain) || errors.Is(err, errDraftLost)
 		if !repeatable || try == maxAttempts {
+			hangUpSoon()
+			d.discard()
 			return err
 		}
 	}
+}
+
+// discard deletes a draft that will not be finished. Without a TTL, it could keep the target full for ever.
+func (d *draft) discard() {
+	if !d.begun {
+		return
+	}
+	if _, err := d.out.ask(keywriter.Command{DB: d.key.DB, Slot: hashslot.Slot(d.key.Name), Bytes: resp.AppendCommandStrings(nil, "DEL", d.partial, d.complete)}); err != nil {
+		d.w.progress.Linef("Warning: database %d may still have an unfinished value as %q or %q, which takes memory until you delete it or repeat the restore: %v.",
+			d.key.DB, d.partial, d.complete, err)
+	}
+}
+
+// noteDrafts records the draft names of an adapted key, if this run or an earlier one with a lower limit builds it in pieces.
+func (n *needs) noteDrafts(k *dataset.Key, whole bool) {
+	const margin = 2 // the size depends a little on the shift of the TTLs
+	if !whole || (k.Type.HasFieldTTLs() && len(k.Name)+len(k.Body) > leastBulkLimit/margin) {
+		partial, complete := draftNames(k.Name)
+		n.drafts[dbKey{k.DB, partial}], n.drafts[dbKey{k.DB, complete}] = true, true
+	}
+}
+
+// removeDrafts deletes what a killed run has left.
+func (r *restore) removeDrafts(ctx context.Context) error {
+	w := r.target.writer(ctx)
+	defer w.out.Close()
+	for k := range r.needs.drafts {
+		_, err := w.ask(keywriter.Command{DB: k.db, Slot: hashslot.Slot([]byte(k.name)), Bytes: resp.AppendCommandStrings(nil, "DEL", k.name)})
+		if err != nil && !client.HasCode(err, "NOPERM", "ERR") { // such a target gets no drafts
+			return err
+		}
+	}
+	return nil
 }
 
 func draftNames(key []byte) (partial, complete string) {
@@ -88,6 +137,7 @@ func (d *draft) restore(expiry string) (kept bool, err error) {
 
 	err = d.rehearse()
 	inPlace := client.HasCode(err, "NOPERM", "ERR")
+	d.begun = !inPlace
 	if err != nil && !inPlace {
 		return false, err
 	}
@@ -227,9 +277,8 @@ func (d *draft) do(args ...string) (int64, error) {
 }
 
 func (d *draft) run(command []byte) (int64, error) {
-	err := d.w.run(keywriter.Command{DB: d.key.DB, Slot: hashslot.Slot(d.key.Name), Bytes: command, Once: true})
-	if err != nil {
-		d.w.out.Close() // or the next command would wait for this one's reply again
+	if err := d.w.ctx.Err(); err != nil {
+		return 0, err
 	}
-	return d.w.lastReply.Int, err
+	return d.out.ask(keywriter.Command{DB: d.key.DB, Slot: hashslot.Slot(d.key.Name), Bytes: command, Once: true})
 }

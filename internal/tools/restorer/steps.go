@@ -166,6 +166,9 @@ func (r *restore) attempt(ctx context.Context, src *dataset.Source, m *marker) e
 			return err
 		}
 	}
+	if err := r.removeDrafts(ctx); err != nil { // they may leave no room for the marker
+		return err
+	}
 	if err := r.target.mark(ctx, *m); err != nil {
 		return err
 	}
@@ -238,7 +241,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source) error {
 // partWriter returns a writer for the keys of a part.
 func (r *restore) partWriter(ctx context.Context, p *dataset.Part) *writer {
 	w := r.target.writer(ctx)
-	w.plan, w.out.AwaitRoom = r.plan, r.plan.Compresses()
+	w.plan, w.progress, w.out.AwaitRoom = r.plan, r.out, r.plan.Compresses()
 	if r.ShiftTTL {
 		w.shiftMs = archive.TimeOf(r.began).Sub(p.Time).Milliseconds()
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/keywriter"
+	"github.com/skeindb/skein/internal/tools/terminal"
 	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
@@ -21,7 +22,8 @@ import (
 type writer struct {
 	ctx              context.Context
 	t                *target
-	plan             *transfer.Plan // nil unless it restores keys
+	plan             *transfer.Plan     // nil unless it restores keys
+	progress         *terminal.Progress // likewise
 	out              keywriter.Writer
 	shiftMs          int64
 	payload, command []byte
@@ -97,6 +99,15 @@ func (w *writer) run(c keywriter.Command) error {
 		return err
 	}
 	return w.finish()
+}
+
+// ask runs a command with an integer reply. The writer can be used again after an error.
+func (w *writer) ask(c keywriter.Command) (int64, error) {
+	err := w.run(c)
+	if err != nil {
+		w.out.Close() // or the next command would wait for this one's reply again
+	}
+	return w.lastReply.Int, err
 }
 
 // finish waits until all commands have been carried out.

@@ -98,7 +98,7 @@ func (p *Plan) rooms() (rooms []*room) {
 // weigh measures the keys that a primary has. If it may not, it goes by their numbers and says so.
 func (p *Plan) weigh(r *room) error {
 	written := func(db int) bool { return p.o.FlushAll || p.from.Databases[db] != nil }
-	err := r.Weigh(p.t.ctx, p.t.Login.Open, func(db int, key []byte) bool {
+	err := r.Weigh(p.t.ctx, p.t.Login.Open, p.o.Leftover, func(db int, key []byte) bool {
 		if p.o.Overwrites == nil || p.o.Flush {
 			return written(db)
 		}
