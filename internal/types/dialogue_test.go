@@ -524,7 +524,9 @@ func startReference(t *testing.T, server string, args ...string) net.Conn {
 		time.Sleep(5 * time.Millisecond)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(2 * time.Minute))
+	if end, limited := t.Deadline(); limited { // one connection serves a whole test, however slow the machine is
+		conn.SetDeadline(end)
+	}
 	return conn
 }
 
