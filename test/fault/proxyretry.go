@@ -95,11 +95,15 @@ func (c *impatient) advance() {
 func (c *impatient) leaveQueue() {
 	queue := c.key(c.newID("queue:"))
 	c.atHome(false, "BRPOP", queue, "0")
-	left := c.now()
+	left, home := c.now(), c.home.process
 	c.clients++
 	go func() {
 		defer func() { c.clients-- }()
 		time.Sleep(popWindow)
+		// A withdrawal can wait behind other forwarded commands. If the node fails meanwhile, the window begins then.
+		if home != nil && (c.home.process != home || home.pausedAt > left) {
+			time.Sleep(popWindow)
+		}
 		c.anywhere("LPUSH", queue, "job")
 		time.Sleep(time.Second) // for a node to put the job back
 		if reply, ok := c.anywhere("LLEN", queue); ok && reply.Int == 0 {
