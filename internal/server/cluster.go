@@ -19,6 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/server/network"
 )
@@ -31,15 +32,16 @@ func (s *Server) newBus() error {
 	s.peers = peers.New(s.ctx, peers.Options{Config: c, Engine: s.engine, Logins: s.logins, View: s.newestView, Dial: s.dialer.Dial})
 	log, replication := s.Log.With(journal.Kind("cluster")), clusterRepl{s.repl, s.changes}
 	s.cluster = commands.New(commands.Options{
-		MayMoveKeys: func(slot int, to *model.NodeView) string { return s.unsharded.MayMoveKeys(slot, to) },
-		Engine:      s.engine,
-		Config:      c,
-		Log:         log,
-		Repl:        replication,
-		Peers:       s.peers,
-		Moving:      func() string { return s.mover.Busy() },
-		Drain:       s.drainForReset,
-		Tasks:       moverTasks{s},
+		MayMoveKeys:  func(slot int, to *model.NodeView) string { return s.unsharded.MayMoveKeys(slot, to) },
+		AwaitTargets: func(c *command.Ctx, ids ...[]byte) { s.unsharded.AwaitTargets(c, ids...) },
+		Engine:       s.engine,
+		Config:       c,
+		Log:          log,
+		Repl:         replication,
+		Peers:        s.peers,
+		Moving:       func() string { return s.mover.Busy() },
+		Drain:        s.drainForReset,
+		Tasks:        moverTasks{s},
 		Shown: func(v *model.View) {
 			if s.sentinel.Shown(v); s.catalog != nil {
 				s.catalog.Observe(v)

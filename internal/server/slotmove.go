@@ -36,6 +36,7 @@ func (s *Server) newMover() {
 		BeforeDelete:  func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
 		BeforeDiscard: func(slots *byslot.Slots) { s.aside.BeforeDiscardImport(s.ctx, slots.Each) },
 		BeforeExport:  func() { s.proxy.CloseReplicas() },
+		AwaitTargets:  s.unsharded.AwaitTargets,
 		LinkDown: func() bool {
 			p := primary()
 			return !s.repl.Status().LinkUp || p != nil && p.Flags.Any(model.FlagFail|model.FlagPFail)

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -32,6 +33,8 @@ type Options struct {
 	Tasks  Tasks // may be nil
 	// MayMoveKeys returns an error reply if a slot must not move key by key. to is nil for an import. May be nil.
 	MayMoveKeys func(slot int, to *model.NodeView) (errText string)
+	// AwaitTargets waits a moment if MayMoveKeys is about to allow a move to these nodes. May be nil.
+	AwaitTargets func(c *command.Ctx, ids ...[]byte)
 	// Shown gets each view once commands use it, and must not block. May be nil.
 	Shown func(*model.View)
 }

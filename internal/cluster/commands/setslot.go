@@ -34,9 +34,13 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 		cl.followSetSlot(c.Argv)
 		return
 	}
+	cmd, rest, errText := parseSetSlot(c.Argv)
+	if errText == "" && cmd.Action == model.SlotMigrating && cl.opt.AwaitTargets != nil {
+		cl.opt.AwaitTargets(c, c.Arg(4))
+	}
+
 	v := cl.bus.View()
 	me := v.Myself()
-	cmd, rest, errText := parseSetSlot(c.Argv)
 	switch replica := me.Flags.Has(model.FlagReplica); {
 	case replica && errText == "" && lastSlotGiven(v, cmd):
 		c.OK()

@@ -12,7 +12,7 @@
 // A rule changes in two steps (commands.go): every node first holds the database, which proves that it is
 // empty and keeps it so, and then takes the new rule.
 //
-// Read unshard.go, rules.go, commands.go, gather.go. Any goroutine that holds no slot lock may call a Keeper.
+// Read unshard.go, rules.go, commands.go, gather.go, moves.go. Any goroutine that holds no slot lock may call a Keeper.
 package unshard
 
 import (
@@ -178,32 +178,6 @@ func (k *Keeper) demand() (applied bool) {
 	}
 	k.busy.Store(!applied || len(k.held)+len(k.prepared) > 0)
 	return applied
-}
-
-// MayMove returns why slots must not move to a node now, or "". It takes no lock.
-func (k *Keeper) MayMove(to *model.NodeView) (errText string) {
-	switch {
-	case k.busy.Load():
-		return "ERR Slots cannot move while a database is being changed between sharded and unsharded"
-	case to == nil || len(k.o.Engine.Store.Pins()) == 0:
-		return ""
-	}
-	for _, n := range k.o.View().Nodes {
-		if n.ID == to.ID && (n.DatabaseRules == "" || n.DatabaseRules != k.Announcement()) || n.Primary == to.ID && n.Answers && n.DatabaseRules == "" {
-			return "ERR The cluster has unsharded databases, and node " + n.ID.String() + " has not confirmed them. Redis, Valkey and older releases of Skein cannot"
-		}
-	}
-	return ""
-}
-
-// MayMoveKeys is MayMove for a slot that moves key by key. A script could then find half of its keys gone.
-func (k *Keeper) MayMoveKeys(slot int, to *model.NodeView) (errText string) {
-	for db, pin := range k.o.Engine.Store.Pins() {
-		if int(pin) == slot {
-			return fmt.Sprintf("ERR Slot %d holds the unsharded database %d, and cannot move key by key. Use skein cluster move", slot, db)
-		}
-	}
-	return k.MayMove(to)
 }
 
 // Collect adds the pins to INFO.

@@ -46,6 +46,10 @@ func Specs(m *Mover) []*command.Spec {
 
 // migrateSlots runs CLUSTER MIGRATESLOTS. It checks everything before it begins anything.
 func (m *Mover) migrateSlots(c *command.Ctx) {
+	if m.o.AwaitTargets != nil {
+		m.o.AwaitTargets(c, c.Argv[2:]...)
+	}
+
 	cl := m.o.Cluster
 	if m.o.Engine.View().Replica {
 		c.Error(errOnlyPrimary)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -161,6 +162,8 @@ type Options struct {
 	FollowsSkein func() bool
 	// BeforeExport is called before this node begins to send slots. May be nil.
 	BeforeExport func()
+	// AwaitTargets waits a moment if the Node.Refusal of one of these nodes is about to end. It ignores other words. May be nil.
+	AwaitTargets func(c *command.Ctx, ids ...[]byte)
 }
 
 // Mover is a node's part in slot migrations. Any goroutine may call its methods, without

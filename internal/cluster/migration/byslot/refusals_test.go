@@ -52,6 +52,29 @@ func TestSourceRefusesAnExport(t *testing.T) {
 	}, unsettled...))
 }
 
+func TestSourceAwaitsItsTargetBeforeItChecksAnything(t *testing.T) {
+	for _, request := range []string{"CLUSTER MIGRATESLOTS SLOTSRANGE 15495 15496 NODE " + nodeA, "CLUSTER SYNCSLOTS SYNC " + jobN + " 15495 15496"} {
+		play(t, func(s *scene, change func()) string {
+			s.ownAll()
+			s.nodes[nodeA].Refusal = "ERR not confirmed"
+			s.m.o.AwaitTargets = func(_ *command.Ctx, ids ...[]byte) {
+				if string(ids[len(ids)-1]) == nodeA {
+					change()
+				}
+			}
+
+			c := s.n.Client()
+			c.S.LogInInternal(func(*command.Spec) bool { return true })
+			c.Do("CLUSTER SYNCSLOTS CONF NODE-ID " + nodeA)
+			return c.Do(request)
+		}, variants{
+			{"nothing changes", (*scene).unchanged, "ERR not confirmed"},
+			{"the refusal changes", func(s *scene) { s.nodes[nodeA].Refusal = "ERR unfit" }, "ERR unfit"},
+			{"the slots leave", func(s *scene) { s.owners = [2]string{nodeC, nodeC} }, "his node"},
+		})
+	}
+}
+
 // An export that has ended stays in the list while it cleans up.
 func TestOnlyARunningExportIsCancelled(t *testing.T) {
 	play(t, func(s *scene, change func()) string {

@@ -80,6 +80,10 @@ func (m *Mover) configure(c *command.Ctx, v *visitor, args [][]byte) {
 // serve runs CLUSTER SYNCSLOTS SYNC, which begins an attempt at the source and makes the connection
 // its main channel.
 func (m *Mover) serve(c *command.Ctx, v *visitor, id []byte, ranges [][]byte) {
+	if m.o.AwaitTargets != nil {
+		m.o.AwaitTargets(c, []byte(v.node))
+	}
+
 	slots, errText := parseTaskRanges(ranges)
 	if errText == "" {
 		errText = m.mayServe(v, id, &slots)
