@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testkit/dialogue"
 	"github.com/skeindb/skein/internal/testkit/testseed"
 	"github.com/skeindb/skein/internal/testkit/testsettings"
 	"github.com/skeindb/skein/internal/types/list"
@@ -154,7 +155,7 @@ func TestRandomCollectionsAgainstRedis(t *testing.T) {
 					r = r.Elems[0]
 				}
 				anyOrder := unordered[string(argv[0])]
-				want, got := show(r, anyOrder), show(decode(t, w.run(argv...)), anyOrder)
+				want, got := dialogue.Show(r, anyOrder), dialogue.Show(decode(t, w.run(argv...)), anyOrder)
 				if got != want {
 					t.Fatalf("command %d: %q\n got %s\nwant %s\nafter\n%s", n, argv, got, want, strings.Join(history[max(0, len(history)-15):], "\n"))
 				}
@@ -170,7 +171,7 @@ func TestRandomCollectionsAgainstRedis(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if want, got := show(r, false), w.do("OBJECT", "ENCODING", z); got != want {
+				if want, got := dialogue.Show(r, false), w.do("OBJECT", "ENCODING", z); got != want {
 					t.Errorf("encoding of %s: %s, want %s", z, got, want)
 				}
 			}

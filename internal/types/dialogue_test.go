@@ -18,24 +18,14 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testkit/dialogue"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/testkit/testredis"
 	"github.com/skeindb/skein/internal/testkit/testsettings"
 )
 
-// A dialogue is a file testdata/*.txt, here or in the folder of a type, of requests and the
-// replies to them:
-//
-//	# A comment. Each file starts with empty databases.
-//	> SET k "two words\x00" EX 100
-//	+OK
-//	> MGET k nokey
-//	["two words\x00", $-1]
-//
-// A request is split as redis-cli splits a line. Its reply follows on one line:
-// strings quoted, integers as :1, errors as -ERR ..., nulls as $-1, *-1 or _,
-// aggregates as [..], ~[..] (set), %{k: v} (map), >[..] (push). What stands
-// between '>' and the request changes its treatment:
+// The dialogues are the files testdata/*.txt, here and in the folder of each type. Package dialogue
+// describes their format. Each file starts with empty databases. The marks of a request are:
 //
 //	>~ SMEMBERS s    the order of the elements (pairs) is not fixed: they are sorted
 //	>! BITCOUNT k x  redis-server 7.0 answers otherwise: 7.2 differs
@@ -123,7 +113,7 @@ func (w *harness) do(args ...string) string {
 	for i, a := range args {
 		argv[i] = []byte(a)
 	}
-	return show(decode(w.t, w.run(argv...)), false)
+	return dialogue.Show(decode(w.t, w.run(argv...)), false)
 }
 
 func decode(t testing.TB, b []byte) resp.Reply {
@@ -136,43 +126,6 @@ func decode(t testing.TB, b []byte) resp.Reply {
 		t.Fatalf("reply %q goes on with %v", b, rest)
 	}
 	return r
-}
-
-// show prints a reply on one line.
-func show(r resp.Reply, sorted bool) string {
-	switch {
-	case r.Null && r.Kind == resp.Null:
-		return "_"
-	case r.Null:
-		return string(rune(r.Kind)) + "-1"
-	}
-	switch r.Kind {
-	case resp.Bulk:
-		return strconv.Quote(string(r.Str))
-	case resp.Verbatim:
-		return "=" + r.Ext + strconv.Quote(string(r.Str))
-	case resp.Bool:
-		return "#" + strconv.FormatBool(r.Int != 0)[:1]
-	case resp.Array, resp.Set, resp.Push:
-		var s []string
-		for _, e := range r.Elems {
-			s = append(s, show(e, sorted))
-		}
-		if sorted {
-			slices.Sort(s)
-		}
-		return strings.TrimPrefix(string(rune(r.Kind)), "*") + "[" + strings.Join(s, ", ") + "]"
-	case resp.Map:
-		var s []string
-		for i := 0; i+1 < len(r.Elems); i += 2 {
-			s = append(s, show(r.Elems[i], false)+": "+show(r.Elems[i+1], sorted))
-		}
-		if sorted {
-			slices.Sort(s)
-		}
-		return "%{" + strings.Join(s, ", ") + "}"
-	}
-	return string(rune(r.Kind)) + r.Text()
 }
 
 // directive applies a line "! name args" and reports whether a reference server
@@ -242,62 +195,10 @@ func (w *harness) directive(line string) (err error) {
 	return err
 }
 
-// step is a request of a dialogue.
-type step struct {
-	line   int
-	mode   byte // ' ', '~', '!', '+'
-	argv   [][]byte
-	direct string   // a directive instead
-	want   []string // the lines up to the next request
-}
-
-// parse splits a dialogue into steps; text holds, for each, the lines before its
-// replies, so that text and replies together are the file.
-func parse(t *testing.T, path string) (steps []step, text []string) {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var before strings.Builder
-	for i, line := range strings.Split(strings.TrimSuffix(string(b), "\n"), "\n") {
-		switch {
-		case strings.HasPrefix(line, ">"):
-			s := step{line: i + 1, mode: ' '}
-			cmd := line[1:]
-			if cmd != "" && cmd[0] != ' ' {
-				s.mode, cmd = cmd[0], cmd[1:]
-			}
-			words, ok := resp.SplitWords([]byte(cmd))
-			if !ok || len(words) == 0 || !strings.ContainsRune(" ~!+", rune(s.mode)) {
-				t.Fatalf("%s:%d: bad request %q", path, i+1, line)
-			}
-			for _, w := range words {
-				s.argv = append(s.argv, bytes.Clone(w))
-			}
-			steps = append(steps, s)
-		case strings.HasPrefix(line, "! "):
-			steps = append(steps, step{line: i + 1, direct: line[2:]})
-		case line == "" || line[0] == '#':
-			before.WriteString(line + "\n")
-			continue
-		default:
-			if len(steps) == 0 {
-				t.Fatalf("%s:%d: reply without request", path, i+1)
-			}
-			s := &steps[len(steps)-1]
-			s.want = append(s.want, line)
-			continue
-		}
-		text = append(text, before.String()+line+"\n")
-		before.Reset()
-	}
-	return steps, append(text, before.String())
-}
-
 // answer runs a step and returns the lines of its reply.
-func (w *harness) answer(s *step) []string {
-	if s.direct != "" {
-		if s.direct == "retry" {
+func (w *harness) answer(s *dialogue.Step) []string {
+	if s.Directive != "" {
+		if s.Directive == "retry" {
 			w.c.Buf = w.c.Buf[:0]
 			w.c.Reset(w.table.Lookup(w.parked), w.parked)
 			w.c.PlanKeys()
@@ -305,15 +206,15 @@ func (w *harness) answer(s *step) []string {
 			w.c.Spec.Run(&w.c)
 			return []string{w.outcome(false)}
 		}
-		if err := w.directive(s.direct); err != nil {
-			w.t.Fatalf("line %d: %v", s.line, err)
+		if err := w.directive(s.Directive); err != nil {
+			w.t.Fatalf("line %d: %v", s.Line, err)
 		}
 		return nil
 	}
 	w.c.Changes, w.c.Effects, w.c.Dirty, w.c.NoVerbatim = nil, nil, 0, false
-	w.run(s.argv...)
-	lines := []string{w.outcome(s.mode == '~')}
-	if s.mode == '+' {
+	w.run(s.Argv...)
+	lines := []string{w.outcome(s.Mark == '~')}
+	if s.Mark == '+' {
 		lines = append(lines, w.effects()...)
 	}
 	return lines
@@ -324,7 +225,7 @@ func (w *harness) outcome(sorted bool) string {
 		w.parked = w.c.Argv
 		return "(blocks)"
 	}
-	return show(decode(w.t, w.c.Buf), sorted)
+	return dialogue.Show(decode(w.t, w.c.Buf), sorted)
 }
 
 // propagated returns the commands that the engine would propagate.
@@ -377,27 +278,7 @@ func TestDialogues(t *testing.T) {
 	}
 	for _, path := range paths {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
-			steps, text := parse(t, path)
-			w := newHarness(t)
-			var out strings.Builder
-			for i := range steps {
-				s := &steps[i]
-				got := w.answer(s)
-				out.WriteString(text[i])
-				for _, l := range got {
-					out.WriteString(l + "\n")
-				}
-				if !*update && !slices.Equal(got, s.want) {
-					t.Errorf("%s:%d: %q\n got %s\nwant %s", path, s.line, s.argv,
-						strings.Join(got, "\n     "), strings.Join(s.want, "\n     "))
-				}
-			}
-			out.WriteString(text[len(steps)])
-			if *update {
-				if err := os.WriteFile(path, []byte(out.String()), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			}
+			dialogue.Read(t, path).Check(t, *update, newHarness(t).answer)
 		})
 	}
 }
@@ -449,8 +330,8 @@ func isNewer(path string) bool {
 
 func compareDialogues(t *testing.T, conn net.Conn, paths []string) {
 	for _, path := range paths {
-		steps, _ := parse(t, path)
-		if slices.ContainsFunc(steps, func(s step) bool { return ownHarness(s.direct) }) {
+		steps := dialogue.Read(t, path).Steps
+		if slices.ContainsFunc(steps, func(s dialogue.Step) bool { return ownHarness(s.Directive) }) {
 			continue
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
@@ -477,15 +358,15 @@ func compareDialogues(t *testing.T, conn net.Conn, paths []string) {
 			words("RESET")
 			for i := range steps {
 				s := &steps[i]
-				switch f := strings.Fields(s.direct); {
+				switch f := strings.Fields(s.Directive); {
 				case len(f) == 2 && f[0] == "proto":
 					words("HELLO", f[1])
 				case len(f) == 2 && f[0] == "db":
 					words("SELECT", f[1])
-				case s.direct == "":
-					got := show(ask(s.argv...), s.mode == '~')
-					if s.mode != '!' && len(s.want) > 0 && got != s.want[0] {
-						t.Errorf("%s:%d: %q\nredis %s\n file %s", path, s.line, s.argv, got, s.want[0])
+				case s.Directive == "":
+					got := dialogue.Show(ask(s.Argv...), s.Mark == '~')
+					if s.Mark != '!' && len(s.Want) > 0 && got != s.Want[0] {
+						t.Errorf("%s:%d: %q\nredis %s\n file %s", path, s.Line, s.Argv, got, s.Want[0])
 					}
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/testkit/dialogue"
 )
 
 // A command that meets a field whose time has come, of more such fields than are
@@ -44,7 +45,7 @@ func TestFieldsDueManyAtOnce(t *testing.T) {
 			}
 			do := func(args ...any) string {
 				w.c.Changes, w.c.Effects, w.c.Dirty, w.c.NoVerbatim = nil, nil, 0, false
-				got := show(w.ask(args...), false)
+				got := dialogue.Show(w.ask(args...), false)
 				for _, argv := range w.propagated() {
 					if err := decode(t, replica.run(argv...)).Err(); err != nil {
 						t.Fatalf("the replica refuses %q: %v", argv, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testkit/dialogue"
 	"github.com/skeindb/skein/internal/types/hash"
 )
 
@@ -482,7 +483,7 @@ func TestLCSModel(t *testing.T) {
 			x, y := m.Elems[0].Elems, m.Elems[1].Elems
 			part := a[x[0].Int : x[1].Int+1]
 			if !bytes.Equal(part, b[y[0].Int:y[1].Int+1]) {
-				t.Fatalf("LCS %s %s IDX: %v is no match", a, b, show(m, false))
+				t.Fatalf("LCS %s %s IDX: %v is no match", a, b, dialogue.Show(m, false))
 			}
 			joined = append(joined, part...)
 		}
@@ -535,7 +536,7 @@ func TestStreamBytesAgainstRedis(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want, got := show(r, false), show(decode(t, w.run(argv...)), false)
+		want, got := dialogue.Show(r, false), dialogue.Show(decode(t, w.run(argv...)), false)
 		if args[0] == "DUMP" && !r.Null {
 			p, _ := rdb.CheckDump([]byte(r.Str))
 			q, _ := rdb.CheckDump(decode(t, w.c.Buf).Str)

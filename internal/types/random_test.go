@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testkit/dialogue"
 	"github.com/skeindb/skein/internal/testkit/testseed"
 	"github.com/skeindb/skein/internal/testkit/testsettings"
 	"github.com/skeindb/skein/internal/types/hash"
@@ -186,7 +187,7 @@ func TestEffectsRebuildTheData(t *testing.T) {
 		reply := decode(t, w.run(argv...))
 		spec := c.Spec
 		if n := spec.Full; c.Failed != (reply.Err() != nil) {
-			t.Fatalf("%s: Failed is %v at reply %s of %q", n, c.Failed, show(reply, false), argv)
+			t.Fatalf("%s: Failed is %v at reply %s of %q", n, c.Failed, dialogue.Show(reply, false), argv)
 		}
 		log := w.propagated()
 		if !c.NoVerbatim && c.Dirty != 0 && spec.Flags&command.Write == 0 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/testkit/dialogue"
 	"github.com/skeindb/skein/internal/testkit/testseed"
 )
 
@@ -163,7 +164,7 @@ func TestSetModel(t *testing.T) {
 			if rnd.IntN(2) == 0 {
 				continue
 			}
-			got, want = show(w.ask(op+"STORE", dst, from), false), ":"+strconv.Itoa(len(res.m))
+			got, want = dialogue.Show(w.ask(op+"STORE", dst, from), false), ":"+strconv.Itoa(len(res.m))
 			res.enc = res.best()
 			sets[dst], s, k = res, res, dst
 		}
