@@ -40,6 +40,22 @@ func TestTombstoneStaysUntilEveryMemberHasIt(t *testing.T) {
 	}
 }
 
+// After a restart, a node does not know whether a member that is down has a catalog.
+func TestTombstoneStaysForAMemberThatHasNotAnswered(t *testing.T) {
+	inWorld(t, 2, false, func(w *world, a, absent *node) {
+		a.set(ProxyPort, "alice", "on")
+		absent.stop()
+		w.do(func() { absent.away, absent.unheard = true, true })
+		a.restart()
+		a.set(ProxyPort, "alice", "")
+		manyDeletions("user", a)
+
+		w.do(func() { absent.unheard = false })
+		absent.restart()
+		w.endWith("[] []")
+	})
+}
+
 func TestTombstoneStaysWhileAnotherNodesFilesHaveTheName(t *testing.T) {
 	inWorld(t, 2, false, func(w *world, a, b *node) {
 		w.do(func() { b.config["alice"] = "on" })

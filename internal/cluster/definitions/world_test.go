@@ -40,6 +40,7 @@ type node struct {
 	clock                   *clock.Clock
 	delay                   time.Duration // of its answers, during which it gives signs of life
 	olderPrimary            bool          // it is a replica of a node without a catalog
+	unheard                 bool          // the others have no link to it, and do not know its features
 	writtenBytes, sentBytes int
 }
 
@@ -148,7 +149,7 @@ func (n *node) view() *model.View {
 	v := new(model.View)
 	n.w.do(func() {
 		for i, o := range n.w.nodes {
-			seen := &model.NodeView{ID: model.NodeID([]byte(fmt.Sprintf("%c%039d", 'a'+i, 0))), Slots: new(model.SlotSet), Catalog: true, Answers: true}
+			seen := &model.NodeView{ID: model.NodeID([]byte(fmt.Sprintf("%c%039d", 'a'+i, 0))), Slots: new(model.SlotSet), Catalog: !o.unheard, Answers: !o.unheard}
 			if seen.Slots.SetRange(i, i+1, !o.alone); o == n {
 				v.Me, v.Mine = len(v.Nodes), seen.Slots
 			} else if n.alone || o.alone {

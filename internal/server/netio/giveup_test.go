@@ -40,6 +40,30 @@ func TestOnlyAClientThatClosesAfterASilenceHasGivenUp(t *testing.T) {
 	}
 }
 
+// A client whose socket may be full looks silent, although it may have been sending until it closed.
+func TestClientThatCannotSendIsNotSilent(t *testing.T) {
+	w := start(t, Options{})
+	defer close(w.stall)
+	c := w.dial()
+	conn := c.h.c
+	c.send("STALL")
+	poll(t, "the silence", func() bool { return conn.patience.silence.Load() != nil })
+
+	sent := 0
+	for _, unread := range []int{cloggedAt - 1, cloggedAt} {
+		if _, err := c.Write(make([]byte, unread-sent)); err != nil {
+			t.Fatal(err)
+		}
+		sent = unread
+		poll(t, "the input", func() bool { return conn.unread() == unread })
+
+		got := conn.keeps(&silence{reads: conn.reads.Load(), unread: unread})
+		if want := unread < cloggedAt; got != want {
+			t.Errorf("with %d unread bytes, keeps = %v, want %v", unread, got, want)
+		}
+	}
+}
+
 func TestCommandIsNotTakenForATLSAlert(t *testing.T) {
 	const alert, data, overhead = 21, 23, 17
 	record := func(kind, length byte) []byte { return append([]byte{kind, 3, 3, 0, length}, make([]byte, length)...) }
