@@ -68,7 +68,10 @@ func (h Sketch) Sound() bool {
 	}
 	i := 0
 	for p := hllHeader; p < len(h); {
-		n, _, size := hllRun(h[p:])
+		n, size := shortRuns(h[p:])
+		if size == 0 {
+			n, _, size = hllRun(h[p:])
+		}
 		if size > len(h)-p {
 			return false
 		}
@@ -106,6 +109,23 @@ func hllRun(b []byte) (n int, value uint8, size int) {
 		return 0, 0, 2
 	}
 	return int(c&0x3f)<<8 + int(b[1]) + 1, 0, 2
+}
+
+// shortRuns skips up to eight runs of one byte at the start of b, all at once. It returns the number of their
+// registers, and their size, which is 0 if b has less than eight bytes or begins with a run of two.
+func shortRuns(b []byte) (n, size int) {
+	if len(b) < 8 {
+		return 0, 0
+	}
+	const eachByte, eachPair = 0x0101010101010101, 0x0001000100010001
+	word := binary.LittleEndian.Uint64(b)
+	hasValue := (word >> 7) & eachByte
+	isLong := (word >> 6) & eachByte &^ hasValue
+	size = bits.TrailingZeros64(isLong) / 8
+
+	lengths := word & (0x3f*eachByte - 0x3c*hasValue) & (1<<(8*size) - 1)
+	pairs := (lengths + lengths>>8) & (0xff * eachPair)
+	return int((pairs*eachPair)>>48) + size, size
 }
 
 // hllAppendRun appends a run of n registers of the given value.
@@ -282,6 +302,18 @@ func Raise(b ds.Buf, i int, value uint8, maxSparse int) bool {
 
 	// Find the run that has register i, and the one before it.
 	prev, p, first := hllHeader, hllHeader, 0
+	for {
+		n, size := shortRuns(h[p:])
+		last := p + size - 1
+		if size == 0 {
+			n, _, size = hllRun(h[p:])
+			last = p
+		}
+		if first+n > i {
+			break
+		}
+		prev, p, first = last, p+size, first+n
+	}
 	n, old, size := hllRun(h[p:])
 	for first+n <= i {
 		prev = p

@@ -2,8 +2,10 @@ package hll
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"math"
 	"math/rand/v2"
+	"strconv"
 	"testing"
 
 	"github.com/skeindb/skein/internal/data/ds"
@@ -131,4 +133,43 @@ func FuzzHLL(f *testing.F) {
 			t.Fatalf("raise %d to %d changes other registers", i, v)
 		}
 	})
+}
+
+func TestShortRunsAgreeWithSingleOnes(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(3, 4))
+	words := []uint64{0, 0x3f3f3f3f3f3f3f3f, math.MaxUint64}
+	for range 10000 {
+		words = append(words, rnd.Uint64())
+	}
+	for _, word := range words {
+		b := binary.LittleEndian.AppendUint64(nil, word)
+		wantN, wantSize := 0, 0
+		for ; wantSize < len(b); wantSize++ {
+			n, _, size := hllRun(b[wantSize:])
+			if size > 1 {
+				break
+			}
+			wantN += n
+		}
+		if n, size := shortRuns(b); n != wantN || size != wantSize {
+			t.Fatalf("% x: %d registers in %d bytes, want %d in %d", b, n, size, wantN, wantSize)
+		}
+	}
+}
+
+// Which runs are joined depends on where Raise begins to look. The values are those of Redis 8.8.
+func TestSparseRunsAreThoseOfRedis(t *testing.T) {
+	for _, tt := range []struct {
+		elements, size int
+		checksum       uint32
+	}{{1000, 1923, 0x6db13185}, {8000, 9590, 0xc9f33f6f}} {
+		var b ds.SliceBuf
+		Init(&b)
+		for i := range tt.elements {
+			Add(&b, []byte(strconv.Itoa(i)), 16000)
+		}
+		if got := crc32.ChecksumIEEE(b.B[hllHeader:]); len(b.B) != tt.size || got != tt.checksum {
+			t.Errorf("%d elements: %d bytes with checksum %#x", tt.elements, len(b.B), got)
+		}
+	}
 }
