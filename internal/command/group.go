@@ -35,9 +35,12 @@ var redisCategories = []string{"keyspace", "read", "write", "set", "sortedset", 
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting"}
 
 // Categories returns all ACL categories: those of Redis, then those of other groups in the table.
-func (t *Table) Categories() []string {
+// The caller must not change the slice.
+func (t *Table) Categories() []string { return t.categories }
+
+func categoriesOf(specs []*Spec) []string {
 	all := slices.Clone(redisCategories)
-	for _, s := range t.all {
+	for _, s := range specs {
 		if c := s.Group.Category; c != "" && !slices.Contains(all, c) {
 			all = append(all, c)
 		}

@@ -21,6 +21,8 @@ type Table struct {
 	names   map[string]*Spec // by own full name, in lower case
 	modules []*Module
 
+	categories []string
+
 	// described keeps the entries of COMMAND that were asked for, by Spec.ID, protocol and dialect.
 	described [][2][2]atomic.Pointer[[]byte]
 }
@@ -58,6 +60,7 @@ func NewTable(groups ...[]*Spec) *Table {
 	t.own = newIndex(names)
 	t.called = t.own
 	t.modules, t.described = Modules(t.all), make([][2][2]atomic.Pointer[[]byte], len(t.all))
+	t.categories = categoriesOf(t.all)
 	return t
 }
 

@@ -3,6 +3,7 @@
 package clientcmd
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/skeindb/skein/internal/command"
@@ -242,8 +243,11 @@ func clientSetInfo(c *command.Ctx) {
 func clientInfo(c *command.Ctx) {
 	s := engine.SessionOf(c)
 	info := s.Info(s)
-	c.VerbatimBytes("txt", append(info.Append(nil), '\n'))
+	c.VerbatimBytes("txt", append(info.Append(make([]byte, 0, usualLine)), '\n'))
 }
+
+// usualLine is room for a line of CLIENT LIST, unless it has long names.
+const usualLine = 512
 
 func clientList(c *command.Ctx) {
 	me := engine.SessionOf(c)
@@ -251,8 +255,11 @@ func clientList(c *command.Ctx) {
 	if !f.parse(c, me.Engine()) {
 		return
 	}
-	var text []byte
+	text := make([]byte, 0, 2*usualLine)
 	for _, info := range f.matching(me) {
+		if cap(text)-len(text) < usualLine { // append grows a long slice by only a quarter
+			text = slices.Grow(text, len(text))
+		}
 		text = append(info.Append(text), '\n')
 	}
 	c.VerbatimBytes("txt", text)

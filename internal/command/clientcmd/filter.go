@@ -25,7 +25,7 @@ type filter struct {
 // test is one condition on a connection.
 type test func(*clientinfo.Info) bool
 
-// matching yields the connections that pass the filter. Killed ones count as gone.
+// matching yields the connections that pass the filter. Killed ones count as gone. An Info is valid until the next one.
 func (f *filter) matching(me *engine.Session) iter.Seq2[*engine.Session, *clientinfo.Info] {
 	myID := me.ClientID()
 	var from []*engine.Session
@@ -39,8 +39,9 @@ func (f *filter) matching(me *engine.Session) iter.Seq2[*engine.Session, *client
 		from = me.Engine().Clients()
 	}
 	return func(yield func(*engine.Session, *clientinfo.Info) bool) {
+		var info clientinfo.Info
 		for _, s := range from {
-			info := s.Info(me)
+			info = s.Info(me)
 			fits := !s.Killed() && me.Lists(s) && !(f.skipMe && info.ID == myID)
 			for _, test := range f.tests {
 				fits = fits && test(&info)

@@ -112,10 +112,7 @@ func (e *Engine) collectDatabases(s *stats.Set) {
 }
 
 func (e *Engine) collectCommands(s *stats.Set) {
-	for _, spec := range e.Table.All() {
-		if !e.Stats.used(spec) {
-			continue
-		}
+	for spec := range e.Stats.Used {
 		p := e.Stats.Command(spec)
 		calls, rejected, failed := p.Calls, p.Rejected, p.Failed
 		if calls == 0 && rejected == 0 && failed == 0 {

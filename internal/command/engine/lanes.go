@@ -105,10 +105,18 @@ func (st *Stats) sum(counter func(*lane) *atomic.Int64) (n int64) {
 // Commands returns how many commands have run.
 func (st *Stats) Commands() int64 { return st.sum(func(l *lane) *atomic.Int64 { return &l.commands }) }
 
-// used reports whether a command has any counters. Most have none.
-func (st *Stats) used(spec *command.Spec) bool {
+// Used yields the commands that have any counters, in the order of the table. Most have none.
+func (st *Stats) Used(yield func(*command.Spec) bool) {
+	for id, spec := range st.specs {
+		if st.used(id) && !yield(spec) {
+			return
+		}
+	}
+}
+
+func (st *Stats) used(id int) bool {
 	for i := range st.lanes {
-		if st.lanes[i].perCmd[spec.ID].Load() != nil {
+		if st.lanes[i].perCmd[id].Load() != nil {
 			return true
 		}
 	}

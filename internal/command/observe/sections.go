@@ -267,15 +267,20 @@ func (ob *Observer) latencyStats(s *stats.Set) {
 	if !ob.o.Config.LatencyTracking.Get() || len(percentiles) == 0 {
 		return
 	}
-	for _, spec := range ob.o.Engine.Table.All() {
+	names := make([]string, len(percentiles))
+	for i, p := range percentiles {
+		names[i] = "p" + strconv.FormatFloat(p, 'g', -1, 64)
+	}
+
+	for spec := range ob.o.Engine.Stats.Used {
 		h := histogramOf(ob.o.Engine.Stats.Command(spec))
 		if h.calls == 0 {
 			continue
 		}
-		var columns []stats.Column
-		for _, p := range percentiles {
+		columns := make([]stats.Column, len(percentiles))
+		for i, p := range percentiles {
 			micros := stats.Float(float64(h.percentile(p))/1000, 3).In(stats.UnitMicros)
-			columns = append(columns, stats.Col("p"+strconv.FormatFloat(p, 'g', -1, 64), micros))
+			columns[i] = stats.Col(names[i], micros)
 		}
 		s.Row("latency_percentiles_usec_", spec.Full, columns...)
 	}

@@ -51,7 +51,7 @@ type shard struct {
 	first     mem.Ref
 	firstHash uint64
 	index     ds.Dict
-	listBytes int64
+	listBytes atomic.Int64 // changed under mu
 }
 
 // NewTable returns an empty table whose lists lie in heap.
@@ -111,7 +111,7 @@ func (t *Table) Acquire(a ds.Arena, l List, valid func() bool) mem.Ref {
 	default:
 		s.index.Insert(a, hash, fresh, false, hashAt)
 	}
-	s.listBytes += int64(t.heap.Size(fresh))
+	s.listBytes.Add(int64(t.heap.Size(fresh)))
 	return fresh
 }
 
@@ -181,7 +181,7 @@ func (t *Table) Release(a ds.Arena, ref mem.Ref) {
 	} else if t.find(s, hash, At(t.heap.Region(), ref)) == ref { // otherwise a copy has replaced it
 		s.index.Remove(a, hash, ref, hashAt)
 	}
-	s.listBytes -= int64(t.heap.Size(ref))
+	s.listBytes.Add(-int64(t.heap.Size(ref)))
 	s.mu.Unlock()
 	t.heap.Free(a.Shard, ref, mem.Nodes)
 }
@@ -233,7 +233,7 @@ func (t *Table) copyIfIndexed(a ds.Arena, ref mem.Ref, m *ds.Mover) mem.Ref {
 
 	to := t.allocate(ds.Arena{Heap: t.heap, Shard: target}, l)
 	s.replace(a, hash, ref, to)
-	s.listBytes += int64(t.heap.Size(to))
+	s.listBytes.Add(int64(t.heap.Size(to)))
 	m.Moved++
 	m.Bytes += int64(t.heap.Size(to))
 	return to
@@ -254,12 +254,15 @@ func (t *Table) Saved() (bytes int64) {
 func (t *Table) Size() (lists, bytes int64) {
 	for i := range t.shards {
 		s := &t.shards[i]
+		if s.listBytes.Load() == 0 { // an empty index has no memory either
+			continue
+		}
 		s.mu.RLock()
 		lists += int64(s.index.Len())
 		if s.first != 0 {
 			lists++
 		}
-		bytes += s.listBytes + int64(s.index.MemUsed(t.heap))
+		bytes += s.listBytes.Load() + int64(s.index.MemUsed(t.heap))
 		s.mu.RUnlock()
 	}
 	return lists, bytes
