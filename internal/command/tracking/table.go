@@ -65,9 +65,6 @@ func (t *Table) Init(host Host) {
 	t.host, t.clients = host, map[int64]*Client{}
 	t.maxKeys.Store(defaultMaxKeys)
 	t.prefixes, t.ofLength = map[string]map[*Client]struct{}{}, map[int]int{}
-	for i := range t.shards {
-		t.shards[i].keys = map[string][]int64{}
-	}
 }
 
 // SetMaxKeys limits the number of keys in the table (tracking-table-max-keys); 0 means
@@ -104,6 +101,9 @@ func (t *Table) remember(c *Client, key []byte) {
 	sh.mu.Lock()
 	ids, known := sh.keys[string(key)]
 	if i, ok := slices.BinarySearch(ids, c.id); !ok {
+		if sh.keys == nil {
+			sh.keys = map[string][]int64{}
+		}
 		sh.keys[string(key)] = slices.Insert(ids, i, c.id)
 		t.items.Add(1)
 		c.added.Add(1)
@@ -253,7 +253,7 @@ func (t *Table) clear() {
 		for key, ids := range sh.keys {
 			t.dropLocked(sh, key, ids)
 		}
-		sh.keys = map[string][]int64{} // an emptied map keeps its memory
+		sh.keys = nil // an emptied map keeps its memory
 		sh.mu.Unlock()
 	}
 }
