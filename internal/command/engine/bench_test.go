@@ -96,3 +96,22 @@ func BenchmarkFeed(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkSmallDatabase runs commands that look at a whole database, or at keys that no argument names.
+func BenchmarkSmallDatabase(b *testing.B) {
+	for _, keys := range []int{10, 200} {
+		for _, line := range []string{"KEYS user:*", "SCAN 0 MATCH user:* COUNT 1000", "SCAN 0 TYPE hash COUNT 1000", "SORT ids", "SORT ids BY w* GET #"} {
+			b.Run(fmt.Sprintf("keys=%d/%s", keys, line), func(b *testing.B) {
+				_, s := benchEngine(b, keys)
+				for i := range keys / 4 {
+					s.Feed(fmt.Appendf(nil, "LPUSH ids %d\r\n", i))
+				}
+				request := []byte(line + "\r\n")
+				b.ReportAllocs()
+				for b.Loop() {
+					s.Feed(request)
+				}
+			})
+		}
+	}
+}

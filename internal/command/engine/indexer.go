@@ -44,9 +44,5 @@ func (s *Session) index() {
 
 // indexTransaction commits the changes that index has postponed.
 func (s *Session) indexTransaction() {
-	locks := s.locks.stripes()
-	if s.locks.kind == heldGlobal {
-		locks.AddAll()
-	}
-	s.e.Indexer.Commit(locks)
+	s.e.Indexer.Commit(s.HeldLocks())
 }

@@ -44,7 +44,8 @@ func flushRun(c *command.Ctx) {
 		s.e.flushAlls.Add(1)
 	}
 	var n int
-	if async || s.multi.inAtomicUnit || s.IsPrimary() || s.e.Store.Heap.Limit() > 0 { // with limited address space, other clients would find the memory still in use
+	limited := s.e.Store.Heap.Limit() > 0 // other clients would find the memory still in use
+	if async || s.multi.inAtomicUnit || s.IsPrimary() || limited || s.e.Store.QuickToFree(db) {
 		n = s.e.flush(s, db, async)
 	} else { // only this client waits for it
 		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(s, db, true) }))

@@ -25,6 +25,14 @@ func (d *Dict) ScanToRound(h *mem.Heap, cursor uint64, roundBits int, fn func(re
 	return d.scan(h, cursor, 1<<roundBits, fn)
 }
 
+// Only returns the entry of a table that has one bucket with one entry, and otherwise 0.
+func (d *Dict) Only(h *mem.Heap) mem.Ref {
+	if d.used != 1 || d.n != 1 || d.table&dictMoving != 0 {
+		return 0
+	}
+	return refOf(d.main(h).bucket(0)[0])
+}
+
 // scan goes no further than the next place that is a multiple of round, a power of two.
 func (d *Dict) scan(h *mem.Heap, cursor, round uint64, fn func(ref mem.Ref, flag bool)) (next uint64) {
 	if d.n == 0 || cursor >= CursorEnd {

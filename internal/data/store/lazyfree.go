@@ -79,6 +79,40 @@ func (st *Store) FreeAside(drop func()) (wait func()) {
 	return func() { <-done }
 }
 
+// QuickToFree reports whether a database, or all if db is negative, is so small that FreeAside would take longer
+// than freeing it in place. The caller holds the global lock.
+func (st *Store) QuickToFree(db int) bool {
+	if st.LazyfreePending() > 0 { // FreeAside waits for that memory too
+		return false
+	}
+
+	const mostKeysAndElements = 256
+	left := mostKeysAndElements
+	for i := range st.DBs() {
+		d := st.DB(i)
+		if (db >= 0 && i != db) || d.Empty() {
+			continue
+		}
+		d.EachKey(func(o *Obj) bool {
+			left -= 1 + o.freeingEffort()
+			return left >= 0
+		})
+		if left < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// freeingEffort is about how many small allocations take as long to free as what the value owns.
+func (o *Obj) freeingEffort() int {
+	const bytesPerAllocation = 256
+	if !o.has(ownsMemory) && o.apart() == 0 {
+		return 0
+	}
+	return o.MemSampled(1) / bytesPerAllocation
+}
+
 // FreeingAside reports whether FreeAside is at work. Its memory should be free already, so no key
 // may be evicted and no write refused for it.
 func (st *Store) FreeingAside() bool { return st.lazy.awaited.Load() > 0 }

@@ -31,6 +31,9 @@ func (db *DB) PageSlot(slot uint16, pos uint64, count int, visit func(o *Obj)) u
 func (db *DB) pageSlot(slot uint16, pos uint64, count int, sc *scanner, visit func(o *Obj)) uint64 {
 	page := ds.Page{Cursor: pos, Count: count, Size: db.slot(slot).dict.Len()}
 	switch {
+	case page.Size <= wholeKeys && pos == 0:
+		db.scanWhole(slot, sc, visit)
+		return 0
 	case page.Size > fewKeys:
 		page.MostStepBits = ds.MostStepBits
 	case page.Size > wholeKeys:

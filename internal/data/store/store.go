@@ -9,7 +9,7 @@
 //
 // Read store.go, stripes.go, lock.go and deferred.go (locks), record.go and apart.go (one key), layout.go and
 // types.go (what a value type supplies), db.go
-// (slots), count.go, sample.go, expire.go, scan.go, ttl.go, hidden.go, snapshot.go, turn.go,
+// (slots), count.go, sample.go, expire.go, scan.go, few.go, ttl.go, hidden.go, snapshot.go, turn.go,
 // reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go, pin.go, gather.go, compressed.go.
 //
 // # Locks

@@ -26,14 +26,14 @@ func sortSpecs() []*command.Spec {
 			Flags:   command.Write | command.DenyOOM, Categories: cats,
 			Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1},
 				{Flags: command.RO | command.Access, Unknown: true}, {Flags: command.OW | command.Update, Unknown: true}},
-			ExtraKeys: sortStoreKey, GlobalIf: sortNeedsGlobal, Run: sort},
+			ExtraKeys: sortStoreKey, GlobalIf: sortNeedsGlobal, FewerLocks: lockPatternKeys, Run: sort},
 		{Name: "sort_ro", Group: command.Generic, Since: "7.0.0", Arity: -2, Complexity: complexity,
 			Summary: "Sorts the elements of a list, set or sorted set.",
 			Syntax:  "key [BY by-pattern/pattern#1] [LIMIT {limit: offset count}] [GET get-pattern/pattern#1+...] [order: ASC | DESC] [sorting=ALPHA]",
 			Flags:   command.ReadOnly, Categories: cats,
 			Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1},
 				{Flags: command.RO | command.Access, Unknown: true}},
-			GlobalIf: sortNeedsGlobal, Run: sort},
+			GlobalIf: sortNeedsGlobal, FewerLocks: lockPatternKeys, Run: sort},
 	}
 }
 
@@ -103,6 +103,44 @@ func sortNeedsGlobal(argv [][]byte) bool {
 		}
 	})
 	return needs
+}
+
+// lockPatternKeys is Spec.FewerLocks of SORT. It locks every key that a pattern can name, existing or not.
+func lockPatternKeys(c *command.Ctx) bool {
+	var room [4][]byte
+	patterns, stores := room[:0], false
+	sortArgs(c.Argv, func(word string, i int) {
+		if word == "by" || word == "get" {
+			patterns = append(patterns, c.Argv[i])
+		}
+		stores = stores || word == "store"
+	})
+	if stores { // it may serve blocked clients, which need more locks
+		return false
+	}
+
+	o, source := c.Obj(0), c.Keys[0]
+	if !c.DB.Find(source.Slot, source.Hash, c.Argv[1], o) || !sortable(o) {
+		return true
+	}
+	if o.Len()*len(patterns) > mostFewLocks/2 { // each name is built and hashed twice
+		return false
+	}
+
+	var needed store.StripeSet
+	eachElement(o, false, func(elem []byte) {
+		var name [keyRoom]byte
+		for _, pattern := range patterns {
+			if key, _, ok := patternKey(name[:0], pattern, elem); ok {
+				needed.Add(c.DB.SlotOf(key))
+			}
+		}
+	})
+	return c.Client.TryLockMore(needed)
+}
+
+func sortable(o *store.Obj) bool {
+	return o.Type() == list.TypeID || o.Type() == set.TypeID || o.Type() == zset.TypeID
 }
 
 // sortConfined reports whether patterns must stay in the slot of the key.
@@ -186,7 +224,7 @@ func sort(c *command.Ctx) {
 	}
 
 	o := c.Obj(0)
-	if c.Find(1, o) && o.Type() != list.TypeID && o.Type() != set.TypeID && o.Type() != zset.TypeID {
+	if c.Find(1, o) && !sortable(o) {
 		c.Mismatch(command.ErrWrongType)
 		return
 	}
@@ -194,13 +232,16 @@ func sort(c *command.Ctx) {
 		// Replicas and scripts must not depend on the arbitrary order of a set, so sort it.
 		opt.noSort, opt.alpha, opt.by = false, true, nil
 	}
-	var items []sortItem
+	var room [64]sortItem
+	items := room[:0]
 	if o.Exists() {
 		count := o.Len()
 		if !c.FitsScratch(int64(count) * int64(unsafe.Sizeof(sortItem{}))) {
 			return
 		}
-		items = make([]sortItem, 0, count)
+		if count > len(room) {
+			items = make([]sortItem, 0, count)
+		}
 		// Elements that are not sorted come in their own order, or in reverse.
 		backward := opt.noSort && opt.desc && o.Type() != set.TypeID
 		eachElement(o, backward, func(e []byte) { items = append(items, sortItem{elem: e}) })
@@ -307,7 +348,9 @@ func sortNumber(b []byte) (float64, bool) {
 	if len(b) == 0 {
 		return 0, true
 	}
-	b = bytes.TrimLeft(b, " \t\n\v\f\r")
+	if b[0] <= ' ' {
+		b = bytes.TrimLeft(b, " \t\n\v\f\r")
+	}
 	f, ok := command.ParseFloat(b)
 	return f, ok && !math.IsNaN(f)
 }
@@ -348,16 +391,11 @@ func lookupPattern(c *command.Ctx, pattern, elem []byte) []byte {
 	if len(pattern) == 1 && pattern[0] == '#' {
 		return elem
 	}
-	star := bytes.IndexByte(pattern, '*')
-	if star < 0 {
+	var name [keyRoom]byte
+	key, field, ok := patternKey(name[:0], pattern, elem)
+	if !ok {
 		return nil
 	}
-	tail := pattern[star+1:]
-	var field []byte
-	if arrow := bytes.Index(tail, []byte("->")); arrow >= 0 && arrow+2 < len(tail) {
-		tail, field = tail[:arrow], tail[arrow+2:]
-	}
-	key := slices.Concat(pattern[:star], elem, tail)
 	o := c.Obj(2)
 	if !c.FindKey(key, o) {
 		return nil
@@ -385,7 +423,24 @@ func lookupPattern(c *command.Ctx, pattern, elem []byte) []byte {
 	if !ok {
 		return nil
 	}
-	return notNil(v.Text(make([]byte, 20)))
+	return notNil(v.Text(nil))
+}
+
+// keyRoom is the length up to which the name of a pattern's key is built without an allocation.
+const keyRoom = 64
+
+// patternKey appends to dst the name of the key that a pattern stands for, and returns the field that follows
+// "->", or nil. It returns false if the pattern has no star.
+func patternKey(dst, pattern, elem []byte) (key, field []byte, ok bool) {
+	star := bytes.IndexByte(pattern, '*')
+	if star < 0 {
+		return nil, nil, false
+	}
+	tail := pattern[star+1:]
+	if arrow := bytes.Index(tail, []byte("->")); arrow >= 0 && arrow+2 < len(tail) {
+		tail, field = tail[:arrow], tail[arrow+2:]
+	}
+	return append(append(append(dst, pattern[:star]...), elem...), tail...), field, true
 }
 
 func notNil(b []byte) []byte {

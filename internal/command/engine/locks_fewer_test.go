@@ -1,0 +1,153 @@
+package engine_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// holdLock takes the lock of a key, as a slow command would. The result releases it.
+func (l *lab) holdLock(key string) (release func()) {
+	slot := hashslot.Slot([]byte(key))
+	l.Store.Lock(slot)
+	release = sync.OnceFunc(func() { l.Store.Unlock(slot) })
+	l.t.Cleanup(release)
+	return release
+}
+
+func TestSmallReadsOfUnnamedKeysLeaveOtherLocksAlone(t *testing.T) {
+	l := newLab(t)
+	c, waiter := l.dial(), l.dial()
+	c.is("RPUSH ids 1 2 3", ":3")
+	c.is("MSET w1 9 w2 5", "+OK")
+	c.is("HSET h2 name two", ":1")
+	waiter.send("BLPOP {ids}queue other 0") // a write under the lock of ids would need that of other too
+	l.blocked(1)
+	l.Store.LockGlobal() // until the waiter has released its locks
+	l.Store.UnlockGlobal()
+
+	l.holdLock("other")
+	c.is("KEYS i*", "*1 $3 ids")
+	c.is("SORT ids BY w*", "*3 $1 3 $1 2 $1 1")
+	c.is("SORT_RO ids BY w* LIMIT 1 2 GET # GET h*->name", "*4 $1 2 $3 two $1 1 $-1")
+	c.is("SORT missing BY w*", "*0")
+	c.is("SELECT 1", "+OK")
+	c.is("KEYS *", "*0")
+}
+
+func TestReadsOfUnnamedKeysWaitForTheLocksThatTheyNeed(t *testing.T) {
+	long := strings.Repeat("p", 100)
+	for _, tt := range []struct{ locked, command, want string }{
+		{"w1", "KEYS w*", "*1 $2 w1"},
+		{"ids", "SORT ids BY w*", "*2 $1 2 $1 1"},
+		{"w1", "SORT ids BY w*", "*2 $1 2 $1 1"},
+		{"w2", "SORT ids BY w*", "*2 $1 2 $1 1"}, // which does not exist yet
+		{"h2", "SORT_RO ids BY w* GET h*->name", "*2 $-1 $-1"},
+		{long + "2", "SORT ids GET " + long + "*", "*2 $-1 $-1"},
+		{"other", "SORT ids BY w* STORE result", ":2"},
+	} {
+		t.Run(tt.locked, func(t *testing.T) {
+			l := newLab(t)
+			c := l.dial()
+			c.is("RPUSH ids 1 2", ":2")
+			c.is("SET w1 9", "+OK")
+
+			release := l.holdLock(tt.locked)
+			c.send(tt.command)
+			l.until("a wait for the global lock", l.Store.LocksWanted)
+			release()
+			c.want(tt.want)
+		})
+	}
+}
+
+func TestKeysWaitsForACommandThatHasEmptiedASlotForAMoment(t *testing.T) {
+	l := newLab(t)
+	c := l.dial()
+	c.is("SET a 1", "+OK")
+
+	release := l.holdLock("a")
+	db, key := l.Store.DB(0), []byte("a")
+	var o store.Obj
+	db.Find(hashslot.Slot(key), store.Hash(key), key, &o)
+	db.Delete(&o)
+	c.send("KEYS *")
+	l.until("a wait for the global lock", l.Store.LocksWanted)
+
+	db.Create(hashslot.Slot(key), store.Hash(key), key, store.Raw, 0, 0, 0, &o)
+	release()
+	c.want("*1 $1 a")
+}
+
+func TestKeysTakesAllLocksWhileAMonitorWatches(t *testing.T) {
+	l := newLab(t)
+	c := l.dial()
+	l.dial().is("MONITOR", "+OK")
+
+	release := l.holdLock("other")
+	c.send("KEYS *")
+	l.until("a wait for the global lock", l.Store.LocksWanted)
+	release()
+	c.want("*0")
+}
+
+func TestReadsOfUnnamedKeysSeeWholeTransactions(t *testing.T) {
+	l := newLab(t)
+	c := l.dial()
+	c.is("RPUSH ids 0 1", ":2")
+	c.is("SET k0 v", "+OK")
+
+	var done atomic.Bool
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		s := l.Open(&nullConn{})
+		defer s.Close()
+		for i := 0; !done.Load(); i++ {
+			s.Feed(fmt.Appendf(nil, "MULTI\r\nDEL k%d\r\nSET k%d v\r\nEXEC\r\n", i%2, (i+1)%2))
+		}
+	})
+	defer writer.Wait()
+	defer done.Store(true)
+
+	for range 200 {
+		if got := c.do("KEYS k*"); !strings.HasPrefix(got, "*1\r\n") {
+			t.Fatalf("KEYS: %q", got)
+		}
+		if got := c.do("SORT ids GET k*"); strings.Count(got, "v") != 1 {
+			t.Fatalf("SORT: %q", got)
+		}
+	}
+}
+
+func TestOnlySmallDatabasesAreFreedUnderTheGlobalLock(t *testing.T) {
+	l := newLab(t)
+	c := l.dial()
+	var pairs strings.Builder
+	for i := range 5000 {
+		fmt.Fprintf(&pairs, " name-of-a-member-%d %d", i, i)
+	}
+	for db, fill := range []string{"MSET a 1 b 2", "MSET" + pairs.String(), "SADD s" + pairs.String(), "SETRANGE s 1000000 x"} {
+		c.do(fmt.Sprint("SELECT ", db))
+		c.do(fill)
+
+		l.Store.LockGlobal()
+		one, all := l.Store.QuickToFree(db), l.Store.QuickToFree(-1)
+		l.Store.UnlockGlobal()
+		if want := db == 0; one != want || all != want {
+			t.Errorf("after %.12s, quick to free: the database %v, all %v", fill, one, all)
+		}
+	}
+
+	c.is("SELECT 0", "+OK")
+	before := l.Store.Heap.Stats().Used
+	c.is("FLUSHDB", "+OK")
+	c.is("DBSIZE", ":0")
+	if used := l.Store.Heap.Stats().Used; used >= before || l.Store.Lazyfreed() != 0 {
+		t.Errorf("%d bytes before FLUSHDB and %d after, %d objects freed lazily", before, used, l.Store.Lazyfreed())
+	}
+}
