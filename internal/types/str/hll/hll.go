@@ -66,12 +66,9 @@ func (h Sketch) Sound() bool {
 	if h.Dense() {
 		return true
 	}
-	i := 0
-	for p := hllHeader; p < len(h); {
-		n, size := shortRuns(h[p:])
-		if size == 0 {
-			n, _, size = hllRun(h[p:])
-		}
+	_, p, i := h.skipRuns(Registers)
+	for p < len(h) {
+		n, _, size := hllRun(h[p:])
 		if size > len(h)-p {
 			return false
 		}
@@ -111,14 +108,30 @@ func hllRun(b []byte) (n int, value uint8, size int) {
 	return int(c&0x3f)<<8 + int(b[1]) + 1, 0, 2
 }
 
-// shortRuns skips up to eight runs of one byte at the start of b, all at once. It returns the number of their
-// registers, and their size, which is 0 if b has less than eight bytes or begins with a run of two.
-func shortRuns(b []byte) (n, size int) {
-	if len(b) < 8 {
-		return 0, 0
+// skipRuns passes over some or all of the runs before register i, faster than hllRun can. It returns the offsets of
+// the last run that it has skipped and of the next one, and the first register of that.
+func (h Sketch) skipRuns(i int) (prev, p, first int) {
+	const fewRuns = 1300 // bytes; up to here, many runs have two bytes, and shortRuns gains nothing
+	prev, p = hllHeader, hllHeader
+	for len(h) > fewRuns && p+8 <= len(h) {
+		n, size := shortRuns(binary.LittleEndian.Uint64(h[p:]))
+		last := p + size - 1
+		if size == 0 {
+			n, _, size = hllRun(h[p:])
+			last = p
+		}
+		if first+n > i {
+			break
+		}
+		prev, p, first = last, p+size, first+n
 	}
+	return prev, p, first
+}
+
+// shortRuns decodes the runs of one byte with which eight bytes begin, all at once. It returns the number of their
+// registers, and their size.
+func shortRuns(word uint64) (n, size int) {
 	const eachByte, eachPair = 0x0101010101010101, 0x0001000100010001
-	word := binary.LittleEndian.Uint64(b)
 	hasValue := (word >> 7) & eachByte
 	isLong := (word >> 6) & eachByte &^ hasValue
 	size = bits.TrailingZeros64(isLong) / 8
@@ -301,19 +314,7 @@ func Raise(b ds.Buf, i int, value uint8, maxSparse int) bool {
 	}
 
 	// Find the run that has register i, and the one before it.
-	prev, p, first := hllHeader, hllHeader, 0
-	for {
-		n, size := shortRuns(h[p:])
-		last := p + size - 1
-		if size == 0 {
-			n, _, size = hllRun(h[p:])
-			last = p
-		}
-		if first+n > i {
-			break
-		}
-		prev, p, first = last, p+size, first+n
-	}
+	prev, p, first := h.skipRuns(i)
 	n, old, size := hllRun(h[p:])
 	for first+n <= i {
 		prev = p

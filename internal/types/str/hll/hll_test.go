@@ -151,7 +151,7 @@ func TestShortRunsAgreeWithSingleOnes(t *testing.T) {
 			}
 			wantN += n
 		}
-		if n, size := shortRuns(b); n != wantN || size != wantSize {
+		if n, size := shortRuns(word); n != wantN || size != wantSize {
 			t.Fatalf("% x: %d registers in %d bytes, want %d in %d", b, n, size, wantN, wantSize)
 		}
 	}
@@ -171,5 +171,25 @@ func TestSparseRunsAreThoseOfRedis(t *testing.T) {
 		if got := crc32.ChecksumIEEE(b.B[hllHeader:]); len(b.B) != tt.size || got != tt.checksum {
 			t.Errorf("%d elements: %d bytes with checksum %#x", tt.elements, len(b.B), got)
 		}
+	}
+}
+
+// BenchmarkSparseAdd does what PFADD does with an element that is known already.
+func BenchmarkSparseAdd(b *testing.B) {
+	for _, elements := range []int{100, 650, 1500} {
+		b.Run(strconv.Itoa(elements), func(b *testing.B) {
+			var h ds.SliceBuf
+			Init(&h)
+			var known [][]byte
+			for i := range elements {
+				known = append(known, []byte(strconv.Itoa(i)))
+				Add(&h, known[i], 3000)
+			}
+			for i := 0; b.Loop(); i++ {
+				if !Sketch(h.B).Sound() || Add(&h, known[i%elements], 3000) {
+					b.Fatal("the sketch has changed")
+				}
+			}
+		})
 	}
 }
