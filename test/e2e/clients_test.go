@@ -58,6 +58,10 @@ func TestClusterClients(t *testing.T) {
 		if testing.Short() {
 			runs = []string{"-t set,get -n 10000 -r 10000 -P 16 -c 10"}
 		}
+		before := map[*proc.Node]string{}
+		for _, p := range c.Primaries() {
+			before[p] = p.Text("DBSIZE")
+		}
 		for _, args := range runs {
 			out := n.Benchmark(append([]string{"--cluster", "-q"}, strings.Fields(args)...)...)
 			if !strings.Contains(out, "Cluster has 3 master nodes") && !strings.Contains(out, "GET:") {
@@ -70,10 +74,18 @@ func TestClusterClients(t *testing.T) {
 				t.Errorf("redis-benchmark --cluster %s:\n%s", args, out)
 			}
 		}
-		for _, p := range c.Primaries() {
-			if got, _ := strconv.Atoi(p.Text("DBSIZE")); got < 1000 {
-				t.Errorf("%s has %d keys after the benchmark, want thousands", p, got)
+		// The benchmark sends more to a node that answers sooner, so only the sum is known.
+		total := 0
+		for p, had := range before {
+			has := p.Text("DBSIZE")
+			if has == had {
+				t.Errorf("%s has got no keys from the benchmark", p)
 			}
+			keys, _ := strconv.Atoi(has)
+			total += keys
+		}
+		if total < 5000 {
+			t.Errorf("the cluster has %d keys after the benchmark, want over 5,000", total)
 		}
 	})
 	t.Run("go-redis", func(t *testing.T) {
