@@ -16,10 +16,9 @@ import (
 // Invariants:
 //  1. A child's first entry is the least below it, and its record exists: every change of
 //     a node's first entry is passed up the path.
-//  2. No node is empty. A node that a removal leaves less than a third full is joined
-//     with a neighbour or filled from it. But a split at either end of the order leaves
-//     the old node full and starts a new one, so that members added in order make full
-//     nodes. Hence a node may have any number of entries from one on.
+//  2. No node is empty. A split at either end of the order leaves the old node full and
+//     starts a new one, so that members added in order make full nodes. Hence a node may
+//     have any number of entries from one on. zfill.go keeps the average high.
 
 const (
 	zleafCap  = 30
@@ -289,6 +288,9 @@ func (z ZSet) treeInsert(score float64, r mem.Ref) {
 		path.n = 0
 		z.treeSeek(&path, &zbound{kind: zbyEntry, score: score, member: z.member(r)})
 	}
+	if path.n > 0 && z.leaf(path.leaf).count == zleafCap {
+		z.shareLeaf(&path)
+	}
 	split := z.leafInsert(path.leaf, path.pos, score, r)
 	child := path.leaf
 	for l := path.n - 1; l >= 0; l-- {
@@ -426,7 +428,9 @@ func (z ZSet) treeRemove(path *zpath) {
 			if n.size[i]--; path.pos == 0 {
 				n.score[i], n.ref[i] = z.first(child)
 			}
-			if c < zleafCap/3 {
+			if n.level == 1 {
+				z.thinLeaves(n, i)
+			} else if c < zinnerCap/3 {
 				z.refill(n, i)
 			}
 		}
@@ -468,37 +472,6 @@ func (z ZSet) dropChild(n *zinner, i int) {
 	copy(n.ref[i:c], n.ref[i+1:c])
 	copy(n.size[i:c], n.size[i+1:c])
 	n.count--
-}
-
-// refill joins child i of n, which is sparse, with a neighbour, or moves entries over
-// from it if both do not fit into one node.
-func (z ZSet) refill(n *zinner, i int) {
-	if n.count == 1 {
-		return
-	}
-	l := max(i-1, 0)
-	r := l + 1
-	lref, rref := n.child[l], n.child[r]
-	lc, rc := int(z.leaf(lref).count), int(z.leaf(rref).count)
-	if n.level == 1 {
-		k := rc // join
-		if lc+rc > zleafCap {
-			k = (lc+rc)/2 - lc
-		}
-		leafShift(z.leaf(lref), z.leaf(rref), k)
-	} else {
-		k := rc
-		if lc+rc > zinnerCap {
-			k = (lc+rc)/2 - lc
-		}
-		innerShift(z.inner(lref), z.inner(rref), k)
-	}
-	z.set(n, l, lref)
-	if z.leaf(rref).count == 0 {
-		z.dropChild(n, r)
-	} else {
-		z.set(n, r, rref)
-	}
 }
 
 // treeFree frees the nodes from r down.
