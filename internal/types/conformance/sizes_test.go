@@ -36,6 +36,11 @@ func histories() []*sample {
 		"a thinned list":             {"1500 RPUSH $key $i" + text(60) + " " + text(50), "LREM $key 0 " + text(50)},
 		"a thinned set":              {"30 SADD $key $i" + text(40), "6 SREM $key $i" + text(40)},
 		"a thinned sorted set":       {"30 ZADD $key $i $i" + text(40), "ZREMRANGEBYRANK $key 0 5"},
+		"a ranking":                  {"3000 ZADD $key 0.$i1 $i", "1000 ZINCRBY $key 0.$i3 $i"},
+		"a digest that has merged":   {"TDIGEST.CREATE $key", "700 TDIGEST.ADD $key $i"},
+		"a digest after a query":     {"TDIGEST.CREATE $key", "500 TDIGEST.ADD $key $i", "TDIGEST.QUANTILE $key 0.5"},
+		"a digest that was a source": {"TDIGEST.CREATE $key", "500 TDIGEST.ADD $key $i", "TDIGEST.MERGE $key-sum 1 $key", "DEL $key-sum"},
+		"a digest that was reset":    {"TDIGEST.CREATE $key", "500 TDIGEST.ADD $key $i", "TDIGEST.RESET $key"},
 		"a shorter document":         {`JSON.SET $key $ {"a":"` + text(800) + `","b":"` + text(200) + `"}`, "JSON.DEL $key $.b"},
 	} {
 		all = append(all, &sample{key: name, create: lines})
@@ -53,8 +58,6 @@ func (k *keyspace) repack() {
 func withinATenth(sizes ...int64) bool { return slices.Max(sizes)*10 <= slices.Min(sizes)*11 }
 
 func TestRepackedValuesAreAsLargeAsLoadedOnes(t *testing.T) {
-	// Nothing repacks these yet: a tree that a load fills more densely, and a buffer that a load leaves out.
-	stayLarger := map[string]bool{"suggest:big": true, "tdigest:big": true}
 	for _, s := range slices.Concat(histories(), samples(t)) {
 		t.Run(s.key, func(t *testing.T) {
 			written, loaded := newKeyspace(t), newKeyspace(t)
@@ -74,7 +77,7 @@ func TestRepackedValuesAreAsLargeAsLoadedOnes(t *testing.T) {
 			if got := written.run.do("OBJECT", "ENCODING", keys[0]).Text(); got != encoding {
 				t.Errorf("the encoding has changed from %s to %s", encoding, got)
 			}
-			if a, b := written.Heap.Used(), loaded.Heap.Used(); withinATenth(a, b) == stayLarger[s.key] {
+			if a, b := written.Heap.Used(), loaded.Heap.Used(); !withinATenth(a, b) {
 				t.Errorf("%d keys take %d bytes, and %d after a load", len(keys), a, b)
 			}
 

@@ -46,6 +46,8 @@ func digestOf(o *store.Obj) digest {
 	return d
 }
 
+func shrink(o *store.Obj) { module.As[header](o.Bytes()).shrink(o.Arena()) }
+
 func find(c *command.Ctx) bool { return prob.Find(c, 1, c.Obj(0), TypeID, errMissing) }
 
 // merged returns the digest of the first key for a query. A replica merges a copy, and its own digest when
@@ -58,13 +60,21 @@ func merged(c *command.Ctx) digest {
 	}
 	if c.Expire == command.ExpireHide {
 		d = d.clone()
-	} else {
-		c.DB.Write(o)
-		d = digestOf(o)
-		c.Propagate([]byte("TDIGEST.QUANTILE"), c.Arg(1), []byte("0"))
+		d.merge()
+		return d
 	}
+
+	c.DB.Write(o)
+	c.Propagate([]byte("TDIGEST.QUANTILE"), c.Arg(1), []byte("0"))
+	return mergeStored(o)
+}
+
+// mergeStored empties the buffer of a key's digest.
+func mergeStored(o *store.Obj) digest {
+	d := digestOf(o)
 	d.merge()
-	return d
+	shrink(o)
+	return digestOf(o)
 }
 
 func parseCompression(c *command.Ctx, i int, n *int64) bool {
@@ -81,7 +91,7 @@ func put(c *command.Ctx, d digest) {
 		old := digestOf(o)
 		old.out.changing(old.nodes)
 	}
-	module.As[header](o.Bytes()).set(o.Arena(), d, d.size())
+	module.As[header](o.Bytes()).set(o.Arena(), d, len(d.nodes))
 	prob.Done(c)
 }
 
@@ -102,6 +112,7 @@ func reset(c *command.Ctx) {
 		d := digestOf(c.Obj(0))
 		d.out.changing(d.nodes)
 		*d.state = newState(d.compression)
+		shrink(c.Obj(0))
 		prob.Done(c)
 	}
 }
@@ -127,18 +138,24 @@ func add(c *command.Ctx) {
 	}
 	o := c.Obj(0)
 	d := digestOf(o)
-	if int64(cap(d.nodes)) < d.capacity() { // it comes from a file
-		if !c.ClaimSized(d.size()) {
+	if most := min(len(d.nodes)+len(c.Argv)-2, int(d.capacity())); most > cap(d.nodes) {
+		size := int64(d.sizeFor(most))
+		if !c.Claim(size) {
 			return
 		}
-		module.As[header](o.Bytes()).set(o.Arena(), d.clone(), d.size())
-		c.Unclaim(d.size())
+		module.As[header](o.Bytes()).set(o.Arena(), d, most)
+		c.Unclaim(size)
 		d = digestOf(o)
 	}
+
+	merges := d.merges
 	for _, arg := range c.Argv[2:] {
 		d.add(centroid{number(arg), 1})
 	}
 	d.fitBuffer()
+	if d.merges != merges {
+		shrink(o)
+	}
 	prob.Done(c)
 }
 
@@ -288,8 +305,7 @@ func merge(c *command.Ctx) {
 	sum := digest{state: &s}
 	for _, i := range sources {
 		c.FindWrite(i, from)
-		d := digestOf(from)
-		d.merge()
+		d := mergeStored(from)
 		sum.merge()
 		for _, node := range d.nodes {
 			sum.add(node)

@@ -211,9 +211,24 @@ func (d *digest) trimmedMean(low, high float64) float64 {
 	return sum / count
 }
 
-// set makes h a copy of d, with size bytes for centroids.
-func (h *header) set(a ds.Arena, d digest, size int64) {
+// sizeFor returns the size of a block for n centroids. It is far less than the whole buffer while n is small,
+// so that a digest is as large after commands as after a load.
+func (s *state) sizeFor(n int) int { return int(min(16*int64(n+n/16+1), s.size())) }
+
+// set makes h a copy of d, which may be h's own digest, with room for n centroids.
+func (h *header) set(a ds.Arena, d digest, n int) {
+	block := h.AllocZero(a, d.sizeFor(n))
+	copy(module.AsSlice[centroid](a.Bytes(block)), d.nodes)
 	h.state = *d.state
-	h.Splice(a, nil, 0, h.Len(), h.AllocZero(a, int(size)))
-	copy(h.open(a).nodes, d.nodes)
+	h.Splice(a, nil, 0, h.Len(), block)
+}
+
+// shrink frees the room that a merge has left, if there is memory for the copy.
+func (h *header) shrink(a ds.Arena) {
+	d := h.open(a)
+	size := a.SizeFor(d.sizeFor(len(d.nodes)))
+	if size < a.Size(h.All(a)[0]) && a.Claim(int64(size), mem.Changing) {
+		h.set(a, d, len(d.nodes))
+		a.Unclaim(int64(size))
+	}
 }

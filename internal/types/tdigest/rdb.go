@@ -157,12 +157,10 @@ func read(v *rdb.Value) digest {
 	return d
 }
 
-// Decode implements rdb.Codec. It leaves the full allocation to the first TDIGEST.ADD, so that a short payload
-// cannot take much memory.
+// Decode implements rdb.Codec.
 func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
-	d := read(v)
-	if size := 16 * (len(d.nodes) + 1); b.Claim(v, size) {
-		module.Begin[header](b, TypeID).set(b.Arena(), d, int64(size))
+	if d := read(v); b.Claim(v, d.sizeFor(len(d.nodes))) {
+		module.Begin[header](b, TypeID).set(b.Arena(), d, len(d.nodes))
 	}
 	return nil
 }
