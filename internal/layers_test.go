@@ -126,7 +126,7 @@ const layers = `
 	evict: command engine gate resp store
 	tunables: command config
 	clientcmd: clientinfo command engine gate tracking
-	netio: procs connlimit engine clock stats uring alarm rawio progress
+	netio: procs connlimit engine clock stats uring alarm rawio progress yield
 	acl: command config engine glob clock
 	admin: command compat compress config engine gate glob rdb store
 	observe: procs resp command compat config engine gate hotkeys journal mem stats store

@@ -213,11 +213,14 @@ func (c *Collector) Write(s *store.Snapshot, w *Writer, info *Info) error {
 	c.turns = yield.NewWalk()
 	defer c.turns.End()
 	var core yield.Core
+	var lull yield.Lull
 	delay, delayed := Delay{PerKey: c.KeyDelay}, 0
 	drain := func() error { return c.drain(writerBuffer) }
 	err := s.Walk(func() error {
-		core.Offer()
-		c.turns.Pass()
+		if !lull.Lasts() {
+			core.Offer()
+			c.turns.Pass()
+		}
 		keys := c.Keys() - delayed
 		delayed += keys
 		if err := delay.Keys(keys, drain); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/rawio"
+	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -216,6 +217,7 @@ func (c *Conn) turn(n int) bool {
 
 // took records that n bytes were read into the buffer after w.
 func (c *Conn) took(n int) {
+	yield.NoteRequest()
 	c.w += n
 	c.totals.reads.Add(1)
 	c.totals.bytesIn.Add(int64(n))
