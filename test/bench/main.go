@@ -58,6 +58,7 @@ var diagnostics = []benchmark{
 	{"overload", "completed requests against offered load", overload.Run},
 	{"running", "full caches, expiry and the defragmenter", running},
 	{"compression", "what string-compression saves and costs", compression},
+	{"records", "CPU time of hashes with shared field names", records},
 	{"scaling", "requests a second by the number of cores that the server has", scaling},
 	{"locks", "for how long commands hold locks that all cores share", locks},
 }
