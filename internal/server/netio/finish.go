@@ -16,6 +16,7 @@ type finisher interface{ Finish() }
 // case the Handler's Finish is called at the end of the round. Call it only at the end of Feed.
 func (c *Conn) AfterOthers() (later bool) {
 	if k := c.sock; k != nil {
+		k.loop.Load().load.writes.Add(1)
 		k.unfinished = k.inRound && len(c.ahead) == 0
 		return k.unfinished
 	}

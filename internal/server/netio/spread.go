@@ -17,6 +17,14 @@ const (
 	narrowLoad   = 0.8                    // share of the time that those would be at work, at most
 )
 
+// A round with writes costs one write to the append-only file, however short it is. So a loop with many writers is nearly
+// always at work, but can do more in longer rounds. On two loops their rounds get shorter, and wait for each other's writes.
+// Writers therefore leave the first loop later, and return to it sooner.
+const (
+	writersPatience = 5       // saturated windows in a row
+	writersNeed     = 2.0 / 3 // share of their time at work on two loops that they would need on one
+)
+
 // load measures for how long the workers of a loop are at work. The loop's lock guards it.
 type load struct {
 	workers int // at work: neither asleep, nor in a turn that is slow or waits
@@ -24,13 +32,18 @@ type load struct {
 
 	// Of the present window.
 	began, busy time.Duration
-	last        uint32 // the connection that had the last turn
-	clients     int    // changes of it, also in the saturated windows before
+	attended    time.Duration // like busy, but workers that overlap count once
+	turns       int32
+	writes      atomic.Int32 // calls of Conn.AfterOthers, which does not take the lock
+	last        uint32       // the connection that had the last turn
+	clients     int          // changes of it, also in the saturated windows before
+	windows     int          // how many of those there were
 }
 
 func (m *load) addWorkers(n int, now time.Duration) {
 	if now > m.at {
 		m.busy += time.Duration(m.workers) * (now - m.at)
+		m.attended += time.Duration(min(m.workers, 1)) * (now - m.at)
 		m.at = now
 	}
 	m.workers += n
@@ -38,6 +51,7 @@ func (m *load) addWorkers(n int, now time.Duration) {
 
 // turn counts a connection's turn, and reports to s at the end of a window.
 func (m *load) turn(s *spread, conn uint32, now time.Duration) {
+	m.turns++
 	if conn != m.last {
 		m.last = conn
 		m.clients++
@@ -45,15 +59,21 @@ func (m *load) turn(s *spread, conn uint32, now time.Duration) {
 	if now-m.began < loadWindow {
 		return
 	}
+
 	m.addWorkers(0, now)
+	patience, needed := 1, m.busy
+	if 4*m.writes.Swap(0) > m.turns && s.used.Load() <= 2 { // a write in a round has two turns
+		patience, needed = writersPatience, time.Duration(writersNeed*float64(m.attended))
+	}
+	m.windows++
 	if float64(m.busy) < saturated*float64(now-m.began) {
-		m.clients = 0
-	} else if m.clients >= minClients {
-		m.clients = 0
+		m.clients, m.windows = 0, 0
+	} else if m.clients >= minClients && m.windows >= patience {
+		m.clients, m.windows = 0, 0
 		s.widen(m.began, now)
 	}
-	s.narrow(m.busy, now)
-	m.began, m.busy = now, 0
+	s.narrow(needed, now)
+	m.began, m.busy, m.attended, m.turns = now, 0, 0, 0
 }
 
 // spread decides how many loops are in use. Its lock is a leaf.

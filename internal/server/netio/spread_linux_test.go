@@ -62,19 +62,29 @@ func testLoopsFollow(t *testing.T, turn time.Duration) {
 		cores   float64 // of work that is offered
 		clients uint32
 		length  time.Duration
+		writes  bool
 		want    uint32
 	}{
-		{0.8, 50, time.Second, 1},
-		{1, 1, time.Second, 1},
-		{3, 50, 35 * time.Millisecond, 4},
-		{3, 50, time.Second, 4},
-		{20, 50, 35 * time.Millisecond, 12},
-		{1.2, 50, 300 * time.Millisecond, 2},
-		{0.1, 50, 300 * time.Millisecond, 1},
+		{0.8, 50, time.Second, false, 1},
+		{1, 1, time.Second, false, 1},
+		{3, 50, 35 * time.Millisecond, false, 4},
+		{3, 50, time.Second, false, 4},
+		{20, 50, 35 * time.Millisecond, false, 12},
+		{1.2, 50, 300 * time.Millisecond, false, 2},
+		{0.1, 50, 300 * time.Millisecond, false, 1},
+		{1, 50, 12 * time.Millisecond, true, 1},
+		{0.8, 50, time.Second, true, 1},
+		{1.3, 50, 40 * time.Millisecond, true, 2},
+		{1.3, 50, time.Second, true, 2},
+		{0.9, 50, 300 * time.Millisecond, true, 1},
+		{20, 50, 80 * time.Millisecond, true, 12},
 	} {
 		for end := now + step.length; now < end; now += turn {
 			used := s.used.Load()
 			for i := range used {
+				if step.writes {
+					loops[i].writes.Add(1)
+				}
 				loops[i].addWorkers(1, now)
 				loops[i].turn(s, uint32(now/turn)%step.clients, now)
 				loops[i].addWorkers(-1, now+time.Duration(min(step.cores/float64(used), 1)*float64(turn)))
