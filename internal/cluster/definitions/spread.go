@@ -26,7 +26,7 @@ const (
 // others returns the nodes that may have definitions, and are not suspected.
 func others(v *model.View) []*model.NodeView {
 	return slices.DeleteFunc(slices.Clone(v.Nodes), func(n *model.NodeView) bool {
-		return n == v.Myself() || !peers.Reachable(n) || !n.Catalog && !n.Skein && n.Slots.Empty()
+		return n == v.Myself() || !peers.Reachable(n) || (!n.RunsSkein() && n.Slots.Empty())
 	})
 }
 
@@ -98,7 +98,7 @@ func (c *Catalog) Agree(ctx context.Context, kind string, made Entries) (_ Entri
 	}
 	v, all := c.o.View(), Table{}
 	primaries := slices.DeleteFunc(slices.Clone(v.Nodes), func(n *model.NodeView) bool {
-		return n == v.Myself() || n.Flags.Has(model.FlagFail) || n.Slots.Empty() && !(isPrimary(n) && peers.Reachable(n) && (n.Catalog || n.Skein))
+		return n == v.Myself() || n.Flags.Has(model.FlagFail) || (n.Slots.Empty() && !(isPrimary(n) && peers.Reachable(n) && n.RunsSkein()))
 	})
 	withOwn = isPrimary(v.Myself()) || len(primaries) == 0
 	news := Table{}

@@ -18,7 +18,7 @@ func (s *Shards) Primaries() (all []command.Primary) {
 	v := s.o.Bus.View()
 	for _, n := range v.Nodes {
 		serves := !n.Slots.Empty()
-		if n == v.Myself() || !serves && (!n.Flags.Has(model.FlagPrimary) || !peers.Reachable(n) || n.Witness || !n.Skein && !n.Catalog) {
+		if n == v.Myself() || (!serves && (!n.Flags.Has(model.FlagPrimary) || !peers.Reachable(n) || n.Witness || !n.RunsSkein())) {
 			continue
 		}
 		askFor := func(c *command.Ctx, args ...string) (resp.Reply, error) {

@@ -280,7 +280,7 @@ func (q query) isOtherSentinel(n *model.NodeView) bool {
 	if q.onPort {
 		return n != q.view.Myself() && n.SentinelPort != 0
 	}
-	return n != q.view.Myself() && (n.Skein || q.view.IsVoter(n))
+	return n != q.view.Myself() && (n.RunsSkein() || q.view.IsVoter(n))
 }
 
 // nodes returns the members with an address that a test selects.

@@ -70,7 +70,7 @@ func (o *Node) Exchange(ctx context.Context, n *model.NodeView, q definitions.Me
 			return a, err
 		}
 	}
-	if n.Skein && o.Config.ClusterACLSync.Get() {
+	if n.Skein && o.Config.ClusterACLSync.Get() { // those releases share only in a cluster with an id
 		err = errors.Join(err, o.exchangeShared(ctx, n))
 	}
 	return a, err
