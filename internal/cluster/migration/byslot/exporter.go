@@ -325,10 +325,18 @@ func (x *exporter) write(b []byte) bool {
 			return false
 		}
 		if len(piece) >= markEvery { // less would fit into the socket of a target that hangs
-			x.brake.targetAdvanced()
+			x.pieceSent()
 		}
 	}
 	return true
+}
+
+// pieceSent takes a sent piece for progress, unless the target has stalled. Its socket takes megabytes even
+// then, so only its next confirmation counts. Valkey sends none, and Redis none during the snapshot.
+func (x *exporter) pieceSent() {
+	if x.valkey || x.channels != nil || !x.brake.stalled.Load() {
+		x.brake.targetAdvanced()
+	}
 }
 
 func (x *exporter) writePiece(b []byte) bool {

@@ -3,6 +3,7 @@ package byslot
 import (
 	"context"
 	"fmt"
+	"net"
 	"testing"
 	"time"
 )
@@ -118,6 +119,50 @@ func TestBrakeLetsASlowTargetCatchUp(t *testing.T) {
 	}, variants{
 		{"a slow target", func(*scene) { hangs = false }, "caught up"},
 		{"a target that hangs", func(*scene) { hangs = true }, "writers ran"},
+	})
+}
+
+// roomySocket takes all that is written, as the kernel does for the first megabytes.
+type roomySocket struct{ net.Conn }
+
+func (roomySocket) Write(b []byte) (int, error)      { return len(b), nil }
+func (roomySocket) SetWriteDeadline(time.Time) error { return nil }
+func (roomySocket) Close() error                     { return nil }
+
+// A client writes one megabyte after another, and the target confirms none of them in time.
+func TestWritersWaitOnlyOnceForATargetThatHangs(t *testing.T) {
+	var between func(*exporter)
+	play(t, func(s *scene, change func()) string {
+		change()
+		x, value := s.export(Replicating), make([]byte, 1<<20)
+		x.conn, x.brake.longest = roomySocket{}, 5*time.Second
+		x.brake.limit = farLag
+		defer x.brake.release()
+		held := func() bool {
+			x.brake.mu.Lock()
+			defer x.brake.mu.Unlock()
+			return x.brake.frozen
+		}
+
+		longWaits := 0
+		for range 10 {
+			between(x)
+			x.write(value)
+			x.slow()
+
+			began := time.Now()
+			for held() {
+				time.Sleep(time.Millisecond + time.Nanosecond) // never at the instant of a timer of the brake
+			}
+			if time.Since(began) > stallTime/2 {
+				longWaits++
+			}
+			time.Sleep(2 * minGap)
+		}
+		return fmt.Sprint("long waits: ", longWaits, ".")
+	}, variants{
+		{"it hangs", func(*scene) { between = func(*exporter) {} }, "long waits: 1."},
+		{"it confirms a little", func(*scene) { between = func(x *exporter) { x.confirmed(x.acked.Load() + 1) } }, "long waits: 3."},
 	})
 }
 

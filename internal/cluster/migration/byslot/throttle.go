@@ -28,6 +28,7 @@ type brake struct {
 	longest time.Duration // the limit of a pulse
 
 	advancedAt atomic.Pointer[time.Time] // when the target last made progress
+	stalled    atomic.Bool               // a pulse has ended for lack of progress, and there has been none since
 
 	mu     sync.Mutex // held while calling PauseSlotWritesAndWait, which takes slot locks; so do not take it while holding slot locks
 	frozen bool
@@ -84,9 +85,12 @@ func (b *brake) checkPulse(began time.Time) {
 	}
 
 	backlog := b.backlog()
-	if backlog > b.goal && b.targetAdvances() && time.Since(began) < b.longest {
-		b.timer.Reset(pulseTime)
-		return
+	if backlog > b.goal && time.Since(began) < b.longest {
+		if b.targetAdvances() {
+			b.timer.Reset(pulseTime)
+			return
+		}
+		b.stalled.Store(true)
 	}
 
 	b.endPulse()
@@ -95,7 +99,10 @@ func (b *brake) checkPulse(began time.Time) {
 }
 
 // targetAdvanced records that the target has taken or run more data. It never waits.
-func (b *brake) targetAdvanced() { b.advancedAt.Store(new(time.Now())) }
+func (b *brake) targetAdvanced() {
+	b.advancedAt.Store(new(time.Now()))
+	b.stalled.Store(false)
+}
 
 func (b *brake) targetAdvances() bool {
 	at := b.advancedAt.Load()
