@@ -194,6 +194,11 @@ func (c slotCluster) Open(slot int) (importing, migrating bool) {
 	return v.ImportingFrom(slot) != nil || c.b.Drains(slot), v.MigratingTo(slot) != nil || v.DividedWith(slot) != nil
 }
 
+func (c slotCluster) Divided(slot int) bool {
+	v := c.b.View()
+	return (v.DividedWith(slot) != nil || c.b.Drains(slot)) && v.MigratingTo(slot) == nil && v.ImportingFrom(slot) == nil
+}
+
 func (c slotCluster) Recovering() bool { return c.b.View().Recovery.Active }
 
 func (c slotCluster) Marked() (importing, migrating bool) {

@@ -323,7 +323,8 @@ func (k keyspace) Keys() (n int) {
 	return n
 }
 
-func (k keyspace) KeysInSlot(slot int) int { return k.e.Store.SlotKeys(uint16(slot)) }
+func (k keyspace) KeysInSlot(slot int) int  { return k.e.Store.SlotKeys(uint16(slot)) }
+func (k keyspace) SlotHidden(slot int) bool { return k.e.Store.SlotHidden(uint16(slot)) }
 
 // Listen opens the bus port.
 func (b *Bus) Listen() error {

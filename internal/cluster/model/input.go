@@ -131,6 +131,8 @@ type Keyspace interface {
 	Keys() int
 	// KeysInSlot returns the number of keys in one slot.
 	KeysInSlot(slot int) int
+	// SlotHidden reports whether the keys of a slot belong to an atomic import, or are being deleted.
+	SlotHidden(slot int) bool
 }
 
 // Probed is the result of ProbeReplica, if the replica could be reached. Denied says that it

@@ -44,6 +44,21 @@ func (w *world) move(from, to *peer, slots *model.SlotSet, limit model.Millis) (
 	return ""
 }
 
+func TestSlotMovesWhileSafeAfterAnImportWasCalledOff(t *testing.T) {
+	w := safeCluster(t)
+	from, to := w.peers[0], w.peers[1]
+	to.must(model.SetSlot{Slot: 5, Action: model.SlotImporting, Node: w.id(0).String()})
+	to.must(model.SetSlot{Slot: 5, Action: model.SlotStable})
+	if !to.m.View().Draining(5) {
+		t.Fatal("the slot does not drain")
+	}
+
+	if why := w.move(from, to, slotRange(5, 5), 3000); why != "" {
+		t.Fatal(why)
+	}
+	w.until(5000, "the target owns the slot", func() bool { return to.m.View().Mine.Has(5) && !to.m.View().Draining(5) })
+}
+
 // Slots that the source has given are the target's, and soon nothing is left of the move.
 func TestSlotsMoveWhileSafe(t *testing.T) {
 	w := safeCluster(t)

@@ -465,6 +465,21 @@ func TestOnlyADrainWithKeysIsSaved(t *testing.T) {
 	}
 }
 
+// After a crash, fix would merge the outdated copies of the unfinished import into the owner's keys.
+func TestDrainDoesNotKeepTheKeysOfAnAtomicImport(t *testing.T) {
+	const slot = 4000
+	l := observerLab(t)
+	l.setSlot(slot, model.SlotImporting, "b")
+	l.setSlot(slot, model.SlotStable, "")
+
+	l.hidden.Add(slot)
+	l.keys[slot] = 2
+	l.run(model.TickPeriod)
+	if saved := l.m.Conf().Divisions.Draining; len(saved) != 0 {
+		t.Errorf("the saved drains are %v", saved)
+	}
+}
+
 func TestStableEndsADivisionWithADeadShard(t *testing.T) {
 	const slot = 5
 	l := observerLab(t)

@@ -25,6 +25,7 @@ type lab struct {
 	closed   map[model.LinkID]bool
 	dials    []model.Dial
 	keys     map[int]int
+	hidden   model.SlotSet
 
 	unsynced bool // for Local
 }
@@ -37,7 +38,8 @@ func (l *lab) Keys() int {
 	return n
 }
 
-func (l *lab) KeysInSlot(slot int) int { return l.keys[slot] }
+func (l *lab) KeysInSlot(slot int) int  { return l.keys[slot] }
+func (l *lab) SlotHidden(slot int) bool { return l.hidden.Has(slot) }
 
 // nid makes an id that sorts like its name.
 func nid(name string) model.NodeID {

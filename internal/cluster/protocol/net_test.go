@@ -80,6 +80,7 @@ func (p *peer) Keys() int {
 }
 
 func (p *peer) KeysInSlot(slot int) int { return p.keys[slot] }
+func (p *peer) SlotHidden(int) bool     { return false }
 
 // testTimeout is T in most tests.
 const testTimeout model.Millis = 2000

@@ -22,7 +22,7 @@ func TestUnshardingAndSlotMovesExcludeEachOther(t *testing.T) {
 	}
 	c.want("CLUSTER UNSHARD RELEASE 1; SET a 1", "OK; OK")
 	halfMove(t, cluster, "a")
-	c.want("CLUSTER UNSHARD HOLD 1; SELECT 1; SET d 1", "ERR Slots are being migrated; OK; OK")
+	c.want("CLUSTER UNSHARD HOLD 1; SELECT 1; SET d 1", "ERR Slots are being migrated...; OK; OK")
 }
 
 func TestRuleThatCannotBeSavedIsAnError(t *testing.T) {

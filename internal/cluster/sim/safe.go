@@ -338,6 +338,9 @@ func (n *node) KeysInSlot(slot int) int {
 	return 0
 }
 
+// SlotHidden implements model.Keyspace. The simulation hides no keys.
+func (*node) SlotHidden(int) bool { return false }
+
 // dropKeys deletes the keys of slots that the node has lost. Replicas hear of it.
 func (n *node) dropKeys(slots *model.SlotSet) {
 	for s := range samples {

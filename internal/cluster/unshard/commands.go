@@ -99,11 +99,13 @@ func (k *Keeper) hold(db int) (errText string) {
 		return command.ErrBusy
 	}
 	e.Store.UnlockGlobal()
-	switch v := k.o.View(); {
+	switch open := k.firstOpen(k.o.View()); {
 	case !e.Store.DB(db).Empty():
 		errText = hasKeys
-	case k.o.Moving() || !v.Open.Empty() || len(v.DividedNodes) > 0:
+	case k.o.Moving():
 		errText = "ERR Slots are being migrated"
+	case open >= 0:
+		errText = fmt.Sprintf("ERR Slots are being migrated. If slot %d stays open, run skein cluster fix", open)
 	default:
 		return ""
 	}

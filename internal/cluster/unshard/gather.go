@@ -25,7 +25,7 @@ func (k *Keeper) prepare(db int) (errText string) {
 
 func (k *Keeper) oneShard() bool {
 	v := k.o.View()
-	return v.SoleOwner() != nil && v.Open.Empty() && len(v.DividedNodes) == 0
+	return v.SoleOwner() != nil && k.firstOpen(v) < 0
 }
 
 // endPrepared forgets the prepared databases that follow their new rule, or whose time is over.

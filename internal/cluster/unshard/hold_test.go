@@ -81,11 +81,42 @@ func TestNoHoldWhileKeysMayArrive(t *testing.T) {
 	k.o.Moving = func() bool { return true }
 	wantReply(t, k.hold(1), "being migrated")
 	k, _ = newKeeper(t)
-	k.o.View().DividedNodes = map[uint16]uint16{7: 1}
-	wantReply(t, k.hold(1), "being migrated")
-	k, _ = newKeeper(t)
 	k.o.View().Open.Add(7)
-	wantReply(t, k.hold(1), "being migrated")
+	wantReply(t, k.hold(1), "If slot 7 stays open, run skein cluster fix")
+}
+
+// After SETSLOT STABLE, the target of a move drains the slot for a minute, with or without keys.
+func TestCalledOffMoveIsInTheWayOnlyIfKeysHaveArrived(t *testing.T) {
+	const slot = 15495 // of "a"
+	for _, tt := range []struct {
+		name                  string
+		hasKey, importsAgain  bool
+		wantHold, wantPrepare string
+	}{
+		{name: "no key has arrived"},
+		{name: "a key has arrived", hasKey: true, wantHold: "run skein cluster fix", wantPrepare: "being migrated"},
+		{name: "the slot is imported again", importsAgain: true, wantHold: "run skein cluster fix", wantPrepare: "being migrated"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			k, c := newKeeper(t)
+			if tt.hasKey {
+				c.Do("SELECT 0")
+				c.Do("SET a value")
+			}
+
+			v := k.o.View()
+			v.Sole, v.DrainingSlots = new(model.NodeView), new(model.SlotSet)
+			v.DrainingSlots.Add(slot)
+			v.Open.Add(slot)
+			if tt.importsAgain {
+				v.Nodes, v.Sources = []*model.NodeView{v.Sole}, map[uint16]uint16{slot: 0}
+			}
+
+			wantReply(t, k.prepare(1), tt.wantPrepare)
+			k.release(1)
+			wantReply(t, k.hold(1), tt.wantHold)
+		})
+	}
 }
 
 func TestRuleThatIsNotSavedIsNoSuccess(t *testing.T) {

@@ -66,6 +66,17 @@ func (k *Keeper) AwaitTargets(c *command.Ctx, ids ...[]byte) {
 	}
 }
 
+// firstOpen returns the first slot whose keys may be moving one by one, or -1. A slot that drains
+// gets no new keys, so it counts only while it has some.
+func (k *Keeper) firstOpen(v *model.View) int {
+	for slot := range v.Open.All() {
+		if !v.Draining(slot) || v.ImportingFrom(slot) != nil || k.o.Engine.Store.SlotKeys(uint16(slot)) > 0 {
+			return slot
+		}
+	}
+	return -1
+}
+
 // unconfirmed returns a node of a primary's shard that has not confirmed the unsharded databases, or nil.
 func (k *Keeper) unconfirmed(primary model.NodeID) *model.NodeView {
 	if len(k.o.Engine.Store.Pins()) == 0 {

@@ -49,6 +49,7 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 	if m.o.AwaitTargets != nil {
 		m.o.AwaitTargets(c, c.Argv[2:]...)
 	}
+	m.awaitWhole(c)
 
 	cl := m.o.Cluster
 	if m.o.Engine.View().Replica {
@@ -63,8 +64,7 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 	var jobs []Job
 	var all Slots
 	for args := c.Argv[2:]; len(args) > 0; {
-		// valkey-cli 9 sends this word with C's terminating zero byte.
-		if !command.Word(bytes.TrimSuffix(args[0], []byte{0}), "slotsrange") {
+		if !isSlotsRange(args[0]) {
 			c.Error(command.ErrSyntax)
 			return
 		}
@@ -117,6 +117,11 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 		m.o.Log.Info("Slot migration was asked for", "slots", j.Slots.String(), "node", j.Target)
 	}
 	c.OK()
+}
+
+// isSlotsRange recognizes that word, which valkey-cli 9 sends with C's terminating zero byte.
+func isSlotsRange(arg []byte) bool {
+	return command.Word(bytes.TrimSuffix(arg, []byte{0}), "slotsrange")
 }
 
 // awaitEnded waits for exports of some of the slots that are over, and listed as such, but still

@@ -59,7 +59,7 @@
 // Read state.go, export.go and import.go (the two state machines, which touch nothing),
 // message.go (their messages), then the drivers: mover.go, exporter.go with records.go,
 // filter.go and throttle.go, importer.go, replicas.go and track.go (replicas of both sides
-// and all kinds), successor.go, ask.go; commands.go, info.go. For Redis's migration: task.go,
+// and all kinds), successor.go, ask.go; commands.go with divided.go, info.go. For Redis's migration: task.go,
 // pull.go with inbox.go (target), serve.go (source), redis.go, notes.go (replicas), taskcommands.go.
 //
 // # Goroutines and locks

@@ -444,6 +444,13 @@ func (m *Mover) openError(slots *Slots) (errText string) {
 		note(m.o.Cluster.Marked())
 	}
 	slots.Each(func(slot int) { note(m.o.Cluster.Open(slot)) })
+	if errText == "" {
+		return ""
+	}
+
+	if advice := m.dividedAdvice(slots); advice != "" {
+		errText += ": " + advice
+	}
 	return errText
 }
 

@@ -43,6 +43,8 @@ type Cluster interface {
 	// Open reports whether a slot is being moved key by key, or whether such a move has
 	// left keys here (importing) or perhaps at another node (migrating).
 	Open(slot int) (importing, migrating bool)
+	// Divided reports whether a slot is Open only because such a move was called off.
+	Divided(slot int) bool
 	// Recovering reports whether this primary has restarted and may lack data that a replica has.
 	Recovering() bool
 	// Marked reports whether CLUSTER SETSLOT has opened any slot.
@@ -331,7 +333,7 @@ func (m *Mover) tick() {
 			x.step(Event{Kind: EvFail, Text: errRoleLost})
 		}
 		if n, ok := m.o.Cluster.Node(x.target()); !ok || !n.Primary {
-			x.step(Event{Kind: EvFail, Text: "Connection lost to target node: it is no longer a primary"})
+			x.step(Event{Kind: EvFail, Text: "Connection lost to target node: it has failed, or is no longer a primary"})
 		}
 		x.lookAtStream()
 		x.lookAtLag()

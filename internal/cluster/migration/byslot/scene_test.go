@@ -37,6 +37,8 @@ type scene struct {
 
 	importing, migrating, marked, recovering, unaware, cannotOutbid bool
 
+	dividedUntil time.Time // of the second slot
+
 	revoked, setAside bool
 }
 
@@ -65,7 +67,8 @@ func (s *scene) Secret() string               { return "the-secret" }
 func (s *scene) Replicas() []string           { return nil }
 func (s *scene) Owner(slot int) string        { return s.owners[slot-keySlot] }
 func (s *scene) Owners(*Slots) []string       { return slices.Compact(slices.Clone(s.owners[:])) }
-func (s *scene) Open(int) (bool, bool)        { return s.importing, s.migrating }
+func (s *scene) Open(slot int) (bool, bool)   { return s.importing, s.migrating || s.Divided(slot) }
+func (s *scene) Divided(slot int) bool        { return slot == keySlot+1 && time.Now().Before(s.dividedUntil) }
 func (s *scene) Marked() (bool, bool)         { return s.marked && s.importing, s.marked && s.migrating }
 func (s *scene) Recovering() bool             { return s.recovering }
 func (s *scene) Coming() map[string]Coming    { return s.coming }

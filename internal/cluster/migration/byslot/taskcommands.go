@@ -78,6 +78,9 @@ func (m *Mover) importSlots(c *command.Ctx) {
 	if problem == "" && source == me {
 		problem = "this node is already the owner of the slot range"
 	}
+	if problem == "" { // the task would try for ever, and keep the slot from being fixed
+		problem = m.dividedAdvice(&slots)
+	}
 	if problem != "" {
 		c.Error("ERR " + problem)
 		return

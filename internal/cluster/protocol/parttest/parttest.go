@@ -32,6 +32,9 @@ func (k Keys) Keys() (n int) {
 // KeysInSlot returns the number of keys in a slot.
 func (k Keys) KeysInSlot(slot int) int { return k[slot] }
 
+// SlotHidden implements model.Keyspace.
+func (Keys) SlotHidden(int) bool { return false }
+
 // New returns a table with one connected primary for each letter of names. The first is self.
 // n may be empty unless the test uses failure detection.
 func New(names string, n membership.Neighbours) *Base {

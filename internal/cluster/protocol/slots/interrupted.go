@@ -124,10 +124,15 @@ func (gd *Guard) divide(slot int, n *node) {
 // startDrain makes self keep the keys of a slot that it does not own, or no longer owns.
 func (gd *Guard) startDrain(slot int, armed bool) {
 	if gd.env.Cfg.MoveGuard {
-		gd.draining[uint16(slot)] = drain{armed: armed, holds: gd.env.Cfg.KeysInSlot(slot) > 0, until: gd.env.Now.Mono + drainTime}
+		gd.draining[uint16(slot)] = drain{armed: armed, holds: gd.holdsKeys(slot), until: gd.env.Now.Mono + drainTime}
 		gd.out.Save(false)
 		gd.out.ViewChanged = true
 	}
+}
+
+// holdsKeys reports whether self has keys that a drain must keep. Those of an atomic import are only copies.
+func (gd *Guard) holdsKeys(slot int) bool {
+	return gd.env.Cfg.KeysInSlot(slot) > 0 && !gd.env.Cfg.Keys.SlotHidden(slot)
 }
 
 // Divisions lists the slots that are divided, or that drain and have keys left.
@@ -291,7 +296,7 @@ func (gd *Guard) TickDrains() {
 		return
 	}
 	for slot, d := range gd.draining {
-		if holds := gd.env.Cfg.KeysInSlot(int(slot)) > 0; holds != d.holds {
+		if holds := gd.holdsKeys(int(slot)); holds != d.holds {
 			d.holds = holds
 			gd.draining[slot] = d
 			gd.out.Save(false)

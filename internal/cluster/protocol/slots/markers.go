@@ -178,10 +178,11 @@ func (mk *Markers) closeOppositeMarker(c model.SetSlot) {
 	}
 }
 
-// FirstOpen returns the first slot of set that is migrating, importing, divided or draining, or -1.
+// FirstOpen returns the first slot of set that is migrating, importing or divided, or -1. A drain does not
+// count: an atomic import is refused at its start if the slot has keys, and later the keys are its own.
 func (mk *Markers) FirstOpen(set *model.SlotSet) int {
 	var open model.SlotSet
-	mk.addOpen(&open)
+	mk.addMoving(&open)
 	return set.FirstCommon(&open)
 }
 
@@ -190,8 +191,12 @@ func (mk *Markers) HoldsForeignSlots() bool { return len(mk.importing)+len(mk.gu
 
 // addOpen adds to s the slots that are migrating, importing, divided or draining.
 func (mk *Markers) addOpen(s *model.SlotSet) {
+	mk.addMoving(s)
+	addKeys(s, mk.guard.draining)
+}
+
+func (mk *Markers) addMoving(s *model.SlotSet) {
 	addKeys(s, mk.migrating)
 	addKeys(s, mk.importing)
 	addKeys(s, mk.guard.divided)
-	addKeys(s, mk.guard.draining)
 }
