@@ -298,6 +298,7 @@ type Config struct {
 	mu     sync.Mutex // serialises Assign, Set and Rewrite, and guards hooks
 	table  []*Directive
 	byName map[string]*Directive // lower case, aliases too
+	sorted []naming              // all of byName, once Get has needed it
 	hooks  []hook
 
 	loginRequired func() bool // nil until WatchGuards

@@ -612,3 +612,18 @@ func TestEveryDirectiveIsDescribed(t *testing.T) {
 		}
 	}
 }
+
+func TestGetSortsTheNamesThatAPatternFinds(t *testing.T) {
+	for _, tt := range []struct{ patterns, want string }{
+		{"*-read-only", "replica-read-only slave-read-only"},
+		{"*-read-only Timeout port", "Timeout port replica-read-only slave-read-only"},
+	} {
+		var names []string
+		for _, p := range New().Get(strings.Fields(tt.patterns)...) {
+			names = append(names, p.Name)
+		}
+		if got := strings.Join(names, " "); got != tt.want {
+			t.Errorf("%s: got %s, want %s", tt.patterns, got, tt.want)
+		}
+	}
+}

@@ -100,14 +100,30 @@ func (c *Config) Get(patterns ...string) []Pair {
 		}
 		return pairs
 	}
-	for _, d := range c.table {
-		add(d, d.Name)
-		for _, alias := range d.Aliases {
-			add(d, alias)
-		}
+	for _, n := range c.sortedNames() {
+		add(n.d, n.name)
 	}
-	slices.SortFunc(pairs, func(a, b Pair) int { return strings.Compare(a.Name, b.Name) })
+	if len(asked) > 0 { // these may be written in capitals
+		slices.SortFunc(pairs, func(a, b Pair) int { return strings.Compare(a.Name, b.Name) })
+	}
 	return pairs
+}
+
+// naming is a directive with its name or one of its aliases.
+type naming struct {
+	name string
+	d    *Directive
+}
+
+// sortedNames returns all names and aliases in their order. The caller holds c.mu.
+func (c *Config) sortedNames() []naming {
+	if c.sorted == nil {
+		for name, d := range c.byName {
+			c.sorted = append(c.sorted, naming{name, d})
+		}
+		slices.SortFunc(c.sorted, func(a, b naming) int { return strings.Compare(a.name, b.name) })
+	}
+	return c.sorted
 }
 
 // SetError is a refused CONFIG SET. Error returns the whole error reply after the dash.
