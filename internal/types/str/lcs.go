@@ -62,7 +62,14 @@ func lcs(c *command.Ctx) {
 	w := len(b) + 1
 	t := make([]uint32, cells)
 	for i := 1; i <= len(a); i++ {
-		lcsRow(t[i*w+1:], t[(i-1)*w+1:], a[i-1], b)
+		row, above := t[i*w:i*w+w], t[(i-1)*w:i*w]
+		for j := 1; j < w; j++ {
+			if a[i-1] == b[j-1] {
+				row[j] = above[j-1] + 1
+			} else {
+				row[j] = max(above[j], row[j-1])
+			}
+		}
 	}
 	total := int(t[len(t)-1])
 	if wantLen {
@@ -122,17 +129,4 @@ func lcs(c *command.Ctx) {
 	c.EndArray(list, runs)
 	c.BulkString("len")
 	c.Int(int64(total))
-}
-
-// lcsRow fills the row of the table for one byte of the first string. Both rows begin at their second cell.
-func lcsRow(row, above []uint32, ch byte, b []byte) {
-	row, above = row[:len(b)], above[:len(b)]
-	var length, diagonal uint32
-	for j, other := range b {
-		if ch == other {
-			diagonal++
-		}
-		length = max(length, max(above[j], diagonal))
-		row[j], diagonal = length, above[j]
-	}
 }
