@@ -194,7 +194,8 @@ func TestWaitingPrimaryDoesNotBecomeNewer(t *testing.T) {
 				p.Must("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\n--"+strings.Repeat("x", 2000)+"\nredis.register_function('f', function() end)")
 				p.Stop()
 			}
-			for _, n := range []*proc.Node{r, p, c.Nodes[1], c.Nodes[2]} {
+			r.Start() // a primary with a majority waits only 2 s for a replica whose port is closed
+			for _, n := range c.Nodes[:3] {
 				n.Launch()
 			}
 			awaitKeys(t, 2, p, r)
@@ -210,6 +211,7 @@ func TestWaitingPrimaryAnswersAndChangesNothing(t *testing.T) {
 			t.Parallel()
 			c, p, r := formFirstShard(t, append([]string{"--cluster-safe-writes", tt.safe}, withSaves...)...)
 			setKeys(p, "{bar}", 20)
+			p.Must("DEBUG", "SET-ACTIVE-EXPIRE", 0) // until the restart, so that no key goes while the copies are compared
 			p.Must("EVAL", "for i = 1, 200 do redis.call('SET', KEYS[1] .. i, 1, 'PX', 2000) end return 1", 1, "{bar}session")
 			p.Must("SAVE")
 			saved := readWhole(t, p.Path("dump.rdb"))
@@ -251,10 +253,11 @@ func TestWaitingPrimaryAnswersAndChangesNothing(t *testing.T) {
 				t.Error("the primary has replaced its snapshot")
 			}
 
-			for _, n := range []*proc.Node{r, p, c.Nodes[1], c.Nodes[2]} {
-				if !n.Running() {
-					n.Launch()
-				}
+			if !r.Running() {
+				r.Start() // a primary with a majority waits only 2 s for a replica whose port is closed
+			}
+			for _, n := range c.Nodes[:3] {
+				n.Launch()
 			}
 			proc.Wait(t, proc.Patience, "the newer key is served", func() string {
 				return strings.TrimPrefix(fmt.Sprint(r.Do("GET", "{bar}new")), "1<nil>")

@@ -31,7 +31,9 @@ func rewriteCalledOff(t *testing.T, c *proc.Cluster, was, value string) {
 	t.Helper()
 	c.WaitHealthy(proc.Patience)
 	c.WaitAgreed(proc.Patience)
-	client := c.Client()
+	// After a read timeout the client would send SET again, and get its own value back.
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{c.Nodes[0].Addr()}, ReadTimeout: proc.Patience})
+	defer client.Close()
 	for i := range 4 {
 		if got, err := client.SetArgs(context.Background(), fmt.Sprint("{b}", i), value, redis.SetArgs{Get: true}).Result(); got != was {
 			t.Fatalf("%s: key %d is %q (%v), want %q", value, i, got, err, was)
@@ -143,7 +145,7 @@ func TestSlotMovesWhileReplicasLoad(t *testing.T) {
 	}
 	target.Must("CLUSTER", "SETSLOT", calledOffSlot, "IMPORTING", source.Myself().ID)
 	source.Must("CLUSTER", "SETSLOT", calledOffSlot, "MIGRATING", target.Myself().ID)
-	source.Must("MIGRATE", "127.0.0.1", target.Port, "{b}0", 0, 2000)
+	source.Must("MIGRATE", "127.0.0.1", target.Port, "{b}0", 0, 20000) // the loads take two minutes
 }
 
 // The replica is frozen, so SETSLOT waits for it, and then it is killed.
@@ -152,6 +154,8 @@ func TestSetSlotGoesOnWithoutReplicaThatLeaves(t *testing.T) {
 	c := proc.FormShards(t, []int{1, 0}, "--cluster-node-timeout", "15000")
 	primary := c.Nodes[0]
 	replica := c.Replicas(primary)[0]
+	primary.WaitSet("{b}", 1)
+	proc.WaitForSync(t, primary, replica) // until its first acknowledgement it counts as loading, and is not waited for
 	replica.Freeze()
 	reply := make(chan error, 1)
 	command := []any{"CLUSTER", "SETSLOT", calledOffSlot, "MIGRATING", c.Nodes[1].Myself().ID, "TIMEOUT", 20000}
