@@ -86,7 +86,8 @@ var outages = []failure{
 		r.record(lasting, shows("redis_master_link_up", "0", other))
 	}},
 	{"stalled safe writes", names("SafeWritesStalled"), nil, func(r *recording) {
-		c := r.cluster([]int{1}, "--cluster-safe-writes", "yes")
+		// A replica that has not said for half a node timeout that it is busy is removed, which ends the stall for good.
+		c := r.cluster([]int{1}, "--cluster-safe-writes", "yes", "--cluster-node-timeout", "6000")
 		c.Nodes[1].Must("CLIENT", "PAUSE", 600_000, "WRITE")
 		r.send(c.Nodes[0], "SET key 1")
 		r.awaitOutage(c.Nodes[0])
