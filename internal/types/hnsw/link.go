@@ -24,11 +24,7 @@ func (g *Graph) Locate(v Vector, level, effort int) Place {
 	if g.Count > 0 {
 		top := min(level, g.TopLevel())
 		for l, from := top, g.descend(v, g.entry, top); l >= 0; l-- {
-			q := Query{Vector: v, Effort: max(effort, int(g.M)), distinct: true}
-			if l > 0 { // a level above has at most a quarter of the nodes, so a quarter of the matches reach as far
-				q.Effort = max(effort/4, min(effort, 2*int(g.M)), int(g.M))
-			}
-			near[l] = g.searchLevel(&q, from, l)
+			near[l] = g.searchLevel(&Query{Vector: v, Effort: max(effort, int(g.M)), distinct: true}, from, l)
 			from = near[l][0].ID
 		}
 	}

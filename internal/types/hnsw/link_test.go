@@ -106,3 +106,33 @@ func recallAfterShrinking(t *testing.T, vector func(*Graph, *rand.Rand) Vector) 
 	}
 	return float64(found) / (queries * nearest)
 }
+
+// A new topic is far from all other nodes. It stays reachable only if the upper levels are searched widely enough to link it to other topics.
+func TestTopicsThatAreAddedInTurnStayReachable(t *testing.T) {
+	const topics, each = 100, 40
+	g, r := emptyGraph(t), rand.New(rand.NewPCG(1, 2))
+	g.M = 4
+	for range topics {
+		centre := make([]float32, g.Dim)
+		for i := range centre {
+			centre[i] = float32(r.NormFloat64())
+		}
+		for range each {
+			x := slices.Clone(centre)
+			for i := range x {
+				x[i] += float32(r.NormFloat64() / 20)
+			}
+			g.Add(g.Encode(x), nil, r.Uint64(), 40)
+		}
+	}
+
+	lost := 0
+	for id := range ID(topics * each) {
+		if g.Search(Query{Vector: g.Vector(id), Effort: 10})[0].ID/each != id/each {
+			lost++
+		}
+	}
+	if lost > topics*each/6 { // 13 % with so few links, and 23 % if the upper levels get a quarter of the effort
+		t.Errorf("%d of %d searches end in another topic", lost, topics*each)
+	}
+}

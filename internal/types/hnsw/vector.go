@@ -115,12 +115,8 @@ func (s Space) Distance(a, b Vector) float32 {
 		}
 		cos = 1 - 2*float32(differing)/float32(s.Dim)
 	}
-
-	switch {
-	case cos >= 1:
-		return 0
-	case cos > -1: // which NaN from a damaged file is not
-		return 1 - cos
+	if cos > -1 { // which NaN from a damaged file is not
+		return max(1-cos, 0)
 	}
 	return 2
 }
