@@ -131,7 +131,8 @@ func TestOnlySmallDatabasesAreFreedUnderTheGlobalLock(t *testing.T) {
 	for i := range 5000 {
 		fmt.Fprintf(&pairs, " name-of-a-member-%d %d", i, i)
 	}
-	for db, fill := range []string{"MSET a 1 b 2", "MSET" + pairs.String(), "SADD s" + pairs.String(), "SETRANGE s 1000000 x"} {
+	smallHead := "RPUSH l x" + strings.Repeat(" "+strings.Repeat("v", 20_000), 10)
+	for db, fill := range []string{"MSET a 1 b 2", "MSET" + pairs.String(), "SADD s" + pairs.String(), "SETRANGE s 1000000 x", smallHead} {
 		c.do(fmt.Sprint("SELECT ", db))
 		c.do(fill)
 

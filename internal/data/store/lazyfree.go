@@ -86,8 +86,7 @@ func (st *Store) QuickToFree(db int) bool {
 		return false
 	}
 
-	const mostKeysAndElements = 256
-	left := mostKeysAndElements
+	left := quickAllocations
 	for i := range st.DBs() {
 		d := st.DB(i)
 		if (db >= 0 && i != db) || d.Empty() {
@@ -104,13 +103,20 @@ func (st *Store) QuickToFree(db int) bool {
 	return true
 }
 
-// freeingEffort is about how many small allocations take as long to free as what the value owns.
+// quickAllocations is how many small allocations QuickToFree allows.
+const quickAllocations = 256
+
+// freeingEffort is about how many small allocations take as long to free as what the value owns. A structure
+// counts as too many: a sample can be far too low, and an exact count would itself take long.
 func (o *Obj) freeingEffort() int {
 	const bytesPerAllocation = 256
-	if !o.has(ownsMemory) && o.apart() == 0 {
-		return 0
+	if ref := o.apart(); ref != 0 {
+		return o.db.st.Heap.Size(ref) / bytesPerAllocation
 	}
-	return o.MemSampled(1) / bytesPerAllocation
+	if o.has(ownsMemory) {
+		return quickAllocations
+	}
+	return 0
 }
 
 // FreeingAside reports whether FreeAside is at work. Its memory should be free already, so no key
