@@ -217,7 +217,7 @@ func (s *state) sizeFor(n int) int { return int(min(16*int64(n+n/16+1), s.size()
 
 // set makes h a copy of d, which may be h's own digest, with room for n centroids.
 func (h *header) set(a ds.Arena, d digest, n int) {
-	block := h.AllocZero(a, d.sizeFor(n))
+	block := h.Alloc(a, d.sizeFor(n))
 	copy(module.AsSlice[centroid](a.Bytes(block)), d.nodes)
 	h.state = *d.state
 	h.Splice(a, nil, 0, h.Len(), block)
