@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -82,6 +83,29 @@ func TestCalledOffMoveOutlastsRestartsAndFailovers(t *testing.T) {
 	rewriteCalledOff(t, c, "restarted", "synced")
 	swap(c.Nodes[2:], primaries)
 	rewriteCalledOff(t, c, "synced", "back")
+}
+
+func TestCalledOffMoveOfAnotherDatabaseLeavesTheSlotDivided(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0}, "--cluster-databases", "2", "--cluster-node-timeout", "15000")
+	source, target := c.Nodes[0], c.Nodes[1]
+	ctx, second := context.Background(), source.NewClient(1)
+	source.WaitSet("{b}first", 1)
+	if err := second.Set(ctx, "{b}moved", 1, 0).Err(); err != nil {
+		t.Fatal(err)
+	}
+	target.Must("CLUSTER", "SETSLOT", calledOffSlot, "IMPORTING", source.Myself().ID)
+	source.Must("CLUSTER", "SETSLOT", calledOffSlot, "MIGRATING", target.Myself().ID)
+	if err := second.Do(ctx, "MIGRATE", "127.0.0.1", target.Port, "{b}moved", 1, 30000).Err(); err != nil {
+		t.Fatal(err)
+	}
+	target.Must("CLUSTER", "SETSLOT", calledOffSlot, "STABLE")
+	source.Must("CLUSTER", "SETSLOT", calledOffSlot, "STABLE")
+
+	time.Sleep(3 * time.Second) // a target that seems to have no keys is believed after two
+	if err := second.Get(ctx, "{b}moved").Err(); err == nil || !strings.HasPrefix(err.Error(), "ASK ") {
+		t.Errorf("GET of the key that has moved: %v, want ASK", err)
+	}
 }
 
 func TestFixEndsCalledOffMove(t *testing.T) {

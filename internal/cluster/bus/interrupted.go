@@ -2,6 +2,7 @@ package bus
 
 import (
 	"context"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -49,7 +50,11 @@ func (b *Bus) watchDivided() {
 			continue
 		}
 		for _, m := range marks {
-			keys, importing, err := b.keysAt(ctx, v.Node(m.Node), int(m.Slot))
+			n := v.Node(m.Node)
+			if n.Catalog { // it answers over the bus, for all databases and whatever the rights of this node's user
+				continue
+			}
+			keys, importing, err := b.keysAt(ctx, n, int(m.Slot))
 			switch {
 			case err != nil || keys > 0:
 				delete(idle, m)
@@ -76,13 +81,43 @@ func (b *Bus) keysAt(ctx context.Context, n *model.NodeView, slot int) (keys int
 			return err
 		}
 		_, importing = table.Myself().Importing[slot]
-		count, err := c.Call("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(slot))
-		if err == nil {
-			keys, err = strconv.Atoi(count.Text())
-		}
+		keys, err = countKeysInSlot(c, slot)
 		return err
 	})
 	return keys, importing, err
+}
+
+// otherDatabase finds the databases in a reply to INFO keyspace, except the first.
+var otherDatabase = regexp.MustCompile(`(?m)^db([1-9]\d*):`)
+
+// countKeysInSlot returns the keys of a slot in the first database that has some.
+func countKeysInSlot(c *client.Conn, slot int) (keys int, err error) {
+	count := func() (int, error) {
+		reply, err := c.Call("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(slot))
+		if err != nil {
+			return 0, err
+		}
+		return strconv.Atoi(reply.Text())
+	}
+	keys, err = count()
+	if err != nil || keys > 0 {
+		return keys, err
+	}
+
+	info, err := c.Send("INFO", "keyspace") // a user who may not run it sees only the first database
+	if err != nil {
+		return 0, err
+	}
+	for _, match := range otherDatabase.FindAllStringSubmatch(info.Text(), -1) {
+		if _, err := c.Call("SELECT", match[1]); err != nil {
+			return 0, err
+		}
+		keys, err = count()
+		if err != nil || keys > 0 {
+			return keys, err
+		}
+	}
+	return 0, nil
 }
 
 // Drains reports whether an interrupted move has left keys of another node's slot here. A slot
