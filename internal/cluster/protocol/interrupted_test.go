@@ -195,6 +195,24 @@ func TestDividedAfterFailoverOfTheOther(t *testing.T) {
 	}
 }
 
+func TestDividedWithTheSuccessorOfAPrimaryThatNeverReturns(t *testing.T) {
+	for name, next := range map[string]func(l *lab){
+		"at the next tick":   func(l *lab) { l.run(model.TickPeriod) },
+		"at a second STABLE": func(l *lab) { l.setSlot(5, model.SlotStable, "") },
+	} {
+		l := observerLab(t)
+		l.setSlot(5, model.SlotMigrating, "c")
+		l.setSlot(5, model.SlotStable, "")
+		all := *l.node("c").Slots
+		l.node("c").Flags |= model.FlagFail
+		l.recv("r", l.claimMsg("r", 20, &all))
+		next(l)
+		if got := l.moves(5); got.divided != "r" {
+			t.Errorf("%s: divided with %q, want the successor r", name, got.divided)
+		}
+	}
+}
+
 // A slot claimed from self in the middle of a move keeps its keys, and self stays
 // a primary for their sake even without slots. All other keys of lost slots go.
 func TestClaimDuringMove(t *testing.T) {

@@ -30,6 +30,8 @@ func (gd *Guard) AskDivided() {
 		clear(gd.divisions)
 		return
 	}
+
+	gd.followSuccessors()
 	questions := map[*node][]byte{}
 	for _, slot := range slices.Sorted(maps.Keys(gd.divided)) {
 		n := gd.divided[slot].Top()

@@ -87,6 +87,7 @@ func (gd *Guard) Undivide(c model.Undivide) {
 
 // giveUpLostPart ends a slot's division with a dead shard, when an operator closes the slot.
 func (gd *Guard) giveUpLostPart(slot int) {
+	gd.followSuccessors()
 	if n := gd.divided[uint16(slot)]; n != nil && n.Top().Lost() {
 		gd.Undivide(model.Undivide{Slot: slot, Node: n.Top().ID})
 	}
@@ -332,6 +333,21 @@ func (gd *Guard) passDivisions(n *node) {
 	for slot, o := range gd.divided {
 		if o == n {
 			gd.divided[slot] = cmp.Or(gd.nodes.SuccessorOf(n), n.Top())
+		}
+	}
+}
+
+// followSuccessors makes each slot that is divided with a replaced primary divided with its successor. A primary that
+// has failed may never return to say whose replica it is now.
+func (gd *Guard) followSuccessors() {
+	for slot, n := range gd.divided {
+		if n.Top().ServesSlots() {
+			continue
+		}
+		if successor := gd.nodes.SuccessorOf(n.Top()); successor != nil && successor.Shard != gd.self.Shard {
+			gd.divided[slot], gd.divisions[slot] = successor, division{since: gd.env.Now.Mono}
+			gd.out.Save(false)
+			gd.out.ViewChanged = true
 		}
 	}
 }
