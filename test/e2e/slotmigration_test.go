@@ -173,6 +173,7 @@ func TestSlotMigrationHidesKeys(t *testing.T) {
 	from.Must("DEBUG", "POPULATE", keys, "{"+tag+"}bulk", 1000)
 	mine := tagsOf(t, to, 1)[0]
 	to.Must("SET", "{"+mine+"}own", 1)
+	sourceID := from.Myself().ID
 	from.Must("CONFIG", "SET", "rdb-key-save-delay", 500) // or all keys may arrive before the source is stopped
 	workload.Migrate(t, from, to, slot, slot)
 	waitSlotKeys(t, to, slot, 100)
@@ -213,6 +214,9 @@ func TestSlotMigrationHidesKeys(t *testing.T) {
 	}
 	if _, err := to.Do("CLUSTER", "FLUSHSLOT", slot); err == nil {
 		t.Error("FLUSHSLOT of a slot that is being imported")
+	}
+	if _, err := to.Do("CLUSTER", "SETSLOT", slot, "IMPORTING", sourceID); err == nil || !strings.Contains(err.Error(), "is being imported") {
+		t.Errorf("SETSLOT IMPORTING of a slot that is being imported: %v", err)
 	}
 	from.Signal(syscall.SIGCONT)
 	from.Must("CONFIG", "SET", "rdb-key-save-delay", 0)

@@ -75,7 +75,7 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 			return
 		}
 	}
-	if v.Safe.On && cmd.Action == model.SlotImporting && cl.opt.Engine.Store.SlotArriving(uint16(cmd.Slot)) {
+	if cmd.Action == model.SlotImporting && cl.opt.Engine.Store.SlotArriving(uint16(cmd.Slot)) { // a failed import deletes all its keys
 		c.Error("ERR Slot " + strconv.Itoa(cmd.Slot) + " is being imported.")
 		return
 	}
