@@ -25,15 +25,16 @@ func TestKeysAtOtherNode(t *testing.T) {
 		{"some, importing", fmt.Sprintf(line, "[7-<-a]"), "12", 12, true, false},
 		{"importing another slot", fmt.Sprintf(line, "[77-<-a]"), "3", 3, false, false},
 		{"migrating the slot", fmt.Sprintf(line, "[7->-a]"), "3", 3, false, false},
+		{"some in another database", fmt.Sprintf(line, ""), "0", 5, false, false},
 		{"refuses", "", "", 0, false, true},
 		{"no number", fmt.Sprintf(line, ""), "x", 0, false, true},
 	} {
-		asked := make(chan string, 2)
+		asked := make(chan string, 8)
 		dial := func(context.Context, model.Addr) (net.Conn, error) {
 			near, far := net.Pipe()
 			go func() {
 				defer far.Close()
-				r := resp.NewReader(far)
+				r, count := resp.NewReader(far), tt.count
 				for {
 					req, err := r.Next()
 					if err != nil {
@@ -49,10 +50,18 @@ func TestKeysAtOtherNode(t *testing.T) {
 						fmt.Fprint(far, "-NOPERM no\r\n")
 					case words[1] == "NODES":
 						fmt.Fprintf(far, "$%d\r\n%s\r\n", len(tt.nodes), tt.nodes)
+					case words[0] == "INFO":
+						const info = "# Keyspace\r\ndb0:keys=9\r\ndb2:keys=9\r\ndb11:keys=9\r\n"
+						fmt.Fprintf(far, "$%d\r\n%s\r\n", len(info), info)
+					case words[0] == "SELECT":
+						if words[1] == "11" {
+							count = fmt.Sprint(tt.keys)
+						}
+						fmt.Fprint(far, "+OK\r\n")
 					case tt.count == "x":
 						fmt.Fprint(far, "+x\r\n")
 					default:
-						fmt.Fprintf(far, ":%s\r\n", tt.count)
+						fmt.Fprintf(far, ":%s\r\n", count)
 					}
 				}
 			}()
