@@ -104,7 +104,10 @@ func countKeysInSlot(c *client.Conn, slot int) (keys int, err error) {
 		return keys, err
 	}
 
-	info, err := c.Send("INFO", "keyspace") // a user who may not run it sees only the first database
+	info, err := c.Call("INFO", "keyspace")
+	if client.Refused(err) && isRedis(c) { // whose clusters have no other database
+		return 0, nil
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -118,6 +121,12 @@ func countKeysInSlot(c *client.Conn, slot int) (keys int, err error) {
 		}
 	}
 	return 0, nil
+}
+
+// isRedis reports whether a node calls itself Redis. Unlike INFO, HELLO needs no right.
+func isRedis(c *client.Conn) bool {
+	hello, err := c.Call("HELLO", "2")
+	return err == nil && hello.Field("server").Text() == "redis"
 }
 
 // Drains reports whether an interrupted move has left keys of another node's slot here. A slot

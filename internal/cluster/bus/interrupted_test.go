@@ -20,14 +20,17 @@ func TestKeysAtOtherNode(t *testing.T) {
 		name, nodes, count string
 		keys               int
 		importing, fails   bool
+		refusesInfo        string // the name of a server that does
 	}{
-		{"none left", fmt.Sprintf(line, ""), "0", 0, false, false},
-		{"some, importing", fmt.Sprintf(line, "[7-<-a]"), "12", 12, true, false},
-		{"importing another slot", fmt.Sprintf(line, "[77-<-a]"), "3", 3, false, false},
-		{"migrating the slot", fmt.Sprintf(line, "[7->-a]"), "3", 3, false, false},
-		{"some in another database", fmt.Sprintf(line, ""), "0", 5, false, false},
-		{"refuses", "", "", 0, false, true},
-		{"no number", fmt.Sprintf(line, ""), "x", 0, false, true},
+		{"none left", fmt.Sprintf(line, ""), "0", 0, false, false, ""},
+		{"some, importing", fmt.Sprintf(line, "[7-<-a]"), "12", 12, true, false, ""},
+		{"importing another slot", fmt.Sprintf(line, "[77-<-a]"), "3", 3, false, false, ""},
+		{"migrating the slot", fmt.Sprintf(line, "[7->-a]"), "3", 3, false, false, ""},
+		{"some in another database", fmt.Sprintf(line, ""), "0", 5, false, false, ""},
+		{"Redis refuses INFO", fmt.Sprintf(line, ""), "0", 0, false, false, "redis"},
+		{"Valkey refuses INFO", fmt.Sprintf(line, ""), "0", 0, false, true, "valkey"},
+		{"refuses", "", "", 0, false, true, ""},
+		{"no number", fmt.Sprintf(line, ""), "x", 0, false, true, ""},
 	} {
 		asked := make(chan string, 8)
 		dial := func(context.Context, model.Addr) (net.Conn, error) {
@@ -46,13 +49,15 @@ func TestKeysAtOtherNode(t *testing.T) {
 					}
 					asked <- strings.Join(words, " ")
 					switch {
-					case tt.nodes == "":
+					case tt.nodes == "", words[0] == "INFO" && tt.refusesInfo != "":
 						fmt.Fprint(far, "-NOPERM no\r\n")
 					case words[1] == "NODES":
 						fmt.Fprintf(far, "$%d\r\n%s\r\n", len(tt.nodes), tt.nodes)
 					case words[0] == "INFO":
 						const info = "# Keyspace\r\ndb0:keys=9\r\ndb2:keys=9\r\ndb11:keys=9\r\n"
 						fmt.Fprintf(far, "$%d\r\n%s\r\n", len(info), info)
+					case words[0] == "HELLO":
+						fmt.Fprintf(far, "*2\r\n+server\r\n+%s\r\n", tt.refusesInfo)
 					case words[0] == "SELECT":
 						if words[1] == "11" {
 							count = fmt.Sprint(tt.keys)
