@@ -83,6 +83,13 @@ func (o *owner) slots(c *command.Ctx) {
 	if v := o.View(); v.State == model.StateOK && !o.s.LeaseOver() && !v.Mine.Empty() {
 		served = *v.Mine
 	}
+	if st := o.Engine.Store; st.SlotsMoving() { // a target owns a slot a moment before it lists the keys
+		for slot := range served.All() {
+			if st.SlotArriving(uint16(slot)) {
+				served.Remove(slot)
+			}
+		}
+	}
 	v := o.View()
 	if !v.Open.Empty() {
 		open = *v.Open

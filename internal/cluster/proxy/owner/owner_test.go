@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
@@ -40,6 +41,31 @@ func TestOwnerDeclinesTheRestOfAGroup(t *testing.T) {
 		}
 		if strings.Join(got, " ") != tt.want {
 			t.Errorf("%q: got %s, want %s", tt.commands, got, tt.want)
+		}
+	}
+}
+
+// KEYS and SCAN at the proxy port trust a node for the slots that it names, so it must list their keys.
+func TestOwnerDoesNotNameSlotsWhoseKeysAreStillHidden(t *testing.T) {
+	const shown, arriving = 3, 4
+	view := &model.View{State: model.StateOK, Mine: new(model.SlotSet)}
+	view.Mine.Add(shown)
+	view.Mine.Add(arriving)
+	n := labtest.New(t, labtest.NewDisk(), 64<<20)
+	node := &Node{Engine: n.E, View: func() *model.View { return view }}
+	c := n.Client()
+	o := &owner{Node: node, s: c.S}
+	n.Serve([]*command.Spec{{Name: "served", Arity: 1, Run: o.slots}})
+
+	for _, hidden := range []bool{true, false} {
+		n.E.Store.Lock(arriving)
+		n.E.Store.HideSlot(arriving, hidden)
+		n.E.Store.Unlock(arriving)
+
+		var served model.SlotSet
+		copy(served[:], c.Reply("SERVED").Elems[0].Str)
+		if !served.Has(shown) || served.Has(arriving) == hidden {
+			t.Errorf("hidden %v: it names the other slot: %v, and this one: %v", hidden, served.Has(shown), served.Has(arriving))
 		}
 	}
 }
