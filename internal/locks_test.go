@@ -16,7 +16,7 @@ import (
 // (command/locks.go). Method: outside the engine and active expiry, no function that has a command.Ctx may call a lock
 // method of the store, and in the packages that consist of handlers no function at all.
 func TestHandlersLeaveLocksToTheSession(t *testing.T) {
-	storeLock := regexp.MustCompile(`(^st|Store|Store\(\))\.(Try)?(Lock|Unlock)\w*$|\.((Try)?Lock|Unlock)(Global|Set|Undeclared|Unless|OrSkip)\w*$`)
+	storeLock := regexp.MustCompile(`(^st|Store|Store\(\))\.(Try)?(Lock|Unlock)\w*$|\.((Try)?Lock|Unlock)(Global|Each|Set|Undeclared|Unless|OrSkip)\w*$`)
 	onlyHandlers := regexp.MustCompile(`^(types/|command/[^/]+\.go$|command/(admin|clientcmd|observe|acl|pubsub)/)`)
 	exempt := regexp.MustCompile(`^(command/(engine|expire)/|types/module/moduletest/)|_test\.go$`)
 	handlers, files := 0, token.NewFileSet()

@@ -35,10 +35,6 @@ type Client interface {
 	Sees(key []byte) bool
 	// LockMore adds slot locks to those of the running command. It fails rather than deadlock.
 	LockMore(set store.StripeSet) bool
-	// TryLockMore is LockMore without waiting, for Spec.FewerLocks. It takes all of the locks or none.
-	TryLockMore(set store.StripeSet) bool
-	// HeldLocks returns the slot locks of the running command, without those that it has borrowed.
-	HeldLocks() store.StripeSet
 	// UnlockEarly releases the lock of a read command's key, if nothing needs it any longer.
 	UnlockEarly()
 	// Decline says that the command has had no effect, and has just got text as its error reply.

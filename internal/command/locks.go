@@ -58,15 +58,6 @@ func (c *Ctx) unlockExcept(keep *store.StripeSet) {
 	}
 }
 
-// HeldLocks is Client.HeldLocks. Without a client, a command may use every slot.
-func (c *Ctx) HeldLocks() (set store.StripeSet) {
-	if c.Client != nil {
-		return c.Client.HeldLocks()
-	}
-	set.AddAll()
-	return set
-}
-
 // Scan is store.DB.Page on the command's database. It locks one slot at a time, and returns false
 // if LockSlot does.
 func (c *Ctx) Scan(cursor uint64, count int, visit func(o *store.Obj)) (next uint64, ok bool) {

@@ -192,11 +192,6 @@ type Spec struct {
 	// GlobalIf reports whether these arguments need every slot lock, as if the
 	// Global flag were set (SORT ... BY reads keys that no argument names).
 	GlobalIf func(argv [][]byte) bool
-	// FewerLocks, if set, may spare such a command the global lock, unless a transaction or a script calls it.
-	// It runs before admission, under the locks of the command's keys or else one other, and may use only
-	// Argv, Keys, DB and Client. It takes the locks of all that the command will read (Client.TryLockMore),
-	// and reports whether it has them. It changes nothing.
-	FewerLocks func(c *Ctx) bool
 	// Program is set for a command that runs a script or a function. It returns nil if that is unknown.
 	Program func(argv [][]byte) *Program
 	// Search, if set, finds this node's part of the answer to a command that asks all shards (search.go).

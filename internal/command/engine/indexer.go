@@ -44,5 +44,9 @@ func (s *Session) index() {
 
 // indexTransaction commits the changes that index has postponed.
 func (s *Session) indexTransaction() {
-	s.e.Indexer.Commit(s.HeldLocks())
+	locks := s.locks.stripes()
+	if s.locks.kind == heldGlobal {
+		locks.AddAll()
+	}
+	s.e.Indexer.Commit(locks)
 }

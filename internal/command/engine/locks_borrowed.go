@@ -58,7 +58,7 @@ func (s *Session) BorrowAll() bool {
 		panic(secondLoan)
 	case s.holdsLocks():
 		return s.LockMore(all)
-	case !s.awaitLoan(func() bool { return s.e.Store.LockGlobalUnless(s.e.busy) }):
+	case !s.awaitLoan(func() bool { return s.e.Store.LockEachUnless(s.e.busy) }):
 		return false
 	}
 	s.locks.loan, s.locks.set = loanSet, all

@@ -51,7 +51,7 @@ func (s *Session) overtakesScript(spec *command.Spec, scriptTime int64) bool {
 	if s.locks.undeclared {
 		return false
 	}
-	if s.usesUnnamedKeys(spec) {
+	if s.locks.global && spec.GlobalIf != nil { // it reads keys that no argument names
 		return true
 	}
 	o, serves := c.Obj(0), s.mayServeWaiters(spec)

@@ -44,6 +44,14 @@ func (g *stripeGroups) take() uint64 {
 	return uint64(g.bits.Swap(0))
 }
 
+// addGroups adds the stripes for which the bits of a stripeGroups stand.
+func (s *StripeSet) addGroups(groups uint64) {
+	for ; groups != 0; groups &= groups - 1 {
+		first := trailingZeros(groups) * groupStripes
+		s[first/64] |= (1<<groupStripes - 1) << (first % 64)
+	}
+}
+
 type keyCounter struct{ keys, volatile atomic.Int64 }
 
 func (c *keyCounter) add(d delta) {
@@ -113,6 +121,9 @@ func (st *Store) note(slot uint16, d delta) {
 	switch i, s := StripeOf(slot), &st.stripes[StripeOf(slot)]; {
 	case !s.mu.changed:
 		s.mu.changed, s.first = true, d
+		if st.global.held {
+			st.global.noted.add(i)
+		}
 	case s.first.fits(d):
 		s.first.keys += d.keys
 		s.first.volatile += d.volatile

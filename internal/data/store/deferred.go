@@ -17,7 +17,7 @@ type Deferred struct {
 	mu     sync.Mutex // taken after slot locks, and before the lock of the log
 	db     int
 	cmds   []byte
-	marked []*lock
+	marked []*mutex
 	end    int64
 }
 
@@ -66,8 +66,8 @@ func (d *Deferred) flush() {
 
 // TryLockFor is TryLock for the owner of d, whose own entries may stay deferred. d may be nil.
 func (st *Store) TryLockFor(d *Deferred, slot uint16) bool {
-	l := &st.stripes[StripeOf(slot)].mu
-	if !l.mu.TryLock() {
+	l := st.lockOf(StripeOf(slot))
+	if !l.tryWithoutFlush() {
 		return false
 	}
 	if other := l.deferred.Load(); other != nil && other != d {
@@ -80,8 +80,8 @@ func (st *Store) TryLockFor(d *Deferred, slot uint16) bool {
 // in another way than through the slot's lock, as by a message.
 func (st *Store) FlushDeferred(slot uint16) { st.stripes[StripeOf(slot)].mu.flushDeferred() }
 
-func (l *lock) flushDeferred() {
-	if d := l.deferred.Load(); d != nil {
+func (m *mutex) flushDeferred() {
+	if d := m.deferred.Load(); d != nil {
 		d.Flush()
 	}
 }

@@ -7,8 +7,14 @@ import (
 	"time"
 )
 
-// lock is a mutex for which a wait can be given up.
+// lock is a mutex for which a wait can be given up. It also counts as taken while the flag is up (global.go).
 type lock struct {
+	*mutex
+	flag *globalFlag
+}
+
+// mutex is the part of a lock that lies in its stripe.
+type mutex struct {
 	mu        sync.Mutex
 	deferred  atomic.Pointer[Deferred] // what the next holder must pass to the log first, or nil
 	abandoned atomic.Int32             // tickets that are still in the queue although nobody waits for them
@@ -18,26 +24,41 @@ type lock struct {
 	more    bool // and neither is the stripe's entry in Store.more
 }
 
-func (l *lock) Lock() {
+func (l lock) Lock() {
 	l.mu.Lock()
+	if l.flag.up.Load() {
+		l.flag.await()
+	}
 	l.flushDeferred()
 }
 
-func (l *lock) TryLock() bool {
-	if !l.mu.TryLock() {
+func (l lock) TryLock() bool {
+	if !l.tryWithoutFlush() {
 		return false
 	}
 	l.flushDeferred()
 	return true
 }
 
-func (l *lock) Unlock() { l.mu.Unlock() }
+// tryWithoutFlush is TryLock, but leaves deferred entries as they are.
+func (l lock) tryWithoutFlush() bool {
+	if !l.mu.TryLock() {
+		return false
+	}
+	if l.flag.up.Load() {
+		l.mu.Unlock()
+		return false
+	}
+	return true
+}
+
+func (m *mutex) Unlock() { m.mu.Unlock() }
 
 // seemsFree reports whether the lock was free just now. It never waits, so the caller may hold any lock.
-func (l *lock) seemsFree() bool {
-	free := l.mu.TryLock()
+func (l lock) seemsFree() bool {
+	free := l.tryWithoutFlush()
 	if free {
-		l.mu.Unlock()
+		l.Unlock()
 	}
 	return free
 }
@@ -56,7 +77,7 @@ const (
 const giveUpEvery = 20 * time.Millisecond
 
 // lockUnless is Store.LockUnless.
-func (l *lock) lockUnless(giveUp func() bool) bool {
+func (l lock) lockUnless(giveUp func() bool) bool {
 	if giveUp == nil {
 		l.Lock()
 		return true
@@ -84,13 +105,13 @@ func (l *lock) lockUnless(giveUp func() bool) bool {
 // A ticket is a place in the queue of a lock. A wait for a sync.Mutex cannot be given up, and
 // TryLock never finds a lock free that is always wanted, so a goroutine waits in the owner's stead.
 type ticket struct {
-	l       *lock
+	l       lock
 	got     chan struct{} // closed when it is the ticket's turn
 	decided atomic.Bool   // set by the goroutine or by cancel, whichever is first
 }
 
 // enqueue returns a new ticket. Without keep, the lock is released again before got is closed.
-func (l *lock) enqueue(keep bool) *ticket {
+func (l lock) enqueue(keep bool) *ticket {
 	t := &ticket{l: l, got: make(chan struct{})}
 	go func() {
 		l.Lock()

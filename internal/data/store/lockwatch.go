@@ -23,13 +23,12 @@ const lookPatience = 20 * time.Millisecond
 // Otherwise looks is 0.
 func (w *LockWatch) Look() (stripe, looks int) {
 	for range Stripes + 1 {
-		l := &w.st.undeclared
+		l := w.st.undeclared
 		if w.at < Stripes {
-			l = &w.st.stripes[w.at].mu
+			l = w.st.lockOf(w.at)
 		}
-		if w.waiting == nil && l.mu.TryLock() {
-			l.mu.Unlock()
-		} else if !w.await(l) {
+		free := w.waiting == nil && l.seemsFree()
+		if !free && !w.await(l) {
 			w.looks++
 			return w.at, w.looks - 1
 		}
@@ -38,7 +37,7 @@ func (w *LockWatch) Look() (stripe, looks int) {
 	return 0, 0
 }
 
-func (w *LockWatch) await(l *lock) bool {
+func (w *LockWatch) await(l lock) bool {
 	if w.waiting == nil {
 		w.waiting = l.enqueue(false)
 	}

@@ -186,7 +186,7 @@ func (s *Snapshot) nextReading() *reading {
 	}
 
 	for i, rd := range r.queue[:min(len(r.queue), readingChoice)] {
-		if s.st.stripes[StripeOf(uint16(rd.slot.Load()))].mu.seemsFree() {
+		if s.st.lockOf(StripeOf(uint16(rd.slot.Load()))).seemsFree() {
 			copy(r.queue[1:], r.queue[:i])
 			r.queue[0] = rd
 			break

@@ -7,9 +7,9 @@
 // store reads no clock: times are arguments, in Unix milliseconds. Only waits for locks use
 // timers.
 //
-// Read store.go, stripes.go, lock.go and deferred.go (locks), record.go and apart.go (one key), layout.go and
+// Read store.go, stripes.go, lock.go, global.go and deferred.go (locks), record.go and apart.go (one key), layout.go and
 // types.go (what a value type supplies), db.go
-// (slots), count.go, sample.go, expire.go, scan.go, few.go, ttl.go, hidden.go, snapshot.go, turn.go,
+// (slots), count.go, sample.go, expire.go, scan.go, ttl.go, hidden.go, snapshot.go, turn.go,
 // reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go, pin.go, gather.go, compressed.go.
 //
 // # Locks
@@ -41,7 +41,7 @@ const Stripes = 1024
 
 // stripe is a slot lock with what it guards besides the slots. It fills one cache line.
 type stripe struct {
-	mu lock
+	mu mutex
 
 	// Changes in the number of keys that are not published yet, and the published ones of
 	// database 0 (count.go).
@@ -55,6 +55,8 @@ type stripe struct {
 // Store is a set of databases that share memory and slot locks.
 type Store struct {
 	stripes [Stripes]stripe // first, so that each begins at a cache line
+
+	global globalFlag
 
 	more [Stripes]*[]delta // by stripe: the changes that do not fit into its first
 
@@ -94,6 +96,7 @@ type Store struct {
 func New(heap *mem.Heap, types *Types, n int) *Store {
 	st := &Store{Heap: heap, Strings: compress.NewSet(heap), Names: fieldnames.NewTable(heap), traits: types.traits, dbs: make([]atomic.Pointer[DB], n)}
 	st.Types = types.boundTo(st)
+	st.undeclared = lock{new(mutex), new(globalFlag)} // the global lock does not include it
 	tables := tablesOf(heap, n)
 	sizes := unsafe.Slice((*dbSizes)(unsafe.Pointer(unsafe.SliceData(heap.Zeroes(n*int(unsafe.Sizeof(dbSizes{})), 0)))), n)
 	for i := range st.dbs {
@@ -174,16 +177,18 @@ func (st *Store) SwapDB(i, j int) {
 // StripeOf returns the number of a slot's lock, which is also its allocation shard.
 func StripeOf(slot uint16) int { return int(slot) & (Stripes - 1) }
 
+func (st *Store) lockOf(stripe int) lock { return lock{&st.stripes[stripe].mu, &st.global} }
+
 // Lock takes the lock of one slot.
-func (st *Store) Lock(slot uint16) { st.stripes[StripeOf(slot)].mu.Lock() }
+func (st *Store) Lock(slot uint16) { st.lockOf(StripeOf(slot)).Lock() }
 
 // TryLock takes the lock of one slot if it is free, and reports whether it did.
-func (st *Store) TryLock(slot uint16) bool { return st.stripes[StripeOf(slot)].mu.TryLock() }
+func (st *Store) TryLock(slot uint16) bool { return st.lockOf(StripeOf(slot)).TryLock() }
 
 // LockUnless is Lock for a caller that must not wait for ever. While the lock is taken it
 // calls giveUp now and then, and returns false once that returns true. A nil giveUp never does.
 func (st *Store) LockUnless(slot uint16, giveUp func() bool) bool {
-	mu := &st.stripes[StripeOf(slot)].mu
+	mu := st.lockOf(StripeOf(slot))
 	return mu.TryLock() || mu.lockUnless(giveUp)
 }
 
@@ -196,30 +201,6 @@ func (st *Store) Unlock(slot uint16) {
 	s.mu.Unlock()
 }
 
-// PassGlobal waits while somebody has the global lock. The caller holds no locks.
-func (st *Store) PassGlobal() {
-	st.Lock(0)
-	st.Unlock(0)
-}
-
-// LockGlobal takes every slot lock, so that nothing else reads or changes data. If a slow
-// command holds one for long, LockGlobal releases the others while it waits.
-func (st *Store) LockGlobal() { st.LockGlobalUnless(nil) }
-
-// LockGlobalUnless is LockGlobal for a caller that may give up, as LockUnless describes.
-func (st *Store) LockGlobalUnless(giveUp func() bool) bool {
-	var all StripeSet
-	all.AddAll()
-	return st.lockInOrder(&all, globalPatience, giveUp)
-}
-
-// UnlockGlobal releases every slot lock.
-func (st *Store) UnlockGlobal() {
-	var all StripeSet
-	all.AddAll()
-	st.UnlockSet(&all)
-}
-
 // Pass returns when everyone who held a lock of the set at the start has released it. It
 // holds one lock at a time, and only for an instant, so it holds up nobody. Not under
 // slot locks.
@@ -229,7 +210,7 @@ func (st *Store) Pass(set *StripeSet) {
 		for w := range left {
 			for word := left[w]; word != 0; word &= word - 1 {
 				i := w<<6 + trailingZeros(word)
-				switch mu := &st.stripes[i].mu; {
+				switch mu := st.lockOf(i); {
 				case mu.TryLock():
 					mu.Unlock()
 					left.remove(i)

@@ -634,7 +634,7 @@ func TestLockGlobalLeavesOthersFree(t *testing.T) {
 	case <-time.After(testlimit.Patience):
 		t.Fatal("all locks were never taken")
 	}
-	if st.stripes[other].mu.TryLock() || st.stripes[slow].mu.TryLock() {
+	if st.TryLock(uint16(other)) || st.TryLock(uint16(slow)) {
 		t.Error("not all locks are held")
 	}
 	st.UnlockGlobal()

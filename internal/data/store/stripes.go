@@ -93,7 +93,7 @@ func (st *Store) tryRest(s *StripeSet, held int) (busy int) {
 	for w, word := range s {
 		for ; word != 0; word &= word - 1 {
 			i := w<<6 + trailingZeros(word)
-			if i == held || st.stripes[i].mu.TryLock() {
+			if i == held || st.lockOf(i).TryLock() {
 				continue
 			}
 			if held > i {
@@ -120,7 +120,7 @@ func (st *Store) LockSetUnless(s *StripeSet, giveUp func() bool) bool {
 		if busy < 0 {
 			return true
 		}
-		if !st.stripes[busy].mu.lockUnless(giveUp) {
+		if !st.lockOf(busy).lockUnless(giveUp) {
 			return false
 		}
 		busy = st.tryRest(s, busy)
@@ -169,7 +169,7 @@ func (st *Store) lockInOrder(s *StripeSet, patience time.Duration, giveUp func()
 			exclusive = true
 		case timedOut:
 			patience = min(2*patience, time.Minute)
-			if !st.stripes[busy].mu.lockUnless(giveUp) {
+			if !st.lockOf(busy).lockUnless(giveUp) {
 				return false
 			}
 			st.stripes[busy].mu.Unlock()
@@ -183,7 +183,7 @@ func (st *Store) tryInOrder(s *StripeSet, patience time.Duration, giveUp func() 
 	for w, word := range s {
 		for ; word != 0; word &= word - 1 {
 			i := w<<6 + trailingZeros(word)
-			if st.stripes[i].mu.TryLock() {
+			if st.lockOf(i).TryLock() {
 				continue
 			}
 			if why := st.awaitNext(s, i, patience, giveUp); why != gotLock {
@@ -197,7 +197,7 @@ func (st *Store) tryInOrder(s *StripeSet, patience time.Duration, giveUp func() 
 
 // awaitNext waits for lock i on behalf of a caller that holds the lower ones of s.
 func (st *Store) awaitNext(s *StripeSet, i int, patience time.Duration, giveUp func() bool) outcome {
-	t := st.stripes[i].mu.enqueue(true)
+	t := st.lockOf(i).enqueue(true)
 	late := time.NewTimer(patience)
 	defer late.Stop()
 	poll := time.NewTicker(giveUpEvery)
@@ -244,7 +244,7 @@ func (st *Store) LockMore(held, s *StripeSet) (waited bool) {
 	for w, word := range s {
 		for word &^= held[w]; word != 0; word &= word - 1 {
 			i := w<<6 + trailingZeros(word)
-			if mu := &st.stripes[i].mu; !mu.TryLock() {
+			if mu := st.lockOf(i); !mu.TryLock() {
 				st.wanted.set(i)
 				mu.Lock()
 				st.wanted.set(-1)

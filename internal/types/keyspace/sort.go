@@ -26,14 +26,14 @@ func sortSpecs() []*command.Spec {
 			Flags:   command.Write | command.DenyOOM, Categories: cats,
 			Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1},
 				{Flags: command.RO | command.Access, Unknown: true}, {Flags: command.OW | command.Update, Unknown: true}},
-			ExtraKeys: sortStoreKey, GlobalIf: sortNeedsGlobal, FewerLocks: lockPatternKeys, Run: sort},
+			ExtraKeys: sortStoreKey, GlobalIf: sortNeedsGlobal, Run: sort},
 		{Name: "sort_ro", Group: command.Generic, Since: "7.0.0", Arity: -2, Complexity: complexity,
 			Summary: "Sorts the elements of a list, set or sorted set.",
 			Syntax:  "key [BY by-pattern/pattern#1] [LIMIT {limit: offset count}] [GET get-pattern/pattern#1+...] [order: ASC | DESC] [sorting=ALPHA]",
 			Flags:   command.ReadOnly, Categories: cats,
 			Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1},
 				{Flags: command.RO | command.Access, Unknown: true}},
-			GlobalIf: sortNeedsGlobal, FewerLocks: lockPatternKeys, Run: sort},
+			GlobalIf: sortNeedsGlobal, Run: sort},
 	}
 }
 
@@ -103,40 +103,6 @@ func sortNeedsGlobal(argv [][]byte) bool {
 		}
 	})
 	return needs
-}
-
-// lockPatternKeys is Spec.FewerLocks of SORT. It locks every key that a pattern can name, existing or not.
-func lockPatternKeys(c *command.Ctx) bool {
-	var room [4][]byte
-	patterns, stores := room[:0], false
-	sortArgs(c.Argv, func(word string, i int) {
-		if word == "by" || word == "get" {
-			patterns = append(patterns, c.Argv[i])
-		}
-		stores = stores || word == "store"
-	})
-	if stores { // it may serve blocked clients, which need more locks
-		return false
-	}
-
-	o, source := c.Obj(0), c.Keys[0]
-	if !c.DB.Find(source.Slot, source.Hash, c.Argv[1], o) || !sortable(o) {
-		return true
-	}
-	if o.Len()*len(patterns) > mostFewLocks/2 { // each name is built and hashed twice
-		return false
-	}
-
-	var needed store.StripeSet
-	eachElement(o, false, func(elem []byte) {
-		var name [keyRoom]byte
-		for _, pattern := range patterns {
-			if key, _, ok := patternKey(name[:0], pattern, elem); ok {
-				needed.Add(c.DB.SlotOf(key))
-			}
-		}
-	})
-	return c.Client.TryLockMore(needed)
 }
 
 func sortable(o *store.Obj) bool {

@@ -20,26 +20,6 @@ func (l *lab) holdLock(key string) (release func()) {
 	return release
 }
 
-func TestSmallReadsOfUnnamedKeysLeaveOtherLocksAlone(t *testing.T) {
-	l := newLab(t)
-	c, waiter := l.dial(), l.dial()
-	c.is("RPUSH ids 1 2 3", ":3")
-	c.is("MSET w1 9 w2 5", "+OK")
-	c.is("HSET h2 name two", ":1")
-	waiter.send("BLPOP {ids}queue other 0") // a write under the lock of ids would need that of other too
-	l.blocked(1)
-	l.Store.LockGlobal() // until the waiter has released its locks
-	l.Store.UnlockGlobal()
-
-	l.holdLock("other")
-	c.is("KEYS i*", "*1 $3 ids")
-	c.is("SORT ids BY w*", "*3 $1 3 $1 2 $1 1")
-	c.is("SORT_RO ids BY w* LIMIT 1 2 GET # GET h*->name", "*4 $1 2 $3 two $1 1 $-1")
-	c.is("SORT missing BY w*", "*0")
-	c.is("SELECT 1", "+OK")
-	c.is("KEYS *", "*0")
-}
-
 func TestReadsOfUnnamedKeysWaitForTheLocksThatTheyNeed(t *testing.T) {
 	long := strings.Repeat("p", 100)
 	for _, tt := range []struct{ locked, command, want string }{
@@ -82,18 +62,6 @@ func TestKeysWaitsForACommandThatHasEmptiedASlotForAMoment(t *testing.T) {
 	db.Create(hashslot.Slot(key), store.Hash(key), key, store.Raw, 0, 0, 0, &o)
 	release()
 	c.want("*1 $1 a")
-}
-
-func TestKeysTakesAllLocksWhileAMonitorWatches(t *testing.T) {
-	l := newLab(t)
-	c := l.dial()
-	l.dial().is("MONITOR", "+OK")
-
-	release := l.holdLock("other")
-	c.send("KEYS *")
-	l.until("a wait for the global lock", l.Store.LocksWanted)
-	release()
-	c.want("*0")
 }
 
 func TestReadsOfUnnamedKeysSeeWholeTransactions(t *testing.T) {
