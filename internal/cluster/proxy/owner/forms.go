@@ -102,11 +102,13 @@ func (o *owner) slots(c *command.Ctx) {
 	c.Bulk(open[:])
 }
 
-// count is DBSIZE without the keys of slots that have moved away, which take a while to delete.
+// count is DBSIZE without the keys of slots that have moved away, which take a while to delete. Like slots, it
+// leaves those that are still arriving to their source.
 func (o *owner) count(c *command.Ctx) {
 	v, keys := o.View(), 0
 	for slot := c.DB.NextOccupied(0); slot < model.SlotCount; slot = c.DB.NextOccupied(slot + 1) {
-		if v.Mine.Has(slot) || v.Open.Has(slot) || v.Draining(slot) {
+		served := v.Mine.Has(slot) && !o.Engine.Store.SlotArriving(uint16(slot))
+		if served || v.Open.Has(slot) || v.Draining(slot) {
 			keys += c.DB.SlotLen(uint16(slot))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
@@ -45,27 +46,32 @@ func TestOwnerDeclinesTheRestOfAGroup(t *testing.T) {
 	}
 }
 
-// KEYS and SCAN at the proxy port trust a node for the slots that it names, so it must list their keys.
-func TestOwnerDoesNotNameSlotsWhoseKeysAreStillHidden(t *testing.T) {
-	const shown, arriving = 3, 4
+// KEYS, SCAN and DBSIZE at the proxy port trust a node for the slots that it names, and for no others.
+func TestOwnerAnswersForASlotOnlyOnceItListsItsKeys(t *testing.T) {
+	shown, arriving := hashslot.Slot([]byte("a")), hashslot.Slot([]byte("b"))
 	view := &model.View{State: model.StateOK, Mine: new(model.SlotSet)}
-	view.Mine.Add(shown)
-	view.Mine.Add(arriving)
+	view.Mine.Add(int(shown))
+	view.Mine.Add(int(arriving))
 	n := labtest.New(t, labtest.NewDisk(), 64<<20)
-	node := &Node{Engine: n.E, View: func() *model.View { return view }}
+	o := &owner{Node: &Node{Engine: n.E, View: func() *model.View { return view }}}
+	n.Serve([]*command.Spec{{Name: "served", Arity: 1, Run: o.slots}, {Name: "counted", Arity: 1, Run: o.count}})
 	c := n.Client()
-	o := &owner{Node: node, s: c.S}
-	n.Serve([]*command.Spec{{Name: "served", Arity: 1, Run: o.slots}})
+	o.s = c.S
+	c.Do("MSET a 1 b 2")
 
-	for _, hidden := range []bool{true, false} {
+	for _, tt := range []struct {
+		hidden bool
+		keys   int
+	}{{true, 1}, {false, 2}} {
 		n.E.Store.Lock(arriving)
-		n.E.Store.HideSlot(arriving, hidden)
+		n.E.Store.HideSlot(arriving, tt.hidden)
 		n.E.Store.Unlock(arriving)
 
 		var served model.SlotSet
 		copy(served[:], c.Reply("SERVED").Elems[0].Str)
-		if !served.Has(shown) || served.Has(arriving) == hidden {
-			t.Errorf("hidden %v: it names the other slot: %v, and this one: %v", hidden, served.Has(shown), served.Has(arriving))
+		listed, counted := len(c.Reply("KEYS *").Elems), int(c.Reply("COUNTED").Int)
+		if !served.Has(int(shown)) || served.Len() != tt.keys || listed != tt.keys || counted != tt.keys {
+			t.Errorf("%+v: it names %d slots, lists %d keys and counts %d", tt, served.Len(), listed, counted)
 		}
 	}
 }
