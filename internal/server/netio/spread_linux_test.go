@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/yield"
 )
 
 // light starts a server that has four loops, and keeps to one.
@@ -135,4 +137,27 @@ func TestConnectionsMoveBetweenLoops(t *testing.T) {
 		w.s.sweep(now)
 		return inUse() == 1
 	})
+}
+
+func TestLoopCountsTheWritesOfItsConnections(t *testing.T) {
+	c, l := &Conn{sock: new(socket)}, new(loop)
+	c.sock.loop.Store(l)
+	c.AfterOthers()
+	if n := l.load.writes.Load(); n != 1 {
+		t.Errorf("the loop has counted %d writes, want 1", n)
+	}
+}
+
+// Background work that went on as in a lull would keep clients waiting for longer.
+func TestRequestEndsALull(t *testing.T) {
+	c := start(t, Options{}).dial()
+	var lull yield.Lull
+	lull.Lasts()
+	for range 10 {
+		c.want("+PONG", "PING")
+		lull.Lasts()
+		if lull.Lasts() {
+			t.Fatal("the lull lasts after a request")
+		}
+	}
 }
