@@ -1,8 +1,8 @@
 package balance
 
 import (
+	"fmt"
 	"hash/maphash"
-	"math"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
@@ -24,7 +24,7 @@ type nameUsage struct {
 	oneIn uint64 // of so many lists, one is counted
 	lists map[uint64]*nameList
 
-	refused bool // the user may not read some hash
+	refusal error // why some hash could not be read
 }
 
 type nameList struct {
@@ -74,7 +74,22 @@ func (p *probe) addNames(db int, keys, sizes []resp.Reply) error {
 }
 
 func (u *nameUsage) noteRefusal(r resp.Reply) {
-	u.refused = u.refused || client.HasCode(r.Err(), "NOPERM")
+	if err := r.Err(); client.HasCode(err, "NOPERM") {
+		u.refusal = err
+	}
+}
+
+// unreadNames returns an error if the lists of some hashes could not be counted.
+func (s *survey) unreadNames() error {
+	for _, m := range s.moves {
+		pr := s.probes[m.From]
+		for _, u := range pr.usage {
+			if u.names != nil && u.names.refusal != nil {
+				return fmt.Errorf("cannot measure the field names of %s: %w", pr.node.Addr, u.names.refusal)
+			}
+		}
+	}
+	return nil
 }
 
 // add counts a hash with these names.
@@ -105,12 +120,8 @@ func (u *nameUsage) add(slot uint16, names []resp.Reply) {
 	}
 }
 
-// growth returns how many more bytes the lists of some slots take on another node than MEMORY USAGE says. There is no
-// limit if some hash could not be read.
+// growth returns how many more bytes the lists of some slots take on another node than MEMORY USAGE says.
 func (u *nameUsage) growth(slots []int) (bytes float64) {
-	if u.refused {
-		return math.Inf(1)
-	}
 	var moves Weights
 	for _, slot := range slots {
 		moves[slot] = 1

@@ -65,8 +65,8 @@ func TestMoveCountsWholeListsOfNames(t *testing.T) {
 
 			run(source, []string{"ACL", "SETUSER", "default", "-hkeys"})
 			unread, err := balance.Shortages(t.Context(), watcher.Look(t.Context()), connect, []balance.Move{move})
-			if err != nil || len(unread) != 1 || unread[0].Added < shortages[0].Added {
-				t.Errorf("without HKEYS: %v, %v; want no less than %v", unread, err, shortages)
+			if !client.HasCode(err, "NOPERM") || len(unread) != 1 || unread[0].Added > shortages[0].Added {
+				t.Errorf("without HKEYS: %v, %v; want the refusal, and no more than %v", unread, err, shortages)
 			}
 
 			run(target, []string{"CONFIG", "SET", "maxmemory", "0"})

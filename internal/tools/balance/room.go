@@ -70,6 +70,7 @@ func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) e
 }
 
 // Shortages measures every key of the sources. It returns the targets that lack room, with what they could evict.
+// If only field names cannot be measured, it returns those targets and an error.
 func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []Move) ([]Shortage, error) {
 	s := survey{p: p, connect: connect, moves: moves, probes: map[string]*probe{}}
 	var sources, targets []string
@@ -95,7 +96,7 @@ func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []
 	for i := range all {
 		s.findEvictable(&all[i])
 	}
-	return all, nil
+	return all, s.unreadNames()
 }
 
 // survey is the memory of some nodes.
