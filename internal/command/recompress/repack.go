@@ -28,7 +28,7 @@ const (
 
 	// Each tick tries firstSample keys, until sampledTicks have passed without a change. secondSample confirms a promise.
 	firstSample, secondSample = store.MaxDraws, 1024
-	sampledTicks              = store.OrderTicks + 20
+	sampledTicks              = 50
 
 	// The pause after a walk is so many times as long as the walk. It ends if memory is tight, or after restingTicks without a change.
 	pauseFactor  = 4
@@ -44,7 +44,6 @@ func NewRepacker(e *engine.Engine, memory func() Memory, holey func() bool) *Rep
 // Tick makes the repacker check whether it has work. It does not block. One goroutine at a time may call it.
 func (r *Repacker) Tick() {
 	dirty, heapBytes := r.engine.Dirty(), r.engine.Store.Heap.Used()
-	r.engine.Store.TickOrders()
 	// The samples themselves change the heap a little, which must not keep them going.
 	if dirty != r.dirty || max(heapBytes-r.heapBytes, r.heapBytes-heapBytes) > heapBytes/minGainShare {
 		r.dirty, r.heapBytes = dirty, heapBytes

@@ -81,7 +81,6 @@ type Store struct {
 	hidden hiddenSlots
 	lazy   lazyFreer
 	access accessSettings
-	orders keptOrders
 
 	dueKeys sync.Pool // of *dueKeys
 

@@ -90,40 +90,34 @@ func TestRepackedValuesAreAsLargeAsLoadedOnes(t *testing.T) {
 	}
 }
 
-func TestRepackingKeepsFieldsAndValuesInOneOrder(t *testing.T) {
-	k := newKeyspace(t)
+// Programs pair the replies of HKEYS and HVALS, however much time lies between them.
+func TestRepackingKeepsTheOrderOfAHash(t *testing.T) {
+	long := strings.Repeat(".", 100)
 	for _, lines := range [][]string{
 		{"9 HSET $key z-column-$i z-column-$i", "HSET $key a a"},
-		{"9 HSET $key z-column-$i z-column-$i", "HSET $key a a" + strings.Repeat(".", 100)},
-		{"HSET $key a a" + strings.Repeat(".", 100), "40 HSET $key z-column-$i z-column-$i"},
-		{"12 HSET $key 1000000$i 1000000$i" + strings.Repeat(".", 100), "12 HEXPIRE $key 10$i FIELDS 1 1000000$i"},
+		{"9 HSET $key z-column-$i z-column-$i", "HSET $key a a" + long},
+		{"HSET $key a a" + long, "63 HSET $key z-column-$i z-column-$i"},
+		{"HSET $key a a" + long, "70 HSET $key z-column-$i z-column-$i", "HSET $key 7 7 -12 -12", "60 HDEL $key z-column-$i"},
+		{"HSET $key a a" + long, "70 HSET $key z-column-$i z-column-$i", "HSET $key 1000 1000", "60 HDEL $key z-column-$i"},
+		{"12 HSET $key 1000000$i 1000000$i" + long, "12 HEXPIRE $key 10$i FIELDS 1 1000000$i"},
+		{"HSET $key a a" + long, "30 HSET $key f$i f$i", "HEXPIRE $key 100 FIELDS 4 f29 f21 f25 a", "HEXPIRE $key 50 FIELDS 1 f27", "18 HDEL $key f$i"},
 	} {
-		k.run.do("DEL", "h")
+		k := newKeyspace(t)
 		k.run(expand(lines, "h", 1)...)
-		fields := k.run.do("HKEYS", "h").Elems
+		fields, pairs, size := k.run.do("HKEYS", "h").Elems, k.run.do("HGETALL", "h"), k.Heap.Used()
 		k.repack()
+		if k.Heap.Used() == size {
+			t.Errorf("%.30q: the hash was not repacked", lines)
+		}
+
+		if after := k.run.do("HGETALL", "h"); after.String() != pairs.String() {
+			t.Errorf("%.30q: HGETALL was %v, and is %v", lines, pairs, after)
+		}
 		for i, value := range k.run.do("HVALS", "h").Elems {
-			if strings.TrimRight(value.Text(), ".") != fields[i].Text() {
-				t.Fatalf("field %d was %s, and value %d is %s", i, fields[i].Text(), i, value.Text())
+			if name := fields[i].Text(); strings.TrimRight(value.Text(), ".") != name || pairs.Elems[2*i].Text() != name {
+				t.Fatalf("%.30q: field %d was %s, and its value is %s", lines, i, name, value.Text())
 			}
 		}
-	}
-}
-
-func TestReadsOnlyPostponeRepacking(t *testing.T) {
-	k := newKeyspace(t)
-	k.run(expand([]string{"HSET $key z " + strings.Repeat("v", 100), "9 HSET $key column-$i $i"}, "h", 1)...)
-	pairs := k.run.do("HGETALL", "h").Elems
-	if got := k.run.do("HKEYS", "h").Elems[0].Text(); got != pairs[0].Text() {
-		t.Errorf("HKEYS begins with %s, and HGETALL with %s", got, pairs[0].Text())
-	}
-
-	for range store.OrderTicks {
-		k.TickOrders()
-	}
-	k.repack()
-	if lists, _ := k.Names.Size(); lists != 1 {
-		t.Errorf("%d lists of names, want 1", lists)
 	}
 }
 

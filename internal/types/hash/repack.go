@@ -9,23 +9,21 @@ import (
 )
 
 // Commands leave a hash with its own names, or in a table, where a change would cost them time. These methods later give
-// it the layout that a load would. A listpack keeps its order; a hash that looks like a table may get another.
+// it the layout that a load would. A listpack keeps its order; a hash that looks like a table may get another (order.go).
 
 var _, _, _ store.RepackingLayout = listpackLayout{}, tableLayout{}, tableTTLLayout{}
 
 // Repack implements store.RepackingLayout, also for packedLayout.
 func (listpackLayout) Repack(o *store.Obj, _ *store.Limits) {
-	if o.Layout() == listpack || !o.OrderKept() {
-		share(o)
-		suspectMap(o)
-	}
+	share(o)
+	suspectMap(o)
 }
 
 // Repack implements store.RepackingLayout.
 func (tableLayout) Repack(o *store.Obj, l *store.Limits) {
 	t := hashTable(o)
 	n, size, recordNames := t.Len(), 0, true
-	if n > min(maxSortedFields, l.HashEntries) || t.Marked() || o.OrderKept() {
+	if n > min(maxSortedFields, l.HashEntries) || t.Marked() {
 		return
 	}
 	for field, value := range t.Each {
@@ -51,7 +49,7 @@ func (tableLayout) Repack(o *store.Obj, l *store.Limits) {
 func (tableTTLLayout) Repack(o *store.Obj, l *store.Limits) {
 	t := ttlTable(o)
 	n, size := t.Len(), 0
-	fits := n <= min(maxPackedFields, l.HashEntries) && !o.OrderKept()
+	fits := n <= min(maxPackedFields, l.HashEntries)
 	t.Each(func(field, value []byte, at int64) bool {
 		size += len(field) + len(value)
 		// When only such entries are left, a load makes a table of them, which must not come as a surprise.
@@ -90,15 +88,5 @@ func suspectMap(o *store.Obj) {
 func markMap(o *store.Obj) {
 	if o.Layout() == hashtable {
 		hashTable(o).Mark()
-	}
-}
-
-// keepOrder postpones a repacking that would change the order of a hash. Programs pair the replies of HKEYS and HVALS.
-func keepOrder(o *store.Obj) {
-	switch o.Layout() {
-	case packed, hashtable, hashtableTTL:
-		if hashLen(o) <= maxSortedFields {
-			o.KeepOrder()
-		}
 	}
 }
