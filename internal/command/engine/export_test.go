@@ -3,13 +3,17 @@ package engine
 import (
 	"math"
 	"time"
+
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // HasClaims reports whether some batch keeps later writes of its keys waiting.
 func (e *Engine) HasClaims() bool { return e.order.Any() }
 
-// HasUnreadClaims reports whether a client has given up with unread input.
-func (e *Engine) HasUnreadClaims() bool { return e.order.AheadUnread(math.MaxInt64) != nil }
+// Claimed reports whether a waiting batch has a claim on a key.
+func (e *Engine) Claimed(key string) bool {
+	return e.order.Ahead(math.MaxInt64, store.Hash([]byte(key))) != nil
+}
 
 // Billed returns the cost that Engine.Brake has yet to charge.
 func (s *Session) Billed() time.Duration { return time.Duration(s.bill.cost) }

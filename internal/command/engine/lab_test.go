@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -80,7 +81,8 @@ type memConn struct {
 	mu     sync.Mutex
 	cond   sync.Cond
 	in     []byte
-	fresh  bool // in has grown, or the session was kicked
+	fed    []byte // the input of the last Feed
+	fresh  bool   // in has grown, or the session was kicked
 	out    []byte
 	closed bool
 	class  engine.Class
@@ -94,6 +96,12 @@ func (c *memConn) Silent() (unread int, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.in), c.gaveUp.Load()
+}
+
+func (c *memConn) Input() (in []byte, whole bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Concat(c.fed, c.in), true
 }
 
 func (c *memConn) Write(b []byte) error {
@@ -150,7 +158,7 @@ func (c *client) serve() {
 		}
 		m.fresh = false
 		buf = append(buf, m.in...)
-		m.in = nil
+		m.in, m.fed = nil, buf
 		closed := m.closed
 		m.mu.Unlock()
 		if wake != nil {

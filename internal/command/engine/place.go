@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/writeorder"
@@ -69,15 +71,18 @@ func (s *Session) claimAhead(spec *command.Spec) <-chan struct{} {
 	if writesAllKeys(spec) || (spec == s.e.exec && slices.ContainsFunc(s.multi.queue, func(q queued) bool { return writesAllKeys(q.spec) })) {
 		return s.e.order.AheadOfAll(since)
 	}
+	if len(s.ctx.Keys) == 0 {
+		return nil
+	}
+	if read := s.e.order.AheadUnread(since); read != nil {
+		return read
+	}
 	for _, k := range s.ctx.Keys {
 		if ended := s.e.order.Ahead(since, k.Hash); ended != nil {
 			return ended
 		}
 	}
-	if len(s.ctx.Keys) == 0 {
-		return nil
-	}
-	return s.e.order.AheadUnread(since)
+	return nil
 }
 
 // awaitClaim makes the planned write wait, and reports whether it is to be checked again. A shared link declines it
@@ -103,29 +108,57 @@ func writesAllKeys(spec *command.Spec) bool {
 // waitingBatch is a session as a writeorder.Batch.
 type waitingBatch Session
 
+// writtenKeys collects the hashes of the keys that commands may write.
+type writtenKeys struct {
+	keys []uint64
+	all  bool
+}
+
+func (w *writtenKeys) add(spec *command.Spec, argv [][]byte) {
+	if spec == nil || !spec.ArityOK(len(argv)) || spec.Flags&(command.Write|command.MayReplicate) == 0 {
+		return
+	}
+	w.all = w.all || writesAllKeys(spec)
+	spec.EachKey(argv, func(arg int, _ command.KeyFlags) { w.keys = append(w.keys, store.Hash(argv[arg])) })
+}
+
 // Writes implements writeorder.Batch.
 func (s *waitingBatch) Writes() (keys []uint64, all bool) {
-	add := func(spec *command.Spec, argv [][]byte) {
-		if spec == nil || !spec.ArityOK(len(argv)) || spec.Flags&(command.Write|command.MayReplicate) == 0 {
-			return
-		}
-		all = all || writesAllKeys(spec)
-		spec.EachKey(argv, func(arg int, _ command.KeyFlags) { keys = append(keys, store.Hash(argv[arg])) })
-	}
-
 	queues := [][]queued{s.multi.queue}
 	if s.multi.execPlan != nil {
 		queues = append(queues, s.multi.earlier...)
 	}
+
+	var w writtenKeys
 	for _, queue := range queues {
 		for _, q := range queue {
-			add(q.spec, q.argv)
+			w.add(q.spec, q.argv)
 		}
 	}
 	for _, p := range s.batch[s.running:s.runsTo] {
-		add(p.spec, p.argv)
+		w.add(p.spec, p.argv)
 	}
-	return keys, all
+	return w.keys, w.all
+}
+
+// AllWrites implements writeorder.Batch. Input that cannot be seen or parsed may write any key.
+func (s *waitingBatch) AllWrites() (keys []uint64, all bool) {
+	in, whole := s.conn.(patientConn).Input()
+	if !whole {
+		return nil, true
+	}
+
+	var w writtenKeys
+	var argv [][]byte
+	parser := resp.Parser{MaxBulk: -1}
+	for {
+		args, n, err := parser.Next(in, argv[:0])
+		if err != nil {
+			return w.keys, w.all || !errors.Is(err, resp.ErrMore)
+		}
+		w.add((*Session)(s).called(args), args)
+		in, argv = in[n:], args
+	}
 }
 
 // Unread implements writeorder.Batch.

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A client may have sent more than the batch that waits, and nobody knows the keys of that. If such a client gives up, its
-// claim therefore covers all keys, and lasts until its connection has ended.
+// A client may have sent more than the batch that waits. If it gives up, the next look adds the keys of that input to its
+// claim, which then lasts until its connection has ended. Until that look, the claim covers all keys.
 
 // longestRest limits how long that claim outlasts its batch. The rest of the input may thus wait for anything.
 const longestRest = time.Second
@@ -17,14 +17,38 @@ type Client interface {
 	GaveUp() bool
 }
 
-// AheadUnread is Ahead for any key, and for the unread input of clients that have given up.
+// AheadUnread is Ahead for given-up input whose keys are not known yet. Call it before Ahead.
 func (t *Table) AheadUnread(since int64) <-chan struct{} {
 	for _, c := range t.withUnread() {
-		if c.since < since && c.client.GaveUp() {
-			return c.ended
+		if c.since < since && !c.isRead() && c.client.GaveUp() {
+			return c.read
 		}
 	}
 	return nil
+}
+
+func (c *claim) isRead() bool {
+	select {
+	case <-c.read:
+		return true
+	default:
+		return false
+	}
+}
+
+// addRest adds what the unread input writes to a claim.
+func (t *Table) addRest(c *claim, keys []uint64, all bool) {
+	slices.Sort(keys)
+	keys = slices.DeleteFunc(slices.Compact(keys), func(key uint64) bool {
+		_, claimed := slices.BinarySearch(c.keys, key)
+		return claimed
+	})
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.list(c, keys, all && !c.all)
+	c.keys, c.all = append(c.keys, keys...), c.all || all
+	close(c.read)
 }
 
 // Rank returns the rank of a client's batch that has begun at some time. The rest of its given-up input keeps the earlier rank.
@@ -55,7 +79,7 @@ func (t *Table) withUnread() []*claim {
 func (t *Table) noteUnread(c *claim, client Client) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.client = client
+	c.client, c.read = client, make(chan struct{})
 	t.unread = append(slices.Clip(t.unread), c)
 }
 

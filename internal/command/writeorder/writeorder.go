@@ -34,6 +34,8 @@ type Batch interface {
 	Writes() (keys []uint64, all bool)
 	// Unread returns the client if it waits in silence, and has sent more than the batch. It is called like Writes.
 	Unread() Client
+	// AllWrites is Writes for the whole input of a client that has given up.
+	AllWrites() (keys []uint64, all bool)
 }
 
 // Table holds the claims of a node. Its zero value is empty. Any goroutine may use it.
@@ -55,7 +57,9 @@ type claim struct {
 	all   bool
 	ended chan struct{}
 
-	client Client // set if it has unread input (unread.go)
+	// These are set if it has unread input (unread.go).
+	client Client
+	read   chan struct{} // closed when keys and all cover that input, or the claim ends
 }
 
 // Any reports whether there are claims. It costs one load.
@@ -89,21 +93,29 @@ func countBefore(list []*claim, since int64) int {
 }
 
 func (t *Table) add(c *claim) {
-	with := func(list []*claim) []*claim { return slices.Insert(list, countBefore(list, c.since), c) }
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byKey == nil {
 		t.byKey = map[uint64][]*claim{}
 	}
 
-	for _, key := range c.keys {
-		t.byKey[key] = with(t.byKey[key])
-	}
-	if c.all {
-		t.onAll = with(t.onAll)
-	}
-	t.claims = with(t.claims)
+	t.list(c, c.keys, c.all)
+	t.claims = with(t.claims, c)
 	t.count.Add(1)
+}
+
+// list enters a claim for some keys, and for all keys. The caller holds t.mu.
+func (t *Table) list(c *claim, keys []uint64, all bool) {
+	for _, key := range keys {
+		t.byKey[key] = with(t.byKey[key], c)
+	}
+	if all {
+		t.onAll = with(t.onAll, c)
+	}
+}
+
+func with(list []*claim, c *claim) []*claim {
+	return slices.Insert(list, countBefore(list, c.since), c)
 }
 
 func (t *Table) remove(c *claim) {
@@ -118,6 +130,9 @@ func (t *Table) remove(c *claim) {
 			return // both End and a timer remove it
 		}
 		t.unread = without(slices.Clone(t.unread))
+		if !c.isRead() {
+			close(c.read)
+		}
 	}
 
 	for _, key := range c.keys {
@@ -224,6 +239,10 @@ func (p *Place) look(t *Table) (again bool) {
 		if client := p.batch.Unread(); client != nil {
 			t.noteUnread(p.claim, client)
 		}
+	}
+	if c := p.claim; p.waiting && c != nil && c.client != nil && !c.isRead() && c.client.GaveUp() {
+		keys, all := p.batch.AllWrites()
+		t.addRest(c, keys, all)
 	}
 	p.watched = p.batch != nil
 	return p.watched

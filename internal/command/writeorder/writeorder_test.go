@@ -9,15 +9,20 @@ import (
 
 type keys []uint64
 
-func (k keys) Writes() ([]uint64, bool) { return k, k == nil }
-func (keys) Unread() Client             { return nil }
+func (k keys) Writes() ([]uint64, bool)    { return k, k == nil }
+func (keys) Unread() Client                { return nil }
+func (k keys) AllWrites() ([]uint64, bool) { return k.Writes() }
 
-// pipeline is a batch of the key 1, with more input behind it.
-type pipeline struct{ gaveUp atomic.Bool }
+// pipeline is a batch of the key 1, with more input behind it, which writes the key 2.
+type pipeline struct {
+	gaveUp    atomic.Bool
+	encrypted bool
+}
 
-func (*pipeline) Writes() ([]uint64, bool) { return keys{1}, false }
-func (p *pipeline) Unread() Client         { return p }
-func (p *pipeline) GaveUp() bool           { return p.gaveUp.Load() }
+func (*pipeline) Writes() ([]uint64, bool)      { return keys{1}, false }
+func (p *pipeline) AllWrites() ([]uint64, bool) { return keys{2, 1, 2}, p.encrypted }
+func (p *pipeline) Unread() Client              { return p }
+func (p *pipeline) GaveUp() bool                { return p.gaveUp.Load() }
 
 func TestOnlyALongWaitMakesAClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -112,6 +117,33 @@ func TestUnreadInputHoldsUpOthersOnlyOnceItIsGivenUp(t *testing.T) {
 			time.Sleep(longestRest)
 			if table.Any() || len(table.unread) > 0 {
 				t.Errorf("%+v: the claim is left", tt)
+			}
+		})
+	}
+}
+
+func TestGivenUpInputHoldsUpOnlyItsKeysIfTheyCanBeSeen(t *testing.T) {
+	for _, encrypted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var table Table
+			var p Place
+			client := &pipeline{encrypted: encrypted}
+			p.Wait(&table, client, 10)
+			time.Sleep(time.Minute + lookEvery/2)
+			client.gaveUp.Store(true)
+			<-table.AheadUnread(20)
+
+			if table.AheadUnread(20) != nil || table.Ahead(20, 1) == nil || table.Ahead(20, 2) == nil {
+				t.Errorf("encrypted %v: the claim does not have the keys of the input", encrypted)
+			}
+			if waits := table.Ahead(20, 3) != nil; waits != encrypted {
+				t.Errorf("encrypted %v: a write of another key waits: %v", encrypted, waits)
+			}
+
+			p.Leave(&table)
+			time.Sleep(2 * longestRest)
+			if table.Any() || len(table.onAll) > 0 {
+				t.Errorf("encrypted %v: the claim is left", encrypted)
 			}
 		})
 	}

@@ -69,6 +69,29 @@ func (c *Conn) Silent() (unread int, silent bool) {
 	return 0, false
 }
 
+// Input returns a copy of the input of the Feed that is waiting, and of all that follows it. whole is false if the
+// rest is encrypted or cannot be seen. That Feed must not go on meanwhile.
+func (c *Conn) Input() (in []byte, whole bool) {
+	if c.TLS() {
+		return nil, false
+	}
+	rest, whole := c.peek(c.unread())
+	return slices.Concat(c.in[c.r:c.w], c.ahead, rest), whole
+}
+
+// peek returns the next n bytes of the socket, and leaves them there.
+func (c *Conn) peek(n int) (next []byte, ok bool) {
+	if n == 0 {
+		return nil, true
+	}
+	next = make([]byte, n)
+	c.control(func(fd int) {
+		got, _, err := syscall.Recvfrom(fd, next, syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+		ok = err == nil && got == n
+	})
+	return next, ok
+}
+
 // keeps reports whether the client is still without its replies, and has sent no command since a silence began.
 func (c *Conn) keeps(s *silence) bool {
 	more := c.unread() - s.unread
@@ -77,18 +100,14 @@ func (c *Conn) keeps(s *silence) bool {
 }
 
 // sentTLSGoodbye reports whether the n unread bytes after the first ones are the alerts with which a client ends TLS.
-func (c *Conn) sentTLSGoodbye(first, n int) (goodbye bool) {
+func (c *Conn) sentTLSGoodbye(first, n int) bool {
 	const longestGoodbye = 256
 	if n <= 0 || n > longestGoodbye || first >= cloggedAt {
 		return false
 	}
 
-	unread := make([]byte, first+n)
-	c.control(func(fd int) {
-		got, _, err := syscall.Recvfrom(fd, unread, syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-		goodbye = err == nil && got == len(unread) && onlyAlerts(unread[first:])
-	})
-	return goodbye
+	unread, ok := c.peek(first + n)
+	return ok && onlyAlerts(unread[first:])
 }
 
 // onlyAlerts reports whether TLS records are all alerts. TLS 1.3 encrypts the type, so there the length must tell.

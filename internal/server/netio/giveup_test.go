@@ -40,6 +40,24 @@ func TestOnlyAClientThatClosesAfterASilenceHasGivenUp(t *testing.T) {
 	}
 }
 
+func TestInputHasWhatRunsAndWhatIsStillInTheSocket(t *testing.T) {
+	w := start(t, Options{})
+	defer close(w.stall)
+	c := w.dial()
+	conn := c.h.c
+	c.send("STALL")
+	poll(t, "the silence", func() bool { return conn.patience.silence.Load() != nil })
+	c.send("PING")
+	poll(t, "the command", func() bool { return conn.unread() > 0 })
+
+	for range 2 { // it takes nothing out
+		in, whole := conn.Input()
+		if !whole || string(in) != "*1\r\n$5\r\nSTALL\r\n*1\r\n$4\r\nPING\r\n" {
+			t.Errorf("Input() = %q, %v", in, whole)
+		}
+	}
+}
+
 // A client whose socket may be full looks silent, although it may have been sending until it closed.
 func TestClientThatCannotSendIsNotSilent(t *testing.T) {
 	w := start(t, Options{})
