@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -57,6 +58,35 @@ func goSource(size, total int) (values []string) {
 	return values
 }
 
+// debianPackages returns the entries of this machine's package index as JSON arrays of so many. It returns none without apt.
+func debianPackages(perValue, total int) (values []string) {
+	index, err := exec.Command("apt-cache", "dumpavail").Output()
+	if err != nil {
+		return nil
+	}
+
+	entries := strings.Split(strings.TrimSpace(string(index)), "\n\n")
+	for group := range slices.Chunk(entries, perValue) {
+		if total <= 0 || group[0] == "" {
+			break
+		}
+		var packages []map[string]string
+		for _, entry := range group {
+			fields := map[string]string{}
+			for line := range strings.Lines(entry) {
+				name, value, ok := strings.Cut(line, ": ")
+				if ok && !strings.HasPrefix(name, " ") {
+					fields[name] = strings.TrimSpace(value)
+				}
+			}
+			packages = append(packages, fields)
+		}
+		value := rig.Must(json.Marshal(packages))
+		values, total = append(values, string(value)), total-len(value)
+	}
+	return values
+}
+
 func itemKey(i int) string { return fmt.Sprintf("cache:item:%09d", i) }
 
 func setItems(s *rig.Server, values []string) {
@@ -80,7 +110,16 @@ func compressedMemory(r *rig.Rig, on rig.Program, total int) {
 			s.Do("MEMORY", "PURGE")
 			return (s.ResidentData() - before) / float64(len(values))
 		}
-		rig.Figures(fmt.Sprintf("%s, %s bytes", name, rig.Thousands(len(values[0]))), rig.Each(append([]rig.Program{on}, r.Programs()...), perKey)...)
+		bytes := 0
+		for _, v := range values {
+			bytes += len(v)
+		}
+		rig.Figures(fmt.Sprintf("%s, %s bytes", name, rig.Thousands(bytes/len(values))), rig.Each(append([]rig.Program{on}, r.Programs()...), perKey)...)
+	}
+	for _, n := range []int{1, 10} {
+		if values := debianPackages(n, total); len(values) > 0 {
+			row(fmt.Sprintf("Debian's packages as JSON, %d in each value", n), values)
+		}
 	}
 	for _, size := range []int{200, 1000, 10_000} {
 		row("JSON", generate(testvalues.JSON, size, total))
