@@ -31,18 +31,22 @@ func mayBeReordered(o *store.Obj) bool {
 // eachAsRepacked is hashEach for a hash that mayBeReordered, in the order that Repack gives it.
 func eachAsRepacked(c *command.Ctx, o *store.Obj, visit func(field, value ds.Elem) bool) {
 	var l listing
-	if o.Layout() == hashtableTTL {
+	timed := o.Layout() == hashtableTTL
+	if timed {
 		ttlTable(o).Each(func(field, value []byte, at int64) bool {
 			if !hidden(c, at) {
-				l.add(ds.Elem{Str: field}, ds.Elem{Str: value}, uint64(at-1), nil) // as in ttlpack.Sort
+				l.add(ds.Elem{Str: field}, ds.Elem{Str: value}, uint64(at-1)) // as in ttlpack.Sort
 			}
 			return true
 		})
 	} else {
 		hashEach(c, o, func(field, value ds.Elem) bool {
-			l.add(field, value, uint64(len(field.Str)), field.Str) // as in a sorted draft
+			l.add(field, value, uint64(len(field.Str))) // as in a sorted draft
 			return true
 		})
+	}
+	if l.bytes <= maxPackedBytes { // a larger one stays a table
+		l.sort(!timed)
 	}
 
 	for _, i := range l.order[:l.n] {
@@ -54,31 +58,38 @@ func eachAsRepacked(c *command.Ctx, o *store.Obj, visit func(field, value ds.Ele
 
 // listing sorts the fields of a small hash without allocating.
 type listing struct {
-	n       int
-	order   [maxSortedFields]uint8
-	entries [maxSortedFields]struct {
+	n, bytes int
+	order    [maxSortedFields]uint8
+	entries  [maxSortedFields]struct {
 		field, value ds.Elem
 		rank         uint64
 	}
 }
 
-// add puts a field after those with a lower rank, and after those with the same rank whose names are not above tie.
-// Without a tie, it goes after all with the same rank.
-func (l *listing) add(field, value ds.Elem, rank uint64, tie []byte) {
-	low, high := 0, l.n
-	for low < high {
-		mid := (low + high) / 2
-		other := &l.entries[l.order[mid]]
-		if other.rank > rank || (other.rank == rank && tie != nil && string(other.field.Str) > string(tie)) {
-			high = mid
-		} else {
-			low = mid + 1
-		}
-	}
-	copy(l.order[low+1:l.n+1], l.order[low:l.n])
-	l.order[low] = uint8(l.n)
-
+func (l *listing) add(field, value ds.Elem, rank uint64) {
 	e := &l.entries[l.n]
 	e.field, e.value, e.rank = field, value, rank
+	l.order[l.n] = uint8(l.n)
 	l.n++
+	l.bytes += len(field.Str) + len(value.Str)
+}
+
+// sort orders the entries by rank. Those with the same rank go by name, or else keep their order. It inserts each by
+// bisection, which needs fewer comparisons than package slices.
+func (l *listing) sort(byName bool) {
+	for i := 1; i < l.n; i++ {
+		e := &l.entries[i]
+		low, high := 0, i
+		for low < high {
+			mid := (low + high) / 2
+			other := &l.entries[l.order[mid]]
+			if other.rank > e.rank || (other.rank == e.rank && byName && string(other.field.Str) > string(e.field.Str)) {
+				high = mid
+			} else {
+				low = mid + 1
+			}
+		}
+		copy(l.order[low+1:i+1], l.order[low:i])
+		l.order[low] = uint8(i)
+	}
 }
