@@ -81,8 +81,7 @@ type memConn struct {
 	mu     sync.Mutex
 	cond   sync.Cond
 	in     []byte
-	fed    []byte // the input of the last Feed
-	fresh  bool   // in has grown, or the session was kicked
+	fresh  bool // in has grown, or the session was kicked
 	out    []byte
 	closed bool
 	class  engine.Class
@@ -98,10 +97,10 @@ func (c *memConn) Silent() (unread int, silent bool) {
 	return len(c.in), c.gaveUp.Load()
 }
 
-func (c *memConn) Input() (in []byte, whole bool) {
+func (c *memConn) Peek() (unread []byte, whole bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Concat(c.fed, c.in), true
+	return slices.Clone(c.in), true
 }
 
 func (c *memConn) Write(b []byte) error {
@@ -158,7 +157,7 @@ func (c *client) serve() {
 		}
 		m.fresh = false
 		buf = append(buf, m.in...)
-		m.in, m.fed = nil, buf
+		m.in = nil
 		closed := m.closed
 		m.mu.Unlock()
 		if wake != nil {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -31,7 +32,12 @@ func (s *Session) rank() int64 {
 	if !s.e.order.Any() {
 		return s.began
 	}
-	if conn, ok := s.conn.(patientConn); ok {
+
+	client := s
+	if s.isLink() { // which may lead from this node's own proxy port
+		client = cmp.Or(s.e.Client(s.ClientID()), s)
+	}
+	if conn, ok := client.conn.(patientConn); ok {
 		return s.e.order.Rank(conn, s.began)
 	}
 	return s.began
@@ -141,22 +147,41 @@ func (s *waitingBatch) Writes() (keys []uint64, all bool) {
 	return w.keys, w.all
 }
 
+// longestCut is the size up to which AllWrites copies a command whose end is still in the socket.
+const longestCut = 1 << 20
+
 // AllWrites implements writeorder.Batch. Input that cannot be seen or parsed may write any key.
 func (s *waitingBatch) AllWrites() (keys []uint64, all bool) {
-	in, whole := s.conn.(patientConn).Input()
+	unread, whole := s.conn.(patientConn).Peek()
 	if !whole {
 		return nil, true
 	}
 
 	var w writtenKeys
+	cut := s.addInput(&w, s.source, s.running)
+	switch {
+	case len(unread) == 0:
+	case len(cut) > longestCut:
+		w.all = true
+	default:
+		s.addInput(&w, slices.Concat(cut, unread), 0)
+	}
+	return w.keys, w.all
+}
+
+// addInput adds the commands in some input to w, except the first few. It returns what follows the last whole one.
+func (s *waitingBatch) addInput(w *writtenKeys, in []byte, skip int) (cut []byte) {
 	var argv [][]byte
 	parser := resp.Parser{MaxBulk: -1}
-	for {
+	for i := 0; ; i++ {
 		args, n, err := parser.Next(in, argv[:0])
 		if err != nil {
-			return w.keys, w.all || !errors.Is(err, resp.ErrMore)
+			w.all = w.all || !errors.Is(err, resp.ErrMore)
+			return in[n:]
 		}
-		w.add((*Session)(s).called(args), args)
+		if i >= skip {
+			w.add((*Session)(s).called(args), args)
+		}
 		in, argv = in[n:], args
 	}
 }
@@ -167,7 +192,7 @@ func (s *waitingBatch) Unread() writeorder.Client {
 	if !ok || (*Session)(s).isLink() {
 		return nil
 	}
-	if unread, silent := conn.Silent(); silent && (unread > 0 || s.runsTo == maxBatch) {
+	if unread, silent := conn.Silent(); silent && (unread > 0 || s.used == maxBatch) {
 		return conn
 	}
 	return nil

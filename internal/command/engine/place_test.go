@@ -61,7 +61,7 @@ func TestWaitingInputRunsWholeAndFirst(t *testing.T) {
 
 func TestGivenUpInputBeyondTheBatchHoldsUpLaterWrites(t *testing.T) {
 	for _, tt := range []struct{ first, second []string }{
-		{[]string{"SET busy old"}, []string{"SET free old"}},
+		{[]string{"SET unrelated 0", "SET busy old"}, []string{"SET free old"}},
 		{append(slices.Repeat([]string{"SET busy old"}, 200), "SET free old"), nil},
 	} {
 		l := newLab(t)
@@ -208,4 +208,39 @@ func (l *lab) stall(kind int, slot uint16) {
 		time.Sleep(long)
 		l.Store.Unlock(slot)
 	}
+}
+
+// linkOf is a link that runs the commands of one client of the same node.
+type linkOf struct {
+	sharedLink
+	client *engine.Session
+}
+
+func (d *linkOf) Origin() (id int64, addr, name string) { return d.client.ID, "", "" }
+
+func (l *lab) dialLinkOf(c *client) *client {
+	link := l.dial()
+	link.quiet()
+	link.s.SetDispatcher(&linkOf{client: c.s}, engine.DispatchOptions{Link: true, Forwarded: true})
+	return link
+}
+
+func TestLongTransactionOnALinkClaimsAllItsKeys(t *testing.T) {
+	l := newLab(t)
+	queue := slices.Concat([]string{"MULTI"}, slices.Repeat([]string{"SET busy old"}, 200), []string{"SET free old", "EXEC"})
+	l.waitsAtLock(l.dialLinkOf(l.dial()), queue...)
+	if !l.Claimed("free") {
+		t.Error("the claim lacks the last key of the transaction")
+	}
+}
+
+// The rest of a proxy client's input may go over a link to its own node. It must not wait for that client's claim.
+func TestLinkHasTheRankOfItsGivenUpClient(t *testing.T) {
+	l := newLab(t)
+	earlier := l.dial()
+	link := l.dialLinkOf(earlier)
+	l.waitsAtLock(earlier, "SET busy old")
+	earlier.send("SET free old")
+	l.until("the claim covers that input", func() bool { return l.Claimed("free") })
+	link.is("SET free old", "+OK")
 }

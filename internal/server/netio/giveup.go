@@ -69,14 +69,13 @@ func (c *Conn) Silent() (unread int, silent bool) {
 	return 0, false
 }
 
-// Input returns a copy of the input of the Feed that is waiting, and of all that follows it. whole is false if the
-// rest is encrypted or cannot be seen. That Feed must not go on meanwhile.
-func (c *Conn) Input() (in []byte, whole bool) {
-	if c.TLS() {
+// Peek returns a copy of the input that follows that of the waiting Feed, which must not go on meanwhile. whole is false
+// if that input is encrypted, long, or cannot be seen.
+func (c *Conn) Peek() (unread []byte, whole bool) {
+	if c.TLS() || len(c.ahead) > 0 {
 		return nil, false
 	}
-	rest, whole := c.peek(c.unread())
-	return slices.Concat(c.in[c.r:c.w], c.ahead, rest), whole
+	return c.peek(c.unread())
 }
 
 // peek returns the next n bytes of the socket, and leaves them there.

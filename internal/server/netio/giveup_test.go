@@ -40,7 +40,7 @@ func TestOnlyAClientThatClosesAfterASilenceHasGivenUp(t *testing.T) {
 	}
 }
 
-func TestInputHasWhatRunsAndWhatIsStillInTheSocket(t *testing.T) {
+func TestPeekShowsWhatIsStillInTheSocket(t *testing.T) {
 	w := start(t, Options{})
 	defer close(w.stall)
 	c := w.dial()
@@ -51,9 +51,9 @@ func TestInputHasWhatRunsAndWhatIsStillInTheSocket(t *testing.T) {
 	poll(t, "the command", func() bool { return conn.unread() > 0 })
 
 	for range 2 { // it takes nothing out
-		in, whole := conn.Input()
-		if !whole || string(in) != "*1\r\n$5\r\nSTALL\r\n*1\r\n$4\r\nPING\r\n" {
-			t.Errorf("Input() = %q, %v", in, whole)
+		in, whole := conn.Peek()
+		if !whole || string(in) != "*1\r\n$4\r\nPING\r\n" {
+			t.Errorf("Peek() = %q, %v", in, whole)
 		}
 	}
 }
