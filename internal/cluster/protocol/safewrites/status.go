@@ -33,6 +33,7 @@ func (st *Status) whyWaiting() model.Reason {
 	p := st.self.Primary
 	switch {
 	case st.shard.Idle():
+	case st.self.IsPrimary() && st.leader.lead.released && st.copies.restart == nil: // its successor's set may come before the claim
 	case st.self.IsPrimary() && !st.shard.Complete() && !st.shard.loose():
 		return st.whyIncomplete()
 	case p == nil:

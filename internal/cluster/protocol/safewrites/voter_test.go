@@ -14,6 +14,8 @@ type primariesVote struct{ Voters }
 
 func (primariesVote) IsVoter(n *node) bool           { return n.IsPrimary() }
 func (primariesVote) Listed() bool                   { return false }
+func (primariesVote) Count() int                     { return 2 }
+func (primariesVote) Quorum() int                    { return 2 }
 func (primariesVote) Abstaining() bool               { return false }
 func (primariesVote) SameVoters(*model.Message) bool { return true }
 
@@ -30,7 +32,7 @@ func newVoterLab(boot *model.NodesConf) *voterLab {
 	l.Env.Cfg.SafeWrites, l.Node('p').SlotCount = true, 1
 	l.Replicate('q', 'p')
 	l.Replicate('r', 'p')
-	l.Init(&l.Env, &l.Out, &l.Members.Table, &l.Members.Links, Neighbours{Voters: primariesVote{}})
+	l.Init(&l.Env, &l.Out, &l.Members.Table, &l.Members.Links, Neighbours{Voters: primariesVote{}, Recovery: notRecovering{}})
 	l.Shard.Load(boot)
 	return l
 }
