@@ -28,6 +28,7 @@ type Link struct {
 
 	Unanswered int          // PINGs and MEETs sent on it, less the PONGs that came back
 	PongAt     model.Millis // of the last PONG
+	doubtedAt  model.Millis // see Detector.doubtLink
 }
 
 // Get returns an open link, nil if there is none with that id.

@@ -99,9 +99,8 @@ func (fd *Detector) TickPings(candidate *Node) (orphans, maxReplicas, ownReplica
 				ownReplicas = ok
 			}
 		}
-		if n.Out != nil && n.PingSent != 0 && now-max(n.PingSent, n.pingDue) > T/2 &&
-			fd.env.Since(n.DataRecv) > T/2 && now-n.Out.Created > T {
-			fd.links.Close(n.Out)
+		if n.Out != nil && n.PingSent != 0 && now-max(n.PingSent, n.pingDue) > T/2 && now-n.Out.Created > T {
+			fd.doubtLink(n)
 		}
 		if n.Out != nil && n.PingSent == 0 && fd.env.Since(n.PongRecv) > interval {
 			fd.gossip.SendPing(n)
@@ -117,6 +116,28 @@ func (fd *Detector) TickPings(candidate *Node) (orphans, maxReplicas, ownReplica
 		fd.majority.NoteUnheard()
 	}
 	return orphans, maxReplicas, ownReplicas
+}
+
+// doubtLink deals with an outbound link whose ping is long overdue. If the node is heard otherwise, the link may only be
+// slow. But if the node has connected anew since that ping, its machine may have restarted and forgotten the link.
+// Only another message on it shows that.
+func (fd *Detector) doubtLink(n *Node) {
+	switch {
+	case fd.env.Since(n.DataRecv) > fd.env.Cfg.NodeTimeout/2:
+		fd.links.Close(n.Out)
+	case n.In != nil && n.In.Created > max(n.PingSent, n.Out.doubtedAt):
+		n.Out.doubtedAt = fd.env.Now.Mono
+		fd.pingAgain(n)
+	}
+}
+
+// pingAgain pings n. A ping that is pending keeps its time.
+func (fd *Detector) pingAgain(n *Node) {
+	pending := n.PingSent
+	fd.gossip.SendPing(n)
+	if pending != 0 {
+		n.PingSent = pending
+	}
 }
 
 // failIfLost marks a node as failed whose address has been unknown for the node timeout. Gossip
@@ -187,11 +208,7 @@ func (fd *Detector) LinkUp(id model.LinkID) {
 		fd.gossip.sendMeet(n)
 		return
 	}
-	pending := n.PingSent
-	fd.gossip.SendPing(n)
-	if pending != 0 {
-		n.PingSent = pending
-	}
+	fd.pingAgain(n)
 	if n == fd.self.Primary {
 		fd.host.PrimaryConnected()
 	}
