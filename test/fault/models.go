@@ -29,6 +29,8 @@ type modelClient struct {
 
 	closes      int // of its connection since closesSince
 	closesSince time.Duration
+
+	lostLocks int // attempts to take a lock that got no reply
 }
 
 func (r *run) startModels(port string) {

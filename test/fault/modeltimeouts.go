@@ -1,6 +1,9 @@
 package fault
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // These models of models.go time out, and do not repeat their commands. While nodes are only busy, they see what they would on Redis.
 
@@ -19,12 +22,13 @@ func (c *modelClient) useLock() {
 		return
 	}
 
-	lock, token := c.key("lock"), c.newID("token")
+	lock, token := c.key(fmt.Sprint("lock", c.lostLocks)), c.newID("token")
 	replies, err := c.call(modelPatience, []string{"SET", lock, token, "NX"})
 	if err == nil && replies[0].Null && c.models.state == onlyBusy {
 		c.fail(checkClients, "the lock at %s is still held, since its release was dropped or overtaken", c.home)
 	}
-	if err != nil {
+	if err != nil { // it may have taken the lock, and nobody releases it
+		c.lostLocks++
 		return
 	}
 
