@@ -16,6 +16,8 @@ import (
 type input struct {
 	wrote  atomic.Bool // it has had its first write
 	goesOn bool        // the last batch was full
+	// localFirst is the index of that write in the running pipeline, if it was planned for this node; otherwise -1.
+	localFirst int
 
 	overtaken bool // a later write has run before the one that is being settled
 }
