@@ -99,7 +99,7 @@ func (w *harness) run(args ...[]byte) []byte {
 		c.PlanKeys()
 		c.Global = spec.NeedsGlobal(args)
 		if spec.Name == "dbsize" { // commands take no locks here, and it is their release that publishes the counts
-			w.st.LockGlobal()
+			w.st.LockEachUnless(nil)
 			w.st.UnlockGlobal()
 		}
 		spec.Run(c)
