@@ -129,7 +129,7 @@ func (sh *Shard) findOutsiders() {
 			continue
 		}
 		unknown = unknown || sh.peers.Of(n).safeHeard == 0
-		if sh.peers.Of(n).safeAsked != 0 && sh.peers.Of(n).safeHeard < sh.peers.Of(n).safeAsked && n.PongRecv-sh.peers.Of(n).safeAsked > max(outsiderTime, sh.env.Cfg.NodeTimeout/2) {
+		if sh.ignoresQuestion(n) {
 			who = n
 		}
 	}
@@ -148,8 +148,26 @@ func (sh *Shard) findOutsiders() {
 	}
 }
 
-// outsiderTime is how long a voter may take for its first answer.
-const outsiderTime model.Millis = 2000
+const (
+	outsiderTime  model.Millis = 2000 // how long a voter may take for an answer
+	outsiderPings              = 3    // how many pings it must answer after that, one for each tick
+)
+
+// ignoresQuestion reports whether n answers pings on the link on which a question about safe writes is overdue. It sends
+// those pings. Other signs of life prove nothing, because a bad network may have lost the question or held up the answer.
+func (sh *Shard) ignoresQuestion(n *node) bool {
+	switch p := sh.peers.Of(n); {
+	case p.safeAsked <= p.safeHeard:
+	case p.probes > outsiderPings:
+		return true
+	case n.Out == nil || n.Out.Created > p.safeAsked:
+		p.safeAsked = 0
+	case n.PingSent == 0 && sh.env.Since(p.safeAsked) > max(outsiderTime, sh.env.Cfg.NodeTimeout/2):
+		p.probes++
+		sh.gossip.SendPing(n)
+	}
+	return false
+}
 
 // keep records a set.
 func (sh *Shard) keep(set *model.InSync) {
@@ -251,6 +269,7 @@ func (sh *Shard) savedRecords(to []model.ConfShard) []model.ConfShard {
 type peerSafety struct {
 	echo      model.Millis // when self sent the last proposal of this term that the node has answered
 	safeAsked model.Millis // when it was sent a request that is still unanswered; 0: there is none
+	probes    int          // pings since that request became overdue; all but the last have been answered
 	safeHeard model.Millis // when it last sent something about safe writes
 	ableAsked model.Millis // when it was last asked whether it supports moves of slots
 	agreed    uint64       // for a replica of self: the generation of self's slots that its headers have shown

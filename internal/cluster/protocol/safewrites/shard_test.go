@@ -1,0 +1,63 @@
+package safewrites
+
+import (
+	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/protocol/membership"
+	"github.com/skeindb/skein/internal/cluster/protocol/parttest"
+)
+
+// pinger notes pings in the node table, and sends nothing.
+type pinger struct {
+	Gossip
+	*parttest.Base
+}
+
+func (p pinger) SendPing(n *node) { n.PingSent = p.Env.Now.Mono }
+
+func TestOnlyAVoterThatIgnoresQuestionsIsAnOutsider(t *testing.T) {
+	const askPeriod, ticks = 6, 300
+	pong := func(b *parttest.Base, n *node) { n.PingSent, n.PongRecv = 0, b.Env.Now.Mono }
+	for _, tt := range []struct {
+		name     string
+		voter    func(b *parttest.Base, n *node, tick int)
+		outsider bool
+	}{
+		{"it answers every ping", func(b *parttest.Base, n *node, _ int) { pong(b, n) }, true},
+		{"only other nodes hear it", func(b *parttest.Base, n *node, _ int) { n.PongRecv = b.Env.Now.Mono }, false},
+		{"one pong gets through", func(b *parttest.Base, n *node, tick int) {
+			if tick == ticks/2 {
+				pong(b, n)
+			}
+		}, false},
+		{"its link breaks after each pong", func(b *parttest.Base, n *node, tick int) {
+			if tick%(ticks/10) == 1 {
+				n.Out.Created = b.Env.Now.Mono
+				pong(b, n)
+			}
+		}, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			b := parttest.New("ap", membership.Neighbours{})
+			b.Env.Cfg.SafeWrites, b.Env.Cfg.NodeTimeout = true, 5000
+			var parts Parts
+			parts.Init(&b.Env, &b.Out, &b.Members.Table, &b.Members.Links, Neighbours{Gossip: pinger{Base: b}, Voters: primariesVote{}})
+
+			for tick := range ticks {
+				b.Env.Now.Mono += model.TickPeriod
+				tt.voter(b, b.Node('p'), tick)
+				parts.Shard.findOutsiders()
+				if tick%askPeriod == 0 {
+					parts.Leader.askSafe(b.Node('p'), parts.Shard.safeMessage(model.SafeAsk, nil))
+				}
+				if !tt.outsider && !parts.Shard.InForce() {
+					t.Fatalf("safe writes end at tick %d", tick)
+				}
+			}
+			if tt.outsider && parts.Shard.InForce() {
+				t.Fatal("safe writes stay in force")
+			}
+		})
+	}
+}
