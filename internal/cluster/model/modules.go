@@ -33,7 +33,7 @@ const (
 	SafeMixed                      // a primary to its replicas: a voter takes no part in safe writes
 	SafeAskMember                  // a leader whose writes are not confirmed, to the voters and the member: the member's ID
 	SafeMember                     // the answer: that ID, and one byte for the member's condition
-	SafePassOn                     // SafeHandOver by way of a voter: the IDs of leader and member, and the leader's configEpoch
+	SafePassOn                     // SafeHandOver by way of another node: the IDs of leader and member, and the leader's configEpoch
 	SafeRelay                      // a replica repeats the last set of its primary
 )
 

@@ -231,3 +231,21 @@ func TestSuccessorLearnsOfFirstSlots(t *testing.T) {
 	w.crash(0)
 	w.until(20*testTimeout, "the replica serves the slots", func() bool { return r.serves() && r.m.self.Slots.Has(0) })
 }
+
+// A manual failover has little time, so its first lost election is repeated soon.
+func TestManualFailoverEndsTheBackoff(t *testing.T) {
+	l := candidateLab(t, func(s *model.Settings) {
+		s.SetElectionDelay(0)
+		s.EarlyElection, s.AllowReplicaMigration = false, false
+	})
+	l.fail("c")
+	for range 4 {
+		l.clear()
+		l.elect()
+	}
+	l.admin(model.Failover{Mode: model.FailoverForce})
+	l.clear()
+	if got, want := l.elect(), testTimeout/4+model.TickPeriod; got != want {
+		t.Fatalf("next election after %d ms, want %d", got, want)
+	}
+}

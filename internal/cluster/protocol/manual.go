@@ -47,6 +47,7 @@ func (m *Machine) startManual(mode model.FailoverMode) {
 		return
 	}
 	m.mfEnd = m.env.Now.Mono + m.env.Cfg.ManualFailoverTimeout
+	m.resetBackoff() // or one lost election could take all that time
 	m.out.ViewChanged = true
 	if mode == model.FailoverForce {
 		m.out.Log(model.LevelInfo, "forced manual failover", m.self.Primary)

@@ -60,7 +60,7 @@ func (yd *Yield) To(r *node) {
 	if yd.nodes.Answers(r) {
 		return
 	}
-	msg := yd.shard.safeMessage(model.SafePassOn, binary.BigEndian.AppendUint64(slices.Concat(yd.self.ID[:], r.ID[:]), yd.self.ConfigEpoch))
+	msg := yd.passOnMessage(r)
 	for _, n := range yd.nodes.All {
 		if n != yd.self && yd.voters.IsVoter(n) {
 			yd.links.Send(n.Out, msg)
@@ -68,7 +68,29 @@ func (yd *Yield) To(r *node) {
 	}
 }
 
-// hearPassOn handles SafePassOn, at a voter or at the member.
+// passOnMessage returns the call for member r that any node can deliver.
+func (yd *Yield) passOnMessage(r *node) *model.Message {
+	return yd.shard.safeMessage(model.SafePassOn, binary.BigEndian.AppendUint64(slices.Concat(yd.self.ID[:], r.ID[:]), yd.self.ConfigEpoch))
+}
+
+// callAgain repeats the call for member r, because the fault that makes self yield may have lost it. It goes to
+// a few nodes that self has just heard, on the links of both sides.
+func (yd *Yield) callAgain(r *node) {
+	const mostRelays = 5
+	msg, relays := yd.passOnMessage(r), 0
+	for _, n := range yd.nodes.All {
+		if n == yd.self || yd.env.Since(n.DataRecv) > newsTime || (n != r && relays == mostRelays) {
+			continue
+		}
+		if n != r {
+			relays++
+		}
+		yd.links.Send(n.Out, msg)
+		yd.links.Send(n.In, msg)
+	}
+}
+
+// hearPassOn handles SafePassOn, at the member or on the way to it.
 func (yd *Yield) hearPassOn(sender *node, b []byte) {
 	if len(b) < 2*model.IDLen+8 {
 		return
@@ -93,8 +115,12 @@ func (yd *Yield) tick() {
 	if yd.self.IsReplica() {
 		yd.tried = nil
 	}
-	if yd.Active() && (yd.self.IsReplica() || yd.env.Now.Mono > yd.until && !yd.host.InManualFailover()) {
+	switch {
+	case !yd.Active():
+	case yd.self.IsReplica() || (yd.env.Now.Mono > yd.until && !yd.host.InManualFailover()):
 		yd.until = 0
 		yd.leader.TakeLeadBack()
+	case !yd.host.InManualFailover():
+		yd.callAgain(yd.tried)
 	}
 }
