@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/test/fault/memnet"
 )
 
@@ -89,13 +90,15 @@ type overloadState struct {
 	bytesPerSecond int           // of each node's link; 0: no limit
 	loads          int           // clients of load.go that have not finished
 	requests       []sentRequest // by the number in their marker
+	divertedAt     time.Duration // when an owner last asked for a request to be sent again on a private link
 	costly         *costlyLoad   // nil: the run has none
 }
 
 // sentRequest counts how often nodes have passed a request on.
 type sentRequest struct {
-	g     *group
-	sends int
+	g      *group
+	sends  int
+	sentAt time.Duration // when it was first sent
 }
 
 // limitRates gives all present and future nodes a slow link.
@@ -125,10 +128,14 @@ func (r *run) newMarker(g *group) string {
 	return fmt.Sprint(markerPrefix, len(r.requests)-1, ">")
 }
 
-// countRequests fails the run if nodes pass a request on twice, unless the move of its slot redirects it.
+// countRequests fails the run if nodes pass a request on twice, unless its slot moves. Then it may be sent to the
+// new owner, and before that on a private link, if an owner has asked for that after the first attempt.
 func (r *run) countRequests(from *memnet.Process, data []byte) {
 	if len(r.requests) == 0 || from == r.office {
 		return
+	}
+	if bytes.Contains(data, []byte(outage.CodeSlow.With("").Text)) {
+		r.divertedAt = r.now()
 	}
 	for _, rest := range bytes.Split(data, []byte(markerPrefix))[1:] {
 		digits, _, whole := bytes.Cut(rest, []byte(">"))
@@ -136,8 +143,14 @@ func (r *run) countRequests(from *memnet.Process, data []byte) {
 			continue
 		}
 		request := &r.requests[number(string(digits))]
-		request.sends++
-		if request.sends > 1+len(request.g.moves) {
+		if request.sends++; request.sends == 1 {
+			request.sentAt = r.now()
+		}
+		allowed := 1 + len(request.g.moves)
+		if allowed > 1 && r.divertedAt > request.sentAt {
+			allowed++
+		}
+		if request.sends > allowed {
 			r.fail(checkOverload, "request %s for group %d was sent %d times", digits, request.g.index, request.sends)
 		}
 	}
