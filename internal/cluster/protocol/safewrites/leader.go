@@ -389,7 +389,7 @@ func (ld *Leader) askSafe(n *node, msg *model.Message) {
 	if n.Out == nil || !n.Out.Ponged || !ld.voters.IsVoter(n) {
 		ld.peers.Of(n).safeAsked = 0
 	} else if ld.peers.Of(n).safeAsked <= ld.peers.Of(n).safeHeard {
-		ld.peers.Of(n).safeAsked, ld.peers.Of(n).probes = ld.env.Now.Mono, 0
+		ld.peers.Of(n).safeAsked, ld.peers.Of(n).pongs = ld.env.Now.Mono, 0
 	}
 	ld.links.Send(n.Out, msg)
 }

@@ -158,13 +158,19 @@ const (
 func (sh *Shard) ignoresQuestion(n *node) bool {
 	switch p := sh.peers.Of(n); {
 	case p.safeAsked <= p.safeHeard:
-	case p.probes > outsiderPings:
+	case p.pongs >= outsiderPings:
 		return true
 	case n.Out == nil || n.Out.Created > p.safeAsked:
 		p.safeAsked = 0
-	case n.PingSent == 0 && sh.env.Since(p.safeAsked) > max(outsiderTime, sh.env.Cfg.NodeTimeout/2):
-		p.probes++
-		sh.gossip.SendPing(n)
+	case sh.env.Since(p.safeAsked) <= max(outsiderTime, sh.env.Cfg.NodeTimeout/2):
+		p.pongAt = n.Out.PongAt
+	default:
+		if n.Out.PongAt > p.pongAt {
+			p.pongs, p.pongAt = p.pongs+1, n.Out.PongAt
+		}
+		if n.PingSent == 0 {
+			sh.gossip.SendPing(n)
+		}
 	}
 	return false
 }
@@ -269,7 +275,8 @@ func (sh *Shard) savedRecords(to []model.ConfShard) []model.ConfShard {
 type peerSafety struct {
 	echo      model.Millis // when self sent the last proposal of this term that the node has answered
 	safeAsked model.Millis // when it was sent a request that is still unanswered; 0: there is none
-	probes    int          // pings since that request became overdue; all but the last have been answered
+	pongs     int          // on its link, since that request became overdue
+	pongAt    model.Millis // of the last one that was seen
 	safeHeard model.Millis // when it last sent something about safe writes
 	ableAsked model.Millis // when it was last asked whether it supports moves of slots
 	agreed    uint64       // for a replica of self: the generation of self's slots that its headers have shown

@@ -18,13 +18,19 @@ func (p pinger) SendPing(n *node) { n.PingSent = p.Env.Now.Mono }
 
 func TestOnlyAVoterThatIgnoresQuestionsIsAnOutsider(t *testing.T) {
 	const askPeriod, ticks = 6, 300
-	pong := func(b *parttest.Base, n *node) { n.PingSent, n.PongRecv = 0, b.Env.Now.Mono }
+	pong := func(b *parttest.Base, n *node) {
+		n.PingSent, n.PongRecv, n.Out.PongAt = 0, b.Env.Now.Mono, b.Env.Now.Mono
+	}
 	for _, tt := range []struct {
 		name     string
 		voter    func(b *parttest.Base, n *node, tick int)
 		outsider bool
 	}{
 		{"it answers every ping", func(b *parttest.Base, n *node, _ int) { pong(b, n) }, true},
+		{"it is pinged again at once", func(b *parttest.Base, n *node, _ int) {
+			pong(b, n)
+			n.PingSent = b.Env.Now.Mono
+		}, true},
 		{"only other nodes hear it", func(b *parttest.Base, n *node, _ int) { n.PongRecv = b.Env.Now.Mono }, false},
 		{"one pong gets through", func(b *parttest.Base, n *node, tick int) {
 			if tick == ticks/2 {
