@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/test/fault/memnet"
 )
@@ -90,7 +91,6 @@ type overloadState struct {
 	bytesPerSecond int           // of each node's link; 0: no limit
 	loads          int           // clients of load.go that have not finished
 	requests       []sentRequest // by the number in their marker
-	divertedAt     time.Duration // when an owner last asked for a request to be sent again on a private link
 	costly         *costlyLoad   // nil: the run has none
 }
 
@@ -99,6 +99,7 @@ type sentRequest struct {
 	g      *group
 	sends  int
 	sentAt time.Duration // when it was first sent
+	extra  int           // 1 if its second attempt has followed a SLOW reply
 }
 
 // limitRates gives all present and future nodes a slow link.
@@ -122,6 +123,8 @@ func (r *run) patience() time.Duration {
 
 const markerPrefix = "<request "
 
+var slowReply = []byte(string(engine.Declined) + outage.CodeSlow.With("").Text + "\r\n")
+
 // newMarker returns an argument by which countRequests recognizes a request.
 func (r *run) newMarker(g *group) string {
 	r.requests = append(r.requests, sentRequest{g: g})
@@ -129,13 +132,17 @@ func (r *run) newMarker(g *group) string {
 }
 
 // countRequests fails the run if nodes pass a request on twice, unless its slot moves. Then it may be sent to the
-// new owner, and before that on a private link, if an owner has asked for that after the first attempt.
+// new owner, and before that on a private link, if the slot's owner has replied SLOW between the first two attempts.
 func (r *run) countRequests(from *memnet.Process, data []byte) {
 	if len(r.requests) == 0 || from == r.office {
 		return
 	}
-	if bytes.Contains(data, []byte(outage.CodeSlow.With("").Text)) {
-		r.divertedAt = r.now()
+	if bytes.Contains(data, slowReply) {
+		for _, g := range r.groups {
+			if len(g.moves) > 0 && g.owner.process != nil && g.owner.process.net == from {
+				g.divertedAt = r.now()
+			}
+		}
 	}
 	for _, rest := range bytes.Split(data, []byte(markerPrefix))[1:] {
 		digits, _, whole := bytes.Cut(rest, []byte(">"))
@@ -143,14 +150,14 @@ func (r *run) countRequests(from *memnet.Process, data []byte) {
 			continue
 		}
 		request := &r.requests[number(string(digits))]
-		if request.sends++; request.sends == 1 {
+		request.sends++
+		switch {
+		case request.sends == 1:
 			request.sentAt = r.now()
+		case request.sends == 2 && request.g.divertedAt > request.sentAt:
+			request.extra = 1
 		}
-		allowed := 1 + len(request.g.moves)
-		if allowed > 1 && r.divertedAt > request.sentAt {
-			allowed++
-		}
-		if request.sends > allowed {
+		if request.sends > 1+len(request.g.moves)+request.extra {
 			r.fail(checkOverload, "request %s for group %d was sent %d times", digits, request.g.index, request.sends)
 		}
 	}

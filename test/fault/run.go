@@ -66,6 +66,7 @@ type group struct {
 
 	move         *move          // the last attempt to move the slot; nil if there was none
 	moves        []*move        // all of them
+	divertedAt   time.Duration  // when its owner last replied SLOW, once it has begun to move
 	shards       []model.NodeID // that have had the slot, or were to get it
 	other        *node          // see trackOther
 	otherAt      time.Duration  // when it was promoted
