@@ -53,6 +53,7 @@ func init() {
 		"value":       {"NODES GROUP KB", each((*run).offerValue)},
 		"messages":    {"NODES PORT COUNT KB", each((*run).offerMessages)},
 		"reconnects":  {"NODES GROUP COUNT", each((*run).offerReconnects)},
+		"timeouts":    {"NODES GROUP GROUP", each((*run).offerTimeouts)},
 		"costly-stop": {"CLIENTS DURATION PORT", (*run).planCostlyStop},
 
 		"slow-disk":    {"NODES DURATION [aof]", each((*run).slowDisk)},

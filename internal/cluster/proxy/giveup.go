@@ -10,16 +10,25 @@ import (
 
 // A forwarded write cannot keep its place among the client's later ones, so it is dropped if the client gives up
 // (engine/giveup.go). That must leave no pipeline half done. So only the first write of the client's input can be dropped, and
-// then nothing after it runs.
+// then nothing after it runs. The same holds for a first write at this node that has waited behind a forwarded command.
 
 // input is what a client has sent in one go.
 type input struct {
 	wrote  atomic.Bool // it has had its first write
 	goesOn bool        // the last batch was full
-	// localFirst is the index of that write in the running pipeline, if it was planned for this node; otherwise -1.
+	// localFirst is the index of that write in the running pipeline, if it was planned for this node and no later write
+	// for another; otherwise -1.
 	localFirst int
 
+	waiting position // the command that runs over links, or zero
+
 	overtaken bool // a later write has run before the one that is being settled
+}
+
+// position is that of a command in its batch.
+type position struct {
+	batch engine.Batch
+	index int
 }
 
 // beginBatch notes where a new input begins. A client that has given up sends no other.
@@ -48,6 +57,18 @@ func (c *Client) ownsSlotOf(one *link.Call) bool {
 	v := c.p.o.View()
 	return !one.ManySlots && int(v.Owners[max(one.Slot, 0)]) == v.Me
 }
+
+// inPlace runs a wait for links. If they all lead to this node, the client's input stays ahead of later writes.
+func (c *Client) inPlace(own bool, wait func()) {
+	if at := c.input.waiting; own && at != (position{}) {
+		at.batch.KeepPlace(at.index, &c.tx)
+		defer at.batch.LeavePlace()
+	}
+	wait()
+}
+
+// lostPlace reports whether the client has given up, and its later writes may have run at this node.
+func (c *Client) lostPlace() bool { return c.withdrawal.Begun() && !c.HoldsPlace() }
 
 // Withdraw is called, on any goroutine, when the client has given up.
 func (c *Client) Withdraw() { c.withdrawal.Begin(c.p.links, c.ClientID()) }

@@ -35,6 +35,13 @@ type transaction struct {
 	changed   bool // the watches were lost, so EXEC fails as if a key had changed
 }
 
+// EachQueued implements engine.Transaction.
+func (t *transaction) EachQueued(visit func(spec *command.Spec, argv [][]byte)) {
+	for _, r := range t.queue {
+		visit(r.Spec, r.Argv)
+	}
+}
+
 const errSplitMulti = errCrossSlot + ". If the transaction is only a batch, set proxy-split-multi"
 
 func (c *Client) multi(request) reply {
@@ -128,13 +135,15 @@ func (c *Client) watch(r request) reply {
 // onWatcher sends a call on the link that has the watches, unless they have lost their meaning.
 func (c *Client) onWatcher(one *link.Call) (sent bool) {
 	l := c.tx.watcher
-	owner := c.p.o.View().Owner(one.Slot)
+	v := c.p.o.View()
+	owner := v.Owner(one.Slot)
 	if c.tx.changed || owner == nil || l.Key() != (link.Key{Node: owner.ID, Identity: c.identity, Lane: link.PrivateLane}) || c.outdated() || c.givenUp(one) {
 		return false
 	}
 	one.Treat(link.Fenced)
 	keepScripts(one)
-	c.await(l.Start("", c.sign(one, c.marked)))
+	c.sign(one, c.marked)
+	c.inPlace(owner == v.Myself(), func() { c.await(l.Start("", one)) })
 	return true
 }
 

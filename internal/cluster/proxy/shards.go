@@ -61,7 +61,7 @@ func (c *Client) failure(s *link.Call) (r reply, ends bool) {
 }
 
 // askPrimaries runs a command on the reachable primaries that which selects, at the same time.
-func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) []*share {
+func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) (shares []*share) {
 	if c.outdated() {
 		return nil
 	}
@@ -71,7 +71,10 @@ func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) []*sh
 			nodes = append(nodes, n.ID)
 		}
 	}
-	return peers.Each(nodes, func(node model.NodeID) *share { return c.askShard(node, r) })
+	c.inPlace(len(nodes) == 1 && nodes[0] == c.p.o.View().Myself().ID, func() {
+		shares = peers.Each(nodes, func(node model.NodeID) *share { return c.askShard(node, r) })
+	})
+	return shares
 }
 
 func hasSlots(n *model.NodeView) bool { return !n.Slots.Empty() }
@@ -79,8 +82,9 @@ func hasSlots(n *model.NodeView) bool { return !n.Slots.Empty() }
 // askOwner is askShard for the owner of a slot, if that is reachable. A failure is the client's reply.
 func (c *Client) askOwner(slot int, r request) (s *share, failure reply) {
 	s = &share{Call: new(link.Call)}
-	if n := c.p.o.View().Owner(slot); c.reaches(n) {
-		s = c.askShard(n.ID, r)
+	v := c.p.o.View()
+	if n := v.Owner(slot); c.reaches(n) {
+		c.inPlace(n == v.Myself(), func() { s = c.askShard(n.ID, r) })
 	}
 	failure, _ = c.failure(s.Call)
 	return s, failure

@@ -26,11 +26,12 @@ func (s *Session) keepPlace() {
 
 // rank orders the running command among those that keep a place.
 func (s *Session) rank() int64 {
+	rank := s.began
 	if s.placed {
-		return s.place.Since()
+		rank = s.place.Since()
 	}
 	if !s.e.order.Any() {
-		return s.began
+		return rank
 	}
 
 	client := s
@@ -38,9 +39,15 @@ func (s *Session) rank() int64 {
 		client = cmp.Or(s.e.Client(s.ClientID()), s)
 	}
 	if conn, ok := client.conn.(patientConn); ok {
-		return s.e.order.Rank(conn, s.began)
+		return s.e.order.Rank(conn, rank)
 	}
-	return s.began
+	return rank
+}
+
+// HoldsPlace reports whether the input of a client that has given up stays ahead of later writes. Any goroutine may call it.
+func (s *Session) HoldsPlace() bool {
+	conn, ok := s.conn.(patientConn)
+	return ok && s.e.order.Holds(conn)
 }
 
 // endClaims is called when the connection has ended.
@@ -150,23 +157,26 @@ func (s *waitingBatch) Writes() (keys []uint64, all bool) {
 // longestCut is the size up to which AllWrites copies a command whose end is still in the socket.
 const longestCut = 1 << 20
 
-// AllWrites implements writeorder.Batch. Input that cannot be seen or parsed may write any key.
+// AllWrites implements writeorder.Batch.
 func (s *waitingBatch) AllWrites() (keys []uint64, all bool) {
-	unread, whole := s.conn.(patientConn).Peek()
-	if !whole {
-		return nil, true
+	var w writtenKeys
+	s.addRest(&w, s.running)
+	return w.keys, w.all
+}
+
+// addRest adds the client's input to w, from a command of the batch on. Input that cannot be seen or parsed may write any key.
+func (s *waitingBatch) addRest(w *writtenKeys, from int) {
+	conn, cut := s.conn.(patientConn), s.addInput(w, s.source, from)
+	if inSocket, _ := conn.Silent(); inSocket == 0 && s.used < maxBatch {
+		return
 	}
 
-	var w writtenKeys
-	cut := s.addInput(&w, s.source, s.running)
-	switch {
-	case len(unread) == 0:
-	case len(cut) > longestCut:
+	switch unread, whole := conn.Peek(); {
+	case !whole || (len(unread) > 0 && len(cut) > longestCut):
 		w.all = true
-	default:
-		s.addInput(&w, slices.Concat(cut, unread), 0)
+	case len(unread) > 0:
+		s.addInput(w, slices.Concat(cut, unread), 0)
 	}
-	return w.keys, w.all
 }
 
 // addInput adds the commands in some input to w, except the first few. It returns what follows the last whole one.
@@ -192,7 +202,7 @@ func (s *waitingBatch) Unread() writeorder.Client {
 	if !ok || (*Session)(s).isLink() {
 		return nil
 	}
-	if unread, silent := conn.Silent(); silent && (unread > 0 || s.used == maxBatch) {
+	if unread, silent := conn.Silent(); silent && (unread > 0 || s.used == maxBatch || s.runsTo < s.used) {
 		return conn
 	}
 	return nil

@@ -11,6 +11,10 @@ import (
 // longestRest limits how long that claim outlasts its batch. The rest of the input may thus wait for anything.
 const longestRest = time.Second
 
+// longestLinkWait limits a claim of WaitForLink, from when its client gives up. The link may be stuck at
+// another client's FLUSHALL, which waits for that claim.
+const longestLinkWait = 10 * time.Second
+
 // Client is the connection of a batch. Any goroutine may call it.
 type Client interface {
 	// GaveUp reports whether the client has timed out and closed. Once true, it stays so.
@@ -55,10 +59,15 @@ func (t *Table) addRest(c *claim, keys []uint64, all bool) {
 func (t *Table) Rank(client Client, began int64) int64 {
 	for _, c := range t.withUnread() {
 		if c.client == client {
-			return c.since
+			began = min(began, c.since)
 		}
 	}
 	return began
+}
+
+// Holds reports whether the rest of a client's input has a claim.
+func (t *Table) Holds(client Client) bool {
+	return slices.ContainsFunc(t.withUnread(), func(c *claim) bool { return c.client == client })
 }
 
 // End says that a client's connection has ended.

@@ -9,6 +9,8 @@
 //   - Wait for a claim without any lock.
 //   - Leave before waiting for anything but locks, a turn to run, or a claim. Claims are awaited only by younger batches.
 //
+// WaitForLink is the one exception, and its claims therefore have a time limit.
+//
 // Most waits for a lock are over in microseconds, and must stay cheap. A timer therefore makes the claims, while their
 // batches stand still. It runs only while some batch has waited lately.
 package writeorder
@@ -32,7 +34,7 @@ type Batch interface {
 	// Writes returns the hashes of the keys that the batch has yet to write, or that it may write all. It is called on another
 	// goroutine, between Place.Wait and Place.Resume.
 	Writes() (keys []uint64, all bool)
-	// Unread returns the client if it waits in silence, and has sent more than the batch. It is called like Writes.
+	// Unread returns the client if it waits in silence, and has sent more than Writes covers. It is called like Writes.
 	Unread() Client
 	// AllWrites is Writes for the whole input of a client that has given up.
 	AllWrites() (keys []uint64, all bool)
@@ -185,17 +187,24 @@ type Place struct {
 	batch   Batch // nil while the place is unused
 	since   int64
 	waiting bool
+	forLink bool
 	watched bool
 	looks   int // at this batch
 	claim   *claim
 }
 
 // Wait says that the batch is about to wait. since ranks it, by any clock that does not go back, unless it has waited before.
-func (p *Place) Wait(t *Table, b Batch, since int64) {
+func (p *Place) Wait(t *Table, b Batch, since int64) { p.wait(t, b, since, false) }
+
+// WaitForLink is Wait for a batch whose command runs in another session of this node. Only the input of a
+// client that gives up should be claimed.
+func (p *Place) WaitForLink(t *Table, b Batch, since int64) { p.wait(t, b, since, true) }
+
+func (p *Place) wait(t *Table, b Batch, since int64, forLink bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.batch == nil {
-		p.batch, p.since, p.looks = b, since, 0
+		p.batch, p.since, p.looks, p.forLink = b, since, 0, forLink
 	}
 	p.waiting = true
 	if !p.watched {
@@ -243,6 +252,9 @@ func (p *Place) look(t *Table) (again bool) {
 	if c := p.claim; p.waiting && c != nil && c.client != nil && !c.isRead() && c.client.GaveUp() {
 		keys, all := p.batch.AllWrites()
 		t.addRest(c, keys, all)
+		if p.forLink {
+			time.AfterFunc(longestLinkWait, func() { t.remove(c) })
+		}
 	}
 	p.watched = p.batch != nil
 	return p.watched

@@ -148,3 +148,25 @@ func TestGivenUpInputHoldsUpOnlyItsKeysIfTheyCanBeSeen(t *testing.T) {
 		})
 	}
 }
+
+func TestClaimBehindALinkEndsByItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var table Table
+		var p Place
+		input := new(pipeline)
+		p.WaitForLink(&table, input, 5)
+		time.Sleep(time.Minute)
+		input.gaveUp.Store(true)
+		time.Sleep(longestLinkWait - lookEvery)
+		if table.Ahead(6, 2) == nil || !table.Holds(input) {
+			t.Fatal("the claim ends too soon")
+		}
+
+		time.Sleep(3 * lookEvery)
+		if table.Any() {
+			t.Error("the claim lasts as long as the link is stuck")
+		}
+		p.Leave(&table)
+		time.Sleep(2 * longestRest)
+	})
+}
