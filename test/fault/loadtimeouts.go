@@ -7,10 +7,11 @@ import (
 )
 
 // timedOutInputs are what a client may have sent before a write that times out: what it has set up, and the start of the
-// pipeline. The proxy port runs each in several pieces, or over a link. BUSY stands for a key that is locked.
+// pipeline. The proxy port runs each in several pieces, or over a link. BUSY stands for a key that is locked, and OWN for one beside the write.
 var timedOutInputs = []struct{ setup, start string }{
 	{"", "GET BUSY"},
 	{"", "GET BUSY; PING"},
+	{"", "MULTI; GET OWN; EXEC; GET BUSY"},
 	{"", "KEYS none"},
 	{"", "WATCH BUSY"},
 	{"", "WATCH BUSY; MULTI; GET BUSY; EXEC"},
@@ -24,8 +25,9 @@ var timedOutInputs = []struct{ setup, start string }{
 func (r *run) offerTimeouts(n *node, args []string) {
 	const timeout, settleTime = time.Second, 5 * time.Second
 	busy, written := r.groups[number(args[0])], r.groups[number(args[1])]
+	keys := strings.NewReplacer("BUSY", busy.tag+"busy", "OWN", written.tag+"own")
 	commands := func(text string) (all [][]string) {
-		for command := range strings.SplitSeq(strings.ReplaceAll(text, "BUSY", busy.tag+"busy"), "; ") {
+		for command := range strings.SplitSeq(keys.Replace(text), "; ") {
 			all = append(all, strings.Fields(command))
 		}
 		return slices.DeleteFunc(all, func(command []string) bool { return len(command) == 0 })

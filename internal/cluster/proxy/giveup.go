@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/cluster/proxy/link"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -15,12 +16,13 @@ import (
 // input is what a client has sent in one go.
 type input struct {
 	wrote  atomic.Bool // it has had its first write
-	goesOn bool        // the last batch was full
+	goesOn bool        // the last batch was not its end
 	// localFirst is the index of that write in the running pipeline, if it was planned for this node and no later write
 	// for another; otherwise -1.
 	localFirst int
 
-	waiting position // the command that runs over links, or zero
+	waiting   position // the command that runs over links, or zero
+	lostPlace bool     // the client has given up while it waited for another node, so its later writes may have run here
 
 	overtaken bool // a later write has run before the one that is being settled
 }
@@ -36,7 +38,7 @@ func (c *Client) beginBatch(b engine.Batch) {
 	if !c.input.goesOn && !c.withdrawal.Begun() {
 		c.input.wrote.Store(false)
 	}
-	c.input.goesOn = b.Full()
+	c.input.goesOn = b.Full() || b.Cut()
 }
 
 // firstWrite notes a write, and reports whether the input has had none before.
@@ -60,15 +62,29 @@ func (c *Client) ownsSlotOf(one *link.Call) bool {
 
 // inPlace runs a wait for links. If they all lead to this node, the client's input stays ahead of later writes.
 func (c *Client) inPlace(own bool, wait func()) {
-	if at := c.input.waiting; own && at != (position{}) {
+	switch at := c.input.waiting; {
+	case at == position{}:
+		wait()
+	case own:
 		at.batch.KeepPlace(at.index, &c.tx)
-		defer at.batch.LeavePlace()
+		wait()
+		at.batch.LeavePlace()
+	default:
+		patient := !c.withdrawal.Begun()
+		wait()
+		c.input.lostPlace = c.input.lostPlace || (patient && c.withdrawal.Begun())
 	}
-	wait()
 }
 
-// lostPlace reports whether the client has given up, and its later writes may have run at this node.
-func (c *Client) lostPlace() bool { return c.withdrawal.Begun() && !c.HoldsPlace() }
+// mayWrite reports whether one of the commands from one index up to another may change keys or publish.
+func mayWrite(b engine.Batch, from, to int) bool {
+	for i := from; i < to; i++ {
+		if spec, _ := b.Command(i); spec != nil && spec.Flags&(command.Write|command.MayReplicate) != 0 {
+			return true
+		}
+	}
+	return false
+}
 
 // Withdraw is called, on any goroutine, when the client has given up.
 func (c *Client) Withdraw() { c.withdrawal.Begin(c.p.links, c.ClientID()) }

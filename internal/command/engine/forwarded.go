@@ -143,6 +143,9 @@ func (s *Session) ShowQueue(commands int, bytes int64) {
 // Full reports whether more commands may have arrived than the batch has. Dispatch may then leave some for the next.
 func (b Batch) Full() bool { return b.n == maxBatch }
 
+// Cut reports whether the batch is followed by the start of another command.
+func (b Batch) Cut() bool { return b.s.parser.Pending() }
+
 // WithReplies sends what push pushes to the session in one write with the replies so far.
 func (b Batch) WithReplies(push func()) {
 	if b.s.blocked.left {

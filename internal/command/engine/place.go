@@ -44,12 +44,6 @@ func (s *Session) rank() int64 {
 	return rank
 }
 
-// HoldsPlace reports whether the input of a client that has given up stays ahead of later writes. Any goroutine may call it.
-func (s *Session) HoldsPlace() bool {
-	conn, ok := s.conn.(patientConn)
-	return ok && s.e.order.Holds(conn)
-}
-
 // endClaims is called when the connection has ended.
 func (s *Session) endClaims() {
 	if conn, ok := s.conn.(patientConn); ok && s.e.order.Any() {

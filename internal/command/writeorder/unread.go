@@ -11,9 +11,9 @@ import (
 // longestRest limits how long that claim outlasts its batch. The rest of the input may thus wait for anything.
 const longestRest = time.Second
 
-// longestLinkWait limits a claim of WaitForLink, from when its client gives up. The link may be stuck at
-// another client's FLUSHALL, which waits for that claim.
-const longestLinkWait = 10 * time.Second
+// longestLinkWait limits a claim of WaitForLink, from when its client gives up. The link may be stuck at another
+// client's FLUSHALL, which waits for an older write, and that in turn for this claim.
+const longestLinkWait = 5 * time.Second
 
 // Client is the connection of a batch. Any goroutine may call it.
 type Client interface {
@@ -63,11 +63,6 @@ func (t *Table) Rank(client Client, began int64) int64 {
 		}
 	}
 	return began
-}
-
-// Holds reports whether the rest of a client's input has a claim.
-func (t *Table) Holds(client Client) bool {
-	return slices.ContainsFunc(t.withUnread(), func(c *claim) bool { return c.client == client })
 }
 
 // End says that a client's connection has ended.

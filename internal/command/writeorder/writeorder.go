@@ -9,7 +9,7 @@
 //   - Wait for a claim without any lock.
 //   - Leave before waiting for anything but locks, a turn to run, or a claim. Claims are awaited only by younger batches.
 //
-// WaitForLink is the one exception, and its claims therefore have a time limit.
+// WaitForLink is the one exception. Its claims have a time limit, and do not hold up a write of all keys, which may be ahead on that link.
 //
 // Most waits for a lock are over in microseconds, and must stay cheap. A timer therefore makes the claims, while their
 // batches stand still. It runs only while some batch has waited lately.
@@ -47,8 +47,8 @@ type Table struct {
 	mu      sync.Mutex          // a leaf, taken after Place.mu
 	byKey   map[uint64][]*claim // each list has the oldest first
 	onAll   []*claim            // of batches that may write all keys
-	claims  []*claim
-	unread  []*claim // those with a client; the list is replaced, never changed
+	claims  []*claim            // except those of WaitForLink
+	unread  []*claim            // those with a client; the list is replaced, never changed
 	watched []*Place
 	looking bool // the timer is set, or a look is under way
 }
@@ -57,6 +57,7 @@ type claim struct {
 	since int64
 	keys  []uint64
 	all   bool
+	link  bool // it comes from WaitForLink
 	ended chan struct{}
 
 	// These are set if it has unread input (unread.go).
@@ -102,7 +103,9 @@ func (t *Table) add(c *claim) {
 	}
 
 	t.list(c, c.keys, c.all)
-	t.claims = with(t.claims, c)
+	if !c.link {
+		t.claims = with(t.claims, c)
+	}
 	t.count.Add(1)
 }
 
@@ -146,7 +149,9 @@ func (t *Table) remove(c *claim) {
 	if c.all {
 		t.onAll = without(t.onAll)
 	}
-	t.claims = without(t.claims)
+	if !c.link {
+		t.claims = without(t.claims)
+	}
 	if t.count.Add(-1) == 0 {
 		t.byKey = nil // a map does not shrink
 	}
@@ -241,7 +246,7 @@ func (p *Place) look(t *Table) (again bool) {
 	if p.waiting && p.claim == nil && p.looks >= claimAtLook {
 		keys, all := p.batch.Writes()
 		slices.Sort(keys)
-		p.claim = &claim{since: p.since, keys: slices.Compact(keys), all: all, ended: make(chan struct{})}
+		p.claim = &claim{since: p.since, keys: slices.Compact(keys), all: all, link: p.forLink, ended: make(chan struct{})}
 		t.add(p.claim)
 	}
 	if p.waiting && p.claim != nil && p.claim.client == nil {
@@ -252,7 +257,7 @@ func (p *Place) look(t *Table) (again bool) {
 	if c := p.claim; p.waiting && c != nil && c.client != nil && !c.isRead() && c.client.GaveUp() {
 		keys, all := p.batch.AllWrites()
 		t.addRest(c, keys, all)
-		if p.forLink {
+		if c.link {
 			time.AfterFunc(longestLinkWait, func() { t.remove(c) })
 		}
 	}

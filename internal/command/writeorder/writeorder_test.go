@@ -158,8 +158,11 @@ func TestClaimBehindALinkEndsByItself(t *testing.T) {
 		time.Sleep(time.Minute)
 		input.gaveUp.Store(true)
 		time.Sleep(longestLinkWait - lookEvery)
-		if table.Ahead(6, 2) == nil || !table.Holds(input) {
+		if table.Ahead(6, 2) == nil {
 			t.Fatal("the claim ends too soon")
+		}
+		if table.AheadOfAll(6) != nil {
+			t.Error("a flush waits for a batch that may be behind it on the link")
 		}
 
 		time.Sleep(3 * lookEvery)
