@@ -11,8 +11,7 @@ import (
 // longestRest limits how long that claim outlasts its batch. The rest of the input may thus wait for anything.
 const longestRest = time.Second
 
-// longestLinkWait limits a claim of WaitForLink, from when its client gives up. The link may be stuck at another
-// client's FLUSHALL, which waits for an older write, and that in turn for this claim.
+// longestLinkWait limits a claim of WaitForLink, from when its client has given up. A link may wait for more than locks.
 const longestLinkWait = 5 * time.Second
 
 // Client is the connection of a batch. Any goroutine may call it.

@@ -152,18 +152,24 @@ func TestGivenUpInputHoldsUpOnlyItsKeysIfTheyCanBeSeen(t *testing.T) {
 func TestClaimBehindALinkEndsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var table Table
-		var p Place
+		var p, retry Place
 		input := new(pipeline)
 		p.WaitForLink(&table, input, 5)
 		time.Sleep(time.Minute)
+		if table.AheadOfAll(6) != nil {
+			t.Error("a flush waits for a patient client that may be behind it on the link")
+		}
+
+		retry.Wait(&table, keys{2}, 7)
 		input.gaveUp.Store(true)
 		time.Sleep(longestLinkWait - lookEvery)
 		if table.Ahead(6, 2) == nil {
 			t.Fatal("the claim ends too soon")
 		}
-		if table.AheadOfAll(6) != nil {
-			t.Error("a flush waits for a batch that may be behind it on the link")
+		if table.AheadOfAll(8) != nil {
+			t.Error("a flush waits for a write that waits for such a client")
 		}
+		retry.Leave(&table)
 
 		time.Sleep(3 * lookEvery)
 		if table.Any() {
