@@ -104,15 +104,12 @@ func countKeysInSlot(c *client.Conn, slot int) (keys int, err error) {
 		return keys, err
 	}
 
-	info, err := c.Call("INFO", "keyspace")
-	if client.Refused(err) && isRedis(c) { // whose clusters have no other database
-		return 0, nil
-	}
+	databases, err := otherDatabases(c)
 	if err != nil {
 		return 0, err
 	}
-	for _, match := range otherDatabase.FindAllStringSubmatch(info.Text(), -1) {
-		if _, err := c.Call("SELECT", match[1]); err != nil {
+	for _, db := range databases {
+		if _, err := c.Call("SELECT", db); err != nil {
 			return 0, err
 		}
 		keys, err = count()
@@ -121,6 +118,32 @@ func countKeysInSlot(c *client.Conn, slot int) (keys int, err error) {
 		}
 	}
 	return 0, nil
+}
+
+// otherDatabases returns the databases after the first in which a node may have keys.
+func otherDatabases(c *client.Conn) (databases []string, err error) {
+	info, err := c.Call("INFO", "keyspace")
+	if !client.Refused(err) {
+		for _, match := range otherDatabase.FindAllStringSubmatch(info.Text(), -1) {
+			databases = append(databases, match[1])
+		}
+		return databases, err
+	}
+	if isRedis(c) { // whose clusters have no other database
+		return nil, nil
+	}
+
+	for { // a user with -@dangerous may not run INFO, but may try each database
+		db := strconv.Itoa(len(databases) + 1)
+		_, err := c.Call("SELECT", db)
+		if client.HasCode(err, "ERR") { // there is no such database
+			return databases, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		databases = append(databases, db)
+	}
 }
 
 // isRedis reports whether a node calls itself Redis. Unlike INFO, HELLO needs no right.

@@ -28,11 +28,13 @@ func TestKeysAtOtherNode(t *testing.T) {
 		{"migrating the slot", fmt.Sprintf(line, "[7->-a]"), "3", 3, false, false, ""},
 		{"some in another database", fmt.Sprintf(line, ""), "0", 5, false, false, ""},
 		{"Redis refuses INFO", fmt.Sprintf(line, ""), "0", 0, false, false, "redis"},
-		{"Valkey refuses INFO", fmt.Sprintf(line, ""), "0", 0, false, true, "valkey"},
+		{"Valkey refuses INFO", fmt.Sprintf(line, ""), "0", 0, false, false, "valkey"},
+		{"Valkey refuses INFO, and has some in its last database", fmt.Sprintf(line, ""), "0", 5, false, false, "valkey"},
+		{"Valkey refuses INFO and SELECT", fmt.Sprintf(line, ""), "0", 0, false, true, "valkey"},
 		{"refuses", "", "", 0, false, true, ""},
 		{"no number", fmt.Sprintf(line, ""), "x", 0, false, true, ""},
 	} {
-		asked := make(chan string, 8)
+		asked := make(chan string, 64)
 		dial := func(context.Context, model.Addr) (net.Conn, error) {
 			near, far := net.Pipe()
 			go func() {
@@ -49,8 +51,10 @@ func TestKeysAtOtherNode(t *testing.T) {
 					}
 					asked <- strings.Join(words, " ")
 					switch {
-					case tt.nodes == "", words[0] == "INFO" && tt.refusesInfo != "":
+					case tt.nodes == "", words[0] == "INFO" && tt.refusesInfo != "", words[0] == "SELECT" && tt.fails:
 						fmt.Fprint(far, "-NOPERM no\r\n")
+					case words[0] == "SELECT" && words[1] == "12":
+						fmt.Fprint(far, "-ERR DB index is out of range\r\n")
 					case words[1] == "NODES":
 						fmt.Fprintf(far, "$%d\r\n%s\r\n", len(tt.nodes), tt.nodes)
 					case words[0] == "INFO":
