@@ -148,10 +148,11 @@ func (sh *Shard) findOutsiders() {
 	}
 }
 
-const (
-	outsiderTime  model.Millis = 2000 // how long a voter may take for an answer
-	outsiderPings              = 3    // how many pings it must answer after that, one for each tick
-)
+// outsiderTime is how long a voter may take for an answer.
+const outsiderTime model.Millis = 2000
+
+// outsiderPings is how many pings it must answer after that, one for each tick.
+const outsiderPings = 3
 
 // ignoresQuestion reports whether n answers pings on the link on which a question about safe writes is overdue. It sends
 // those pings. Other signs of life prove nothing, because a bad network may have lost the question or held up the answer.
