@@ -129,11 +129,15 @@ func otherDatabases(c *client.Conn) (databases []string, err error) {
 		}
 		return databases, err
 	}
-	if isRedis(c) { // whose clusters have no other database
-		return nil, nil
-	}
 
-	for { // a user with -@dangerous may not run INFO, but may try each database
+	// A user with -@dangerous may not run INFO, but may try each database.
+	if _, err := c.Call("SELECT", "0"); err != nil {
+		if isRedis(c) { // whose clusters have no other database
+			return nil, nil
+		}
+		return nil, err
+	}
+	for {
 		db := strconv.Itoa(len(databases) + 1)
 		_, err := c.Call("SELECT", db)
 		if client.HasCode(err, "ERR") { // there is no such database

@@ -16,23 +16,29 @@ import (
 // clients may still be sent there; an error is no answer.
 func TestKeysAtOtherNode(t *testing.T) {
 	const line = "a 1.2.3.4:1@2 master - 0 0 1 connected 7\nb 1.2.3.4:3@4 myself,master - 0 0 2 connected 0-5 %s\n"
+	type server struct {
+		name, refuses string
+		oneDatabase   bool
+	}
 	for _, tt := range []struct {
 		name, nodes, count string
 		keys               int
 		importing, fails   bool
-		refusesInfo        string // the name of a server that does
+		server             server
 	}{
-		{"none left", fmt.Sprintf(line, ""), "0", 0, false, false, ""},
-		{"some, importing", fmt.Sprintf(line, "[7-<-a]"), "12", 12, true, false, ""},
-		{"importing another slot", fmt.Sprintf(line, "[77-<-a]"), "3", 3, false, false, ""},
-		{"migrating the slot", fmt.Sprintf(line, "[7->-a]"), "3", 3, false, false, ""},
-		{"some in another database", fmt.Sprintf(line, ""), "0", 5, false, false, ""},
-		{"Redis refuses INFO", fmt.Sprintf(line, ""), "0", 0, false, false, "redis"},
-		{"Valkey refuses INFO", fmt.Sprintf(line, ""), "0", 0, false, false, "valkey"},
-		{"Valkey refuses INFO, and has some in its last database", fmt.Sprintf(line, ""), "0", 5, false, false, "valkey"},
-		{"Valkey refuses INFO and SELECT", fmt.Sprintf(line, ""), "0", 0, false, true, "valkey"},
-		{"refuses", "", "", 0, false, true, ""},
-		{"no number", fmt.Sprintf(line, ""), "x", 0, false, true, ""},
+		{"none left", fmt.Sprintf(line, ""), "0", 0, false, false, server{}},
+		{"some, importing", fmt.Sprintf(line, "[7-<-a]"), "12", 12, true, false, server{}},
+		{"importing another slot", fmt.Sprintf(line, "[77-<-a]"), "3", 3, false, false, server{}},
+		{"migrating the slot", fmt.Sprintf(line, "[7->-a]"), "3", 3, false, false, server{}},
+		{"some in another database", fmt.Sprintf(line, ""), "0", 5, false, false, server{}},
+		{"Redis refuses INFO", fmt.Sprintf(line, ""), "0", 0, false, false, server{"redis", "INFO", true}},
+		{"Redis refuses INFO and SELECT", fmt.Sprintf(line, ""), "0", 0, false, false, server{"redis", "INFO SELECT", true}},
+		{"Valkey refuses INFO", fmt.Sprintf(line, ""), "0", 0, false, false, server{"valkey", "INFO", false}},
+		{"Valkey has some in its last database", fmt.Sprintf(line, ""), "0", 5, false, false, server{"valkey", "INFO", false}},
+		{"Valkey calls itself Redis, and has some", fmt.Sprintf(line, ""), "0", 5, false, false, server{"redis", "INFO", false}},
+		{"Valkey refuses INFO and SELECT", fmt.Sprintf(line, ""), "0", 0, false, true, server{"valkey", "INFO SELECT", false}},
+		{"refuses", "", "", 0, false, true, server{}},
+		{"no number", fmt.Sprintf(line, ""), "x", 0, false, true, server{}},
 	} {
 		asked := make(chan string, 64)
 		dial := func(context.Context, model.Addr) (net.Conn, error) {
@@ -51,8 +57,10 @@ func TestKeysAtOtherNode(t *testing.T) {
 					}
 					asked <- strings.Join(words, " ")
 					switch {
-					case tt.nodes == "", words[0] == "INFO" && tt.refusesInfo != "", words[0] == "SELECT" && tt.fails:
+					case tt.nodes == "", strings.Contains(tt.server.refuses, words[0]):
 						fmt.Fprint(far, "-NOPERM no\r\n")
+					case words[0] == "SELECT" && words[1] != "0" && tt.server.oneDatabase:
+						fmt.Fprint(far, "-ERR SELECT is not allowed in cluster mode\r\n")
 					case words[0] == "SELECT" && words[1] == "12":
 						fmt.Fprint(far, "-ERR DB index is out of range\r\n")
 					case words[1] == "NODES":
@@ -61,7 +69,7 @@ func TestKeysAtOtherNode(t *testing.T) {
 						const info = "# Keyspace\r\ndb0:keys=9\r\ndb2:keys=9\r\ndb11:keys=9\r\n"
 						fmt.Fprintf(far, "$%d\r\n%s\r\n", len(info), info)
 					case words[0] == "HELLO":
-						fmt.Fprintf(far, "*2\r\n+server\r\n+%s\r\n", tt.refusesInfo)
+						fmt.Fprintf(far, "*2\r\n+server\r\n+%s\r\n", tt.server.name)
 					case words[0] == "SELECT":
 						if words[1] == "11" {
 							count = fmt.Sprint(tt.keys)
