@@ -76,7 +76,7 @@ func (s *Session) leavePlace() {
 func (s *Session) claimAhead(spec *command.Spec) <-chan struct{} {
 	since := s.rank()
 	if writesAllKeys(spec) || (spec == s.e.exec && slices.ContainsFunc(s.multi.queue, func(q queued) bool { return writesAllKeys(q.spec) })) {
-		return s.e.order.AheadOfAll(since)
+		return s.e.order.AheadOfAll(since, s.isLink() && s.dispatch.Load().NoBlock)
 	}
 	if len(s.ctx.Keys) == 0 {
 		return nil

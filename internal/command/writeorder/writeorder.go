@@ -75,10 +75,10 @@ func (t *Table) Ahead(since int64, key uint64) <-chan struct{} {
 	return cmp.Or(lastBefore(t.byKey[key], since), lastBefore(t.onAll, since))
 }
 
-// AheadOfAll is Ahead for a write of all keys. That write cannot leave a shared link. So it waits for no claim while
+// AheadOfAll is Ahead for a write of all keys. That write cannot leave a shared link. So on one, it waits for no claim while
 // older writes may be waiting for a client of WaitForLink, which may be behind it on that link.
-func (t *Table) AheadOfAll(since int64) <-chan struct{} {
-	if slices.ContainsFunc(t.withUnread(), func(c *claim) bool { return c.link && c.client.GaveUp() }) {
+func (t *Table) AheadOfAll(since int64, onSharedLink bool) <-chan struct{} {
+	if onSharedLink && slices.ContainsFunc(t.withUnread(), func(c *claim) bool { return c.link && c.client.GaveUp() }) {
 		return nil
 	}
 

@@ -72,7 +72,7 @@ func TestWritesWaitOnlyForOlderClaimsOnTheirKeys(t *testing.T) {
 			want *Place
 		}{
 			{table.Ahead(10, 1), nil}, {table.Ahead(20, 2), &first}, {table.Ahead(20, 3), nil}, {table.Ahead(25, 2), &second}, {table.Ahead(25, 4), nil},
-			{table.Ahead(35, 4), &flush}, {table.AheadOfAll(10), nil}, {table.AheadOfAll(30), &second},
+			{table.Ahead(35, 4), &flush}, {table.AheadOfAll(10, false), nil}, {table.AheadOfAll(30, false), &second},
 		} {
 			if (tt.want == nil && tt.got != nil) || (tt.want != nil && tt.got != tt.want.claim.ended) {
 				t.Errorf("row %d waits for the wrong claim", i)
@@ -156,7 +156,7 @@ func TestClaimBehindALinkEndsByItself(t *testing.T) {
 		input := new(pipeline)
 		p.WaitForLink(&table, input, 5)
 		time.Sleep(time.Minute)
-		if table.AheadOfAll(6) != nil {
+		if table.AheadOfAll(6, true) != nil {
 			t.Error("a flush waits for a patient client that may be behind it on the link")
 		}
 
@@ -166,8 +166,11 @@ func TestClaimBehindALinkEndsByItself(t *testing.T) {
 		if table.Ahead(6, 2) == nil {
 			t.Fatal("the claim ends too soon")
 		}
-		if table.AheadOfAll(8) != nil {
+		if table.AheadOfAll(8, true) != nil {
 			t.Error("a flush waits for a write that waits for such a client")
+		}
+		if table.AheadOfAll(8, false) == nil {
+			t.Error("a flush that holds up no link overtakes that write")
 		}
 		retry.Leave(&table)
 
