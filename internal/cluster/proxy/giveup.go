@@ -22,7 +22,8 @@ type input struct {
 	localFirst int
 
 	waiting   position // the command that runs over links, or zero
-	lostPlace bool     // the client has given up while it waited for another node, so its later writes may have run here
+	keptPlace bool     // the client has given up during inPlace
+	lostPlace bool     // it has given up during another wait of such a command, so its later writes may have run here
 
 	overtaken bool // a later write has run before the one that is being settled
 }
@@ -60,19 +61,31 @@ func (c *Client) ownsSlotOf(one *link.Call) bool {
 	return !one.ManySlots && int(v.Owners[max(one.Slot, 0)]) == v.Me
 }
 
+// overLinks runs a command that may wait for links. The client's input keeps its place only during inPlace.
+func (c *Client) overLinks(b engine.Batch, i int, run func()) {
+	patient := !c.withdrawal.Begun()
+	c.input.waiting = position{b, i}
+	run()
+	c.input.waiting = position{}
+	if patient && c.withdrawal.Begun() && !c.input.keptPlace {
+		c.input.lostPlace = true
+	}
+}
+
 // inPlace runs a wait for links. If they all lead to this node, the client's input stays ahead of later writes.
 func (c *Client) inPlace(own bool, wait func()) {
-	switch at := c.input.waiting; {
-	case at == position{}:
+	at := c.input.waiting
+	if !own || at == (position{}) {
 		wait()
-	case own:
-		at.batch.KeepPlace(at.index, &c.tx)
-		wait()
-		at.batch.LeavePlace()
-	default:
-		patient := !c.withdrawal.Begun()
-		wait()
-		c.input.lostPlace = c.input.lostPlace || (patient && c.withdrawal.Begun())
+		return
+	}
+
+	patient := !c.withdrawal.Begun()
+	at.batch.KeepPlace(at.index, &c.tx)
+	wait()
+	at.batch.LeavePlace()
+	if patient && c.withdrawal.Begun() {
+		c.input.keptPlace = true
 	}
 }
 

@@ -29,7 +29,10 @@ func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeV
 	r.Argv = cloneArgs(r.Argv) // a call may outlast the command
 	c.signed()                 // now, because several goroutines sign the calls
 	nodes := slices.DeleteFunc(slices.Clone(c.p.o.View().Nodes), func(n *model.NodeView) bool { return !peers.Reachable(n) || !which(n) })
-	replies := peers.Each(nodes, func(n *model.NodeView) reply { return c.askNode(n.ID, r, limit) })
+	var replies []reply
+	c.inPlace(len(nodes) == 1 && nodes[0].ID == c.p.o.View().Myself().ID, func() {
+		replies = peers.Each(nodes, func(n *model.NodeView) reply { return c.askNode(n.ID, r, limit) })
+	})
 	return slices.DeleteFunc(replies, func(one reply) bool { return one == nil })
 }
 

@@ -39,3 +39,51 @@ func TestWritesRunAfterTheClientsOwnSlowRead(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// slowShard returns two shards, and a client that has just sent a slow command to the second.
+func slowShard(t *testing.T, command string) (ownerOfA, ownerOfB *skeintest.Node, slow *conn) {
+	t.Helper()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{
+		"enable-debug-command": "yes", "busy-reply-threshold": "60000", "proxy-timeout": "600000", "cluster-node-timeout": "60000",
+	})
+	ownerOfA, ownerOfB = cluster.Owner("a"), cluster.Owner("b")
+	for _, n := range cluster.Nodes() {
+		dial(t, n.ProxyAddr()).want("MGET a b", "[nil nil]") // opens the links
+	}
+	slow = dial(t, ownerOfB.Addr())
+	slow.send(command)
+	time.Sleep(100 * time.Millisecond)
+	return ownerOfA, ownerOfB, slow
+}
+
+func TestWriteBehindASplitReadDoesNotUndoItsRetry(t *testing.T) {
+	t.Parallel()
+	_, home, script := slowShard(t, busyFor("2.5"))
+	c, retry := dial(t, home.ProxyAddr()), dial(t, home.Addr())
+	c.send("MGET a b; SET {b}k old")
+	c.timeOut()
+
+	retry.want("SET {b}k new", "OK")
+	script.hears("1")
+	time.Sleep(300 * time.Millisecond)
+	retry.want("GET {b}k", "new")
+}
+
+func TestWritesBehindACommandForAllNodesAreDropped(t *testing.T) {
+	t.Parallel()
+	for _, pipeline := range []string{"FT.CURSOR READ i 1; SET a old", "CLIENT LIST; SET a old", "KEYS *; SET a old; SET {b}k old"} {
+		t.Run(pipeline, func(t *testing.T) {
+			t.Parallel()
+			home, other, slow := slowShard(t, "DEBUG SLEEP 2.5")
+			c, retry := dial(t, home.ProxyAddr()), dial(t, home.Addr())
+			c.send(pipeline)
+			c.timeOut()
+
+			retry.want("SET a new", "OK")
+			slow.hears("OK")
+			time.Sleep(300 * time.Millisecond)
+			retry.want("GET a", "new")
+			dial(t, other.Addr()).want("GET {b}k", "nil")
+		})
+	}
+}

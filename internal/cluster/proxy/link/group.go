@@ -48,8 +48,10 @@ func (l *Link) Launch(one *Call, since lease.Reading, next func()) {
 
 // Attempt is the groups that one client sends at a time: at most one for each node. It can be used again after End.
 type Attempt struct {
+	// Here waits for the group that goes to the client's own node, and Elsewhere for the others.
+	Here, Elsewhere sync.WaitGroup
+
 	groups []group
-	done   sync.WaitGroup
 }
 
 // Len returns the number of groups.
@@ -66,21 +68,23 @@ func (a *Attempt) Join(node *model.NodeID, one *Call) bool {
 	return false
 }
 
-// Open begins a group with a call.
-func (a *Attempt) Open(l *Link, one *Call) {
+// Open begins a group with a call. here says that the link leads to the client's own node.
+func (a *Attempt) Open(l *Link, one *Call, here bool) {
 	a.groups = slices.Grow(a.groups, 1)[:len(a.groups)+1]
 	g := &a.groups[len(a.groups)-1]
-	*g = group{link: l, calls: append(g.calls[:0], one), done: &a.done}
+	*g = group{link: l, calls: append(g.calls[:0], one), done: &a.Elsewhere}
+	if here {
+		g.done = &a.Here
+	}
 }
 
 // Send sends the groups, whose time limits count from since.
-func (a *Attempt) Send(since lease.Reading) (done *sync.WaitGroup) {
+func (a *Attempt) Send(since lease.Reading) {
 	for i := range a.groups {
 		g := &a.groups[i]
 		g.since = since
 		g.link.send(g)
 	}
-	return &a.done
 }
 
 // End follows the wait for the outcome. It visits the link and the first call of each group.
