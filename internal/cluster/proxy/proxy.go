@@ -96,10 +96,16 @@ func (p *Proxy) unwatchView(v viewer) {
 func New(ctx context.Context, o Options) *Proxy {
 	p := &Proxy{o: o, lanes: min(max(1, procs.Count()/2), 16), idBase: newIDBase(), watches: map[watchKey]*keyWatch{}, viewers: map[viewer]struct{}{}}
 	p.links = link.NewPool(ctx, link.Options{Config: o.Config, Log: o.Engine.Log, RunID: o.RunID, Events: p, View: o.View,
-		Table: func() *command.Table { return o.Engine.Table }, Peers: o.Peers, Tune: o.Tune, DialSelf: o.DialSelf})
+		Table: func() *command.Table { return o.Engine.Table }, Peers: o.Peers, Tune: o.Tune, DialSelf: o.DialSelf, KillSelf: p.killSession})
 	p.ctx = p.links.Context()
 	p.links.Go(p.watchStalls)
 	return p
+}
+
+func (p *Proxy) killSession(id int64) {
+	if s := p.o.Engine.Client(id); s != nil {
+		s.Kill()
+	}
 }
 
 // Links returns the node's links, whose leases package owner needs too.

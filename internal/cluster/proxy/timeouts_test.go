@@ -87,3 +87,43 @@ func TestWritesBehindACommandForAllNodesAreDropped(t *testing.T) {
 		})
 	}
 }
+
+func TestBrokenLinkToTheOwnNodeEndsItsWritesAtOnce(t *testing.T) {
+	t.Parallel()
+	_, home, script := slowShard(t, busyFor("2.5"))
+	c, admin := dial(t, home.ProxyAddr()), dial(t, home.Addr())
+	c.send("MGET a b; INCR b") // behind a split read, the write takes a link
+	time.Sleep(500 * time.Millisecond)
+
+	admin.want("CLIENT KILL NAME skein-proxy", "...")
+	script.hears("1")
+	c.hears("closed")
+	admin.want("GET b", "nil")
+}
+
+func TestFlushAtTheOrdinaryPortStaysBehindWaitingWrites(t *testing.T) {
+	t.Parallel()
+	_, home, script := slowShard(t, busyFor("2.5"))
+	atLink, writer, flusher := dial(t, home.ProxyAddr()), dial(t, home.Addr()), dial(t, home.Addr())
+	writer.send("SET b 1; SET c old")
+	atLink.send("MGET a b; SET {b}k 1")
+	atLink.timeOut() // from now on, a flush on a shared link does not wait
+
+	flusher.want("FLUSHALL", "OK")
+	script.hears("1")
+	time.Sleep(300 * time.Millisecond)
+	flusher.want("GET c", "nil")
+}
+
+func TestRestOfAPipelineForSeveralNodesDoesNotUndoItsRetry(t *testing.T) {
+	t.Parallel()
+	_, home, script := slowShard(t, busyFor("2.5"))
+	c, retry := dial(t, home.ProxyAddr()), dial(t, home.Addr())
+	c.send("MGET a b; SET {b}k old; PING; SET c old")
+	c.timeOut()
+
+	retry.want("SET c new", "OK")
+	script.hears("1")
+	time.Sleep(300 * time.Millisecond)
+	retry.want("GET c", "new")
+}

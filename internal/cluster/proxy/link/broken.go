@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
 
 	"github.com/skeindb/skein/internal/command/outage"
 )
@@ -57,8 +58,13 @@ func (l *Link) giveUp(g *group) {
 	for _, c := range g.calls {
 		all |= c.treatment
 	}
-	if far := l.peer.Load(); far.clock != nil && all&Fenced != 0 {
+	switch far := l.peer.Load(); {
+	case far.clock == nil || all&Fenced == 0:
+	case far.leased:
 		l.p.contact(l.key.Node).outlast(far, g.expired)
+	default: // the link leads to this node, so no renewal will revoke it
+		id, _ := strconv.ParseInt(far.session, 10, 64)
+		l.p.o.KillSelf(id)
 	}
 	l.abandon(g, outage.CodeLost)
 }

@@ -51,6 +51,7 @@ type Options struct {
 	Peers    *peers.Peers
 	Tune     func(net.Conn) net.Conn  // prepares a connection from Peers for long and heavy use
 	DialSelf func() (net.Conn, error) // its other end reports Inside
+	KillSelf func(client int64)       // keeps the session at that end from beginning another command
 }
 
 // Events is told what links find beside replies. Its methods do not block.
