@@ -14,6 +14,9 @@ type Client interface {
 	DBRefusal(db *store.DB) string
 	// OneShard reports whether the client uses the proxy port of a cluster that can act as one server now.
 	OneShard() bool
+	// ShardRefusal returns the error reply if the running script would miss keys of a slot, or of hashslot.AnySlot,
+	// that its client expects to find. Otherwise it returns "".
+	ShardRefusal(slot int) string
 	// CountNeedsOneShard counts a command, transaction or script that works only because the cluster has one shard.
 	CountNeedsOneShard()
 	// ReadsAll reports whether the client may read every key with the running command.

@@ -1,5 +1,10 @@
 package command
 
+import (
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
 // ProxyRule says how the proxy port treats a command. A subcommand without a rule has that of its container.
 type ProxyRule uint8
 
@@ -70,6 +75,25 @@ func (r ProxyRule) Splits() bool { return r >= SplitValues && r <= PopsMember }
 
 // FansOut reports whether the node that runs a command may wait for other shards, as in a search.
 func (s *Spec) FansOut() bool { return (s.Search != nil || s.Flags&OnDatabase != 0) && !s.NamesKeys() }
+
+// ReachesKeys is for commands that name no keys, and work on all those of a slot or of hashslot.AnySlot. If a script
+// has called the command and would miss some of them, it replies with an error and returns false.
+func (c *Ctx) ReachesKeys(slot int) bool {
+	if !c.Scripted || c.Client == nil {
+		return true
+	}
+
+	if c.Spec.Flags&AllDBs != 0 {
+		slot = hashslot.AnySlot
+	} else if pin := c.DB.Pin(); pin != store.NoPin {
+		slot = pin
+	}
+	refusal := c.Client.ShardRefusal(slot)
+	if refusal != "" {
+		c.Error(refusal)
+	}
+	return refusal == ""
+}
 
 // AfterBlock is Spec.TimeoutArg for a timeout in milliseconds that follows the option BLOCK.
 const AfterBlock = -1 << 31

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
 
 	"github.com/skeindb/skein/internal/data/store"
@@ -38,6 +39,10 @@ func flushRun(c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
+	if !c.ReachesKeys(hashslot.AnySlot) {
+		return
+	}
+
 	db := s.dbIndex
 	if c.Spec.Flags&command.AllDBs != 0 {
 		db = -1
