@@ -60,6 +60,18 @@ func changesRules(spec *command.Spec) bool {
 	return spec.Flags&(command.SetsConfig|command.ChangesUsers) != 0
 }
 
+// ChangesRulesInSteps reports whether a transaction is running in which several commands change users or settings.
+// What one of them leaves is then only an intermediate state.
+func (s *Session) ChangesRulesInSteps() bool {
+	steps := 0
+	for _, q := range s.multi.queue {
+		if changesRules(q.spec) {
+			steps++
+		}
+	}
+	return s.multi.inAtomicUnit && steps > 1
+}
+
 // ReadUsers calls read, and repeats the call if a transaction was changing users or settings
 // meanwhile. It does not wait for a slow script in such a transaction, because the operator must be
 // able to log in and kill it.
