@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -87,14 +88,21 @@ type memConn struct {
 	class  engine.Class
 	addr   string
 	gaveUp atomic.Bool
+	silent atomic.Bool  // although the client has not given up
+	polls  atomic.Int32 // calls of GaveUp that have delayed some command
 }
 
-func (c *memConn) GaveUp() bool { return c.gaveUp.Load() }
+func (c *memConn) GaveUp() bool {
+	if c.silent.Load() && bytes.Contains(debug.Stack(), []byte("(*Session).Feed(")) {
+		c.polls.Add(1)
+	}
+	return c.gaveUp.Load()
+}
 
 func (c *memConn) Silent() (unread int, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.in), c.gaveUp.Load()
+	return len(c.in), c.silent.Load() || c.gaveUp.Load()
 }
 
 func (c *memConn) Peek() (unread []byte, whole bool) {

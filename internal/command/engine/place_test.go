@@ -82,6 +82,33 @@ func TestGivenUpInputBeyondTheBatchHoldsUpLaterWrites(t *testing.T) {
 	}
 }
 
+// Each such question is a system call, under the writer's slot lock.
+func TestWriteDoesNotAskWaitingClientsWhetherTheyHaveGivenUp(t *testing.T) {
+	l := newLab(t)
+	l.Store.Lock(slotOf("busy"))
+	defer l.Store.Unlock(slotOf("busy"))
+	var waiting []*client
+	for i := range 20 {
+		c, key := l.dial(), fmt.Sprint("key", i)
+		c.conn.silent.Store(true)
+		c.send(append([]string{"SET busy old", "SET " + key + " old"}, slices.Repeat([]string{"SET busy old"}, 200)...)...)
+		l.until("the pipeline has a claim", func() bool { return l.Claimed(key) })
+		waiting = append(waiting, c)
+	}
+
+	writer := l.dial()
+	for range 10 {
+		writer.is("SET unrelated 1", "+OK")
+	}
+	polls := int32(0)
+	for _, c := range waiting {
+		polls += c.conn.polls.Load()
+	}
+	if polls != 0 {
+		t.Errorf("10 writes have asked the waiting clients %d times", polls)
+	}
+}
+
 func TestFlushWaitsForOlderWrites(t *testing.T) {
 	l := newLab(t)
 	earlier, later := l.dial(), l.dial()
