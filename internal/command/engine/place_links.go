@@ -47,6 +47,9 @@ func (b Batch) LeavePlace() {
 // Writes implements writeorder.Batch.
 func (*linkWait) Writes() (keys []uint64, all bool) { return nil, false }
 
+// Socket implements writeorder.Batch.
+func (w *linkWait) Socket() int { return w.batch.Socket() }
+
 // Unread implements writeorder.Batch.
 func (w *linkWait) Unread() writeorder.Client {
 	conn := w.batch.conn.(patientConn)

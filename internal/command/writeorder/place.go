@@ -1,0 +1,134 @@
+package writeorder
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	lookEvery = 25 * time.Millisecond
+	// claimAtLook is the look at one batch that makes its claim, after two whole periods.
+	claimAtLook = 3
+	// standstillLooks is how many looks at a batch, without the end of any claim, bring its claim into force.
+	standstillLooks = 8
+)
+
+// Batch is the input of a client. Its methods are called on another goroutine, between Place.Wait and Place.Resume.
+type Batch interface {
+	// Writes returns the hashes of the keys that the batch has yet to write, or that it may write all.
+	Writes() (keys []uint64, all bool)
+	// Unread returns the client if it waits in silence, and has sent more than Writes covers.
+	Unread() Client
+	// AllWrites is Writes for the whole input of such a client.
+	AllWrites() (keys []uint64, all bool)
+	// Socket returns the file descriptor that the client closes when it times out, or -1 if there is none.
+	Socket() int
+}
+
+// Place is the rank of one batch. One goroutine at a time calls its methods, and may reuse it after Leave.
+type Place struct {
+	mu      sync.Mutex
+	batch   Batch // nil while the place is unused
+	since   int64
+	forLink bool
+	waiting bool // the batch is between Wait and Resume
+	watched bool // it is in Table.watched
+	looks   int  // at this batch
+
+	claim  *claim
+	socket int // that Table.hangups watches for the claim, or noSocket; valid while there is a claim
+}
+
+// Wait says that the batch is about to wait. since ranks it, by any clock that does not go back, unless it has waited before.
+func (p *Place) Wait(t *Table, b Batch, since int64) { p.wait(t, b, since, false) }
+
+// WaitForLink is Wait for a batch whose command runs in another session of this node. Only the input of a
+// client that gives up should be claimed.
+func (p *Place) WaitForLink(t *Table, b Batch, since int64) { p.wait(t, b, since, true) }
+
+func (p *Place) wait(t *Table, b Batch, since int64, forLink bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.batch == nil {
+		p.batch, p.since, p.looks, p.forLink = b, since, 0, forLink
+	}
+	p.waiting = true
+	if !p.watched {
+		p.watched = true
+		t.watch(p)
+	}
+}
+
+// Since returns the rank of the batch that has called Wait.
+func (p *Place) Since() int64 { return p.since }
+
+// Resume says that the batch runs again. It keeps its place.
+func (p *Place) Resume() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiting = false
+}
+
+// Leave lets later writes go ahead.
+func (p *Place) Leave(t *Table) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.claim != nil {
+		t.release(p.claim)
+		t.hangups.forget(p)
+	}
+	p.batch, p.claim, p.waiting = nil, nil, false
+}
+
+// watch has the timer look at a place until that is unused.
+func (t *Table) watch(p *Place) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.watched = append(t.watched, p)
+	if !t.looking {
+		t.looking = true
+		time.AfterFunc(lookEvery, t.look)
+	}
+}
+
+func (t *Table) look() {
+	t.mu.Lock()
+	t.stillLooks++
+	places, stillLooks := t.watched, t.stillLooks
+	t.watched = nil
+	t.mu.Unlock()
+
+	places = slices.DeleteFunc(places, func(p *Place) bool { return !p.look(t, stillLooks) })
+	t.NoticeHangups()
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.watched = append(places, t.watched...)
+	t.looking = len(t.watched) > 0
+	if t.looking {
+		time.AfterFunc(lookEvery, t.look)
+	}
+}
+
+// look makes the claim if that is due, and reports whether the place needs further looks.
+func (p *Place) look(t *Table, stillLooks int) (again bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.looks++
+	if p.waiting && p.claim == nil && p.looks >= claimAtLook {
+		keys, all := p.batch.Writes()
+		p.claim = &claim{since: p.since, keys: keys, all: all, link: p.forLink}
+		t.hangups.watch(p)
+	}
+
+	if p.claim != nil {
+		mayHaveHungUp := p.socket == noSocket
+		if mayHaveHungUp || min(p.looks, stillLooks) >= standstillLooks {
+			t.enforce(p.claim)
+		}
+		p.claimUnread(t, mayHaveHungUp)
+	}
+	p.watched = p.batch != nil
+	return p.watched
+}
