@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/test/bench/results"
 	"github.com/skeindb/skein/test/bench/rig"
 	"github.com/skeindb/skein/test/bench/save"
+	"github.com/skeindb/skein/test/bench/stalls"
 	"github.com/skeindb/skein/test/bench/sweep"
 	"github.com/skeindb/skein/test/bench/tails"
 )
@@ -56,6 +57,7 @@ var parts = []benchmark{
 var diagnostics = []benchmark{
 	{"growth", "how CPU time grows with the size of the job", growth.Run},
 	{"overload", "completed requests against offered load", overload.Run},
+	{"stalls", "the rate after a stall, against that before it", stalls.Run},
 	{"running", "full caches, expiry and the defragmenter", running},
 	{"compression", "what string-compression saves and costs", compression},
 	{"records", "CPU time of hashes with shared field names", records},
