@@ -116,7 +116,7 @@ const layers = `
 	clientinfo:
 	gate: command hashslot
 	upkeep: hashslot
-	writeorder:
+	writeorder: rawio
 	engine: writeorder upkeep procs outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
 
 	# what surrounds the engine: each of these knows it, and none knows another
