@@ -89,7 +89,7 @@ func (s *Server) newBus() error {
 	s.data.SlotStates, s.data.SlotDivisions = slotStateSection{b}, slotDivisionSection{b}
 	s.durability.SetBus(b)
 	s.engine.PubSub.Forward = b.Publish
-	s.engine.PubSub.AwaitRoom = b.AwaitRoom
+	s.engine.PubSub.Full = b.Full
 	return nil
 }
 

@@ -77,9 +77,12 @@ func cutFrames(t *testing.T, framer *wire.Framer, stream []byte) (frames [][]byt
 	}
 }
 
-type idlePublisher struct{}
-
-func (idlePublisher) BeforeWait() {}
+// awaitRoom waits as a publisher's session does.
+func awaitRoom(b *Bus, reach pubsub.Reach) {
+	for b.Full(reach) {
+		time.Sleep(roomPoll)
+	}
+}
 
 // A publisher waits while a full link moves, and goes on once that link hangs.
 func TestPublisherWaitsOnlyForALinkThatMoves(t *testing.T) {
@@ -92,9 +95,9 @@ func TestPublisherWaitsOnlyForALinkThatMoves(t *testing.T) {
 		b.view.Store(&model.View{Nodes: []*model.NodeView{{ID: model.NodeID{1}}, {ID: model.NodeID{2}, Link: l.id}}})
 
 		l.resize(fullLink)
-		b.AwaitRoom(idlePublisher{}, pubsub.AllNodes)
+		awaitRoom(b, pubsub.AllNodes)
 		l.resize(1)
-		b.AwaitRoom(idlePublisher{}, pubsub.OwnShard)
+		awaitRoom(b, pubsub.OwnShard)
 		if waited := time.Since(began); waited != 0 {
 			t.Errorf("waited %v for a link with room, or for one to another shard", waited)
 		}
@@ -104,7 +107,7 @@ func TestPublisherWaitsOnlyForALinkThatMoves(t *testing.T) {
 			t.Errorf("Flush returned %v after %v, although the link is still sending", flushed, waited)
 		}
 
-		b.AwaitRoom(idlePublisher{}, pubsub.AllNodes)
+		awaitRoom(b, pubsub.AllNodes)
 		if waited := time.Since(began); waited != movingFor {
 			t.Errorf("waited %v for a full link, want %v", waited, movingFor)
 		}

@@ -62,17 +62,11 @@ const (
 	roomPoll  = 5 * time.Millisecond
 )
 
-// AwaitRoom slows a client that has published to the rate of the slowest link that its messages take, which
-// bounds the queues. It does not wait for a node that takes nothing, whose link is closed soon. With
-// cluster-link-sendbuf-limit it does nothing. The caller holds no locks.
-func (b *Bus) AwaitRoom(client interface{ BeforeWait() }, reach pubsub.Reach) {
-	if b.links.queued.Load() <= fullLink || b.opt.Config.ClusterLinkSendbufLimit.Get() != 0 {
-		return
-	}
-	for b.hasBacklog(fullLink, reach) {
-		client.BeforeWait()
-		time.Sleep(roomPoll)
-	}
+// Full reports whether a client that has published must wait. That slows it to the rate of the slowest link that its
+// messages take, which bounds the queues. A node that takes nothing does not count, since its link is closed soon. With
+// cluster-link-sendbuf-limit, nobody waits.
+func (b *Bus) Full(reach pubsub.Reach) bool {
+	return b.links.queued.Load() > fullLink && b.opt.Config.ClusterLinkSendbufLimit.Get() == 0 && b.hasBacklog(fullLink, reach)
 }
 
 // Flush waits until the links that still move have sent their queues, and reports whether they did so

@@ -203,18 +203,24 @@ func (p plan) add(n *model.NodeView, slot int) {
 	p[n].Add(slot)
 }
 
-// askAll asks the nodes at the same time, and returns the union of their answers. A node that was silent is asked
-// first, so that searches which are repeated during an outage cost the other shards nothing.
+// askAll asks the nodes at the same time, and returns the union of their answers.
 func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all answer, errText string) {
+	if len(p) == 1 && p[v.Myself()] != nil {
+		return s.askEach(c, v, q, p)
+	}
+	engine.SessionOf(c).Wait(engine.ForOutside, func() { all, errText = s.askEach(c, v, q, p) })
+	return all, errText
+}
+
+// askEach does the work of askAll. A node that was silent is asked first, so that searches which are repeated
+// during an outage cost the other shards nothing.
+func (s *Shards) askEach(c *command.Ctx, v *model.View, q question, p plan) (all answer, errText string) {
 	type result struct {
 		answer
 		errText string
 	}
 	all = answer{served: new(model.SlotSet), shared: map[int]model.NodeID{}}
 	nodes, silent := slices.Collect(maps.Keys(p)), s.silent.Load()
-	if len(p) > 1 || p[v.Myself()] == nil {
-		engine.SessionOf(c).BeforeWait()
-	}
 	if i := slices.IndexFunc(nodes, func(n *model.NodeView) bool { return silent != nil && n.ID == *silent }); i >= 0 {
 		q.slots = p[nodes[i]]
 		all, errText = s.ask(nodes[i], &q)

@@ -94,8 +94,7 @@ func (c *Client) tryChannels(b engine.Batch, from, to int) (failure reply) {
 		})
 	}
 	if len(trials) > 0 {
-		c.BeforeWait()
+		c.Wait(engine.ForOutside, func() { failure, _ = c.settleAll(trials) })
 	}
-	failure, _ = c.settleAll(trials)
 	return failure
 }

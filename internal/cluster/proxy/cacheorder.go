@@ -155,8 +155,7 @@ func (k *caching) catchUp() {
 // invalidationsFirst precedes the reply to a command that has run by itself. queue is that of its transaction.
 func (c *Client) invalidationsFirst(b engine.Batch, r request, queue []request) {
 	if k := c.caching; k != nil && !c.tx.open {
-		c.BeforeWait()
-		k.catchUp()
+		c.Wait(engine.ForOutside, k.catchUp)
 		k.order.releaseBefore(b, &link.Call{Request: r, Before: queue})
 	}
 	c.caching.endOrder()

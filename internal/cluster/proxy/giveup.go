@@ -72,6 +72,11 @@ func (c *Client) overLinks(b engine.Batch, i int, run func()) {
 	}
 }
 
+// awaitLinks is overLinks for a command that is sure to wait.
+func (c *Client) awaitLinks(b engine.Batch, i int, run func()) {
+	c.Wait(engine.ForOutside, func() { c.overLinks(b, i, run) })
+}
+
 // inPlace runs a wait for links. If they all lead to this node, the client's input stays ahead of later writes.
 func (c *Client) inPlace(own bool, wait func()) {
 	at := c.input.waiting

@@ -61,8 +61,7 @@ func (k *Keeper) AwaitTargets(c *command.Ctx, ids ...[]byte) {
 
 	began := k.o.Clock.Now()
 	for c.MayBlock && slices.ContainsFunc(ids, awaited) && k.o.Clock.Since(began) < confirmationTime {
-		engine.SessionOf(c).BeforeWait()
-		<-k.o.Clock.After(confirmationPoll)
+		engine.SessionOf(c).Wait(engine.ForOutside, func() { <-k.o.Clock.After(confirmationPoll) })
 	}
 }
 

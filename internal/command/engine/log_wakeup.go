@@ -23,19 +23,3 @@ func (e *Engine) deliver(upTo int64) {
 		e.quiet.Deliver(upTo)
 	}
 }
-
-// BeforeWait says that the session is about to wait for a disk or another node. The replicas get its writes, and
-// other clients are served meanwhile.
-func (s *Session) BeforeWait() {
-	s.leavePlace()
-	s.letOthersRun()
-}
-
-// letOthersRun is BeforeWait for a wait in which the batch keeps its place.
-func (s *Session) letOthersRun() {
-	s.flushDeferred()
-	s.e.deliver(0)
-	if c, ok := s.conn.(interface{ BeforeWait() }); ok {
-		c.BeforeWait()
-	}
-}

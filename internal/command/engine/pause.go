@@ -40,13 +40,14 @@ func (s *Session) PauseClients(ms int64, all bool) bool {
 	if s.multi.inAtomicUnit { // the transaction has every lock, so only commands without keys can be running
 		e.BeginPause(gate.ClientPause, s.ctx.Now+ms, all)
 		s.terms.gates = s.terms.gates.With(gate.Pause{Reason: gate.ClientPause, All: all}) // for the blocked clients that it wakes
-		s.Later(func() { e.awaitRunning() })
+		s.Later(func() { s.waitFor(ForLocks, e.awaitRunning) })
 		return true
 	}
 
 	e.Gates.Pause(gate.Pause{Reason: gate.PendingClientPause, ID: s.ID, UntilNanos: gate.Forever}, e.nanos())
 	defer e.Gates.ResumeOne(gate.PendingClientPause, s.ID)
-	if !e.awaitRunning() {
+	ended := s.waitFor(ForLocks, e.awaitRunning)
+	if !ended {
 		return false
 	}
 
@@ -60,7 +61,7 @@ func (s *Session) PauseClients(ms int64, all bool) bool {
 func (s *Session) PauseDB(db int, ms int64) bool {
 	e := s.e
 	e.Gates.Pause(gate.Pause{Reason: gate.DatabasePause, ID: int64(db), UntilNanos: e.deadline(s.ctx.Now+ms, s.ctx.Now)}, e.nanos())
-	return s.multi.inAtomicUnit || e.awaitRunning() // a transaction has every lock
+	return s.multi.inAtomicUnit || s.waitFor(ForLocks, e.awaitRunning) // a transaction has every lock
 }
 
 // UnpauseClients ends what PauseClients and PauseDB have begun.

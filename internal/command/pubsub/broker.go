@@ -21,8 +21,8 @@ type Broker struct {
 	Forward func(shard bool, channel, text []byte)
 	// Cluster is set together with Forward.
 	Cluster Cluster
-	// AwaitRoom slows a publisher while the links that its messages take are full. It may be nil.
-	AwaitRoom func(w interface{ BeforeWait() }, reach Reach)
+	// Full reports whether a publisher must wait, because the links that its messages take are full. It may be nil.
+	Full func(reach Reach) bool
 	// Sent, when set, is told how many bytes a message on a shard channel has taken.
 	Sent func(channel []byte, bytes int)
 	// Publishing is held while a client's message is delivered and passed to replicas and other

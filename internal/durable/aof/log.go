@@ -133,10 +133,13 @@ func (a *AOF) EndTurn(s *engine.Session, wrote bool) (ok bool) {
 	if a.reached(target, strict) {
 		return true
 	}
-	if strict && s != nil {
-		s.BeforeWait()
+
+	kind := engine.ForFileWrite
+	if strict {
+		kind = engine.ForOutside
 	}
-	return a.wait(target, math.MaxInt64, strict, wrote)
+	s.Wait(kind, func() { ok = a.wait(target, math.MaxInt64, strict, wrote) })
+	return ok
 }
 
 // Applied is EndTurn for the stream of a primary, which is acknowledged later. It limits

@@ -102,8 +102,7 @@ func (r *Repl) Pace(s *engine.Session) {
 			break
 		}
 		waited = true
-		s.BeforeWait()
-		time.Sleep(d)
+		s.Wait(engine.ForOutside, func() { time.Sleep(d) })
 	}
 	if waited {
 		r.pace.waits.Add(1)

@@ -147,8 +147,7 @@ func (r *Repl) AwaitConfirmed(s *engine.Session, write bool) bool {
 			return false
 		}
 
-		s.BeforeWait()
-		<-r.clock.After(tickEvery)
+		s.Wait(engine.ForOutside, func() { <-r.clock.After(tickEvery) })
 		if r.IsReplica() || r.ctx.Err() != nil {
 			return false
 		}
@@ -308,10 +307,8 @@ func (w *safeWrites) await(r *Repl, s *engine.Session, target int64) bool {
 	}
 	w.waits = slices.Insert(w.waits, i, c)
 	w.mu.Unlock()
-	if s != nil {
-		s.BeforeWait()
-	}
-	ok := <-c.over
+	var ok bool
+	s.Wait(engine.ForOutside, func() { ok = <-c.over })
 	safeWaits.Put(c)
 	return ok
 }

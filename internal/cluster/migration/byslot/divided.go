@@ -27,8 +27,7 @@ func (m *Mover) awaitWhole(c *command.Ctx) {
 
 	began := time.Now()
 	for c.MayBlock && m.dividedAdvice(&slots) != "" && time.Since(began) < wholeTime {
-		engine.SessionOf(c).BeforeWait()
-		time.Sleep(wholePoll)
+		engine.SessionOf(c).Wait(engine.ForOutside, func() { time.Sleep(wholePoll) })
 	}
 }
 
