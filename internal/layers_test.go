@@ -15,7 +15,7 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
+	base: textfile pemfile rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem compress ds fieldnames store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo gate upkeep writeorder engine expire evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
@@ -69,8 +69,10 @@ const layers = `
 	stats:
 	connlimit: procs rawio
 	compat: stats
-	config: compat disk glob
-	client: hashslot resp reasons progress
+	textfile:
+	pemfile: textfile
+	config: compat disk glob textfile
+	client: pemfile hashslot resp reasons progress
 	replclient: client resp
 
 	# the cluster protocol is a pure machine and stands alone; so does its counterpart on the
@@ -89,7 +91,7 @@ const layers = `
 	protocol: model step membership slots quorum recovery safewrites reasons eligibility
 	wire: model
 	linkauth:
-	nodesconf: model
+	nodesconf: model textfile
 	sim: protocol model insync nodesconf wire reasons
 
 	# data
@@ -139,7 +141,7 @@ const layers = `
 	changelog: command engine gate rdb resp
 	snapshot: changelog engine gate rdb store
 	persist: command config disk engine gate rdb snapshot stats store
-	aof: procs changelog command config disk engine gate clock persist rdb resp snapshot stats store
+	aof: textfile procs changelog command config disk engine gate clock persist rdb resp snapshot stats store
 	repl: compat ds upkeep client replclient changelog command engine gate insync clock rdb resp role snapshot stats store
 	aside: aof changelog config disk clock provenance rdb snapshot stats store
 	ack: aof engine repl
@@ -179,7 +181,7 @@ const layers = `
 	libcopy: client resp rdb
 	clusteradmin: libcopy config balance dbrule resp client cmdline health terminal
 	indexcopy: client resp search/*
-	archive: hashslot resp
+	archive: textfile hashslot resp
 	s3store: archive progress
 	dataset: disk search/* compress glob hashslot resp mem store rdb command engine gate clientcmd config tunables types aof archive client
 	keywriter: client hashslot resp
@@ -188,10 +190,10 @@ const layers = `
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
 	restorer: compat ds keywriter transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp rdb archive dataset client cmdline terminal
-	cli: replclient prompt config hashslot resp client clusteradmin cmdline terminal
+	cli: textfile replclient prompt config hashslot resp client clusteradmin cmdline terminal
 
 	# the parts of a server process
-	tlsconf: connlimit config stats
+	tlsconf: pemfile connlimit config stats
 	network: config rawio netio tlsconf
 	web: client resp acl model config connlimit dashboard health network nodelogin observe peers
 	process: procs config connlimit logfmt netio

@@ -1,6 +1,10 @@
 // Command skein is a Redis-compatible server and its tools in one binary. The first argument
 // selects a subcommand. Through a link named redis-server, redis-cli, redis-check-rdb or
 // redis-check-aof, or the same with valkey- or skein-, it acts as that program.
+//
+// Like OpenSSL, it accepts certificates with a negative serial number.
+//
+//go:debug x509negativeserial=1
 package main
 
 import (

@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/base/pemfile"
 )
 
 // DialFunc connects to host:port.
@@ -88,8 +88,10 @@ func (t TLS) config() (*tls.Config, error) {
 		return nil, errors.New("--cert and --key must be given together")
 	}
 	if t.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
-		if err != nil {
+		pair, err := pemfile.KeyPair(t.Cert, t.Key, "")
+		if errors.Is(err, pemfile.ErrEncrypted) {
+			return nil, fmt.Errorf("--key: %w; decrypt it with openssl pkey", err)
+		} else if err != nil {
 			return nil, fmt.Errorf("--cert %s: %w", t.Cert, err)
 		}
 		conf.Certificates = []tls.Certificate{pair}
@@ -117,31 +119,24 @@ func (t TLS) roots() (*x509.CertPool, error) {
 	if t.CACert == "" && t.CACertDir == "" {
 		return nil, nil
 	}
-	roots := x509.NewCertPool()
+	var roots pemfile.Authorities
 	if t.CACert != "" {
-		text, err := os.ReadFile(t.CACert)
-		if err != nil {
+		if err := roots.AddFile(t.CACert); err != nil {
 			return nil, fmt.Errorf("--cacert: %w", err)
 		}
-		if !roots.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("--cacert: %s: no certificate in it", t.CACert)
+		if err := roots.Require(t.CACert); err != nil {
+			return nil, fmt.Errorf("--cacert: %w", err)
 		}
 	}
 	if t.CACertDir != "" {
-		files, err := os.ReadDir(t.CACertDir)
-		if err != nil {
+		if err := roots.AddDir(t.CACertDir); err != nil {
 			return nil, fmt.Errorf("--cacertdir: %w", err)
 		}
-		found := false
-		for _, f := range files { // the directory may hold other things too
-			text, err := os.ReadFile(filepath.Join(t.CACertDir, f.Name()))
-			found = err == nil && roots.AppendCertsFromPEM(text) || found
-		}
-		if !found {
-			return nil, fmt.Errorf("--cacertdir: %s: no certificate in it", t.CACertDir)
+		if err := roots.Require(t.CACertDir); err != nil {
+			return nil, fmt.Errorf("--cacertdir: %w", err)
 		}
 	}
-	return roots, nil
+	return roots.ForServers(), nil
 }
 
 // certificateError marks a failed verification, and leaves its message as it is.

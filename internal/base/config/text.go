@@ -1,12 +1,16 @@
 package config
 
-import "bytes"
+import (
+	"bytes"
 
-// cleanText returns the text of a file without the byte order mark that some editors put
-// at the start, and without the zeros that a power loss can leave at the end. Line feeds separate
+	"github.com/skeindb/skein/internal/base/textfile"
+)
+
+// cleanText returns the text of a file without the byte order marks of some
+// editors, and without the zeros that a power loss can leave at the end. Line feeds separate
 // its lines.
 func cleanText(text []byte) []byte {
-	text = fixLineEnds(bytes.TrimPrefix(text, []byte("\ufeff")))
+	text = fixLineEnds(textfile.DecodeJoined(text))
 	if end := bytes.TrimRight(text, "\x00 \t\r\n"); bytes.IndexByte(text[len(end):], 0) >= 0 {
 		return end
 	}

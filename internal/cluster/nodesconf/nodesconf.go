@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/textfile"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -221,10 +222,8 @@ func Parse(text []byte, tlsCluster bool) (c *model.NodesConf, skipped []string, 
 		return nil, nil, nil
 	}
 	p := confParser{conf: &model.NodesConf{}, tlsCluster: tlsCluster, myself: -1, index: map[model.NodeID]int{}}
-	for line := 1; len(text) > 0; line++ {
-		var row []byte
-		row, text, _ = bytes.Cut(text, []byte{'\n'})
-		fields, err := splitFields(row)
+	for line, row := range textfile.Lines(text) {
+		fields, err := splitFields([]byte(row))
 		if err == nil && len(fields) > 0 {
 			if fields[0] == "vars" {
 				err = p.vars(fields)

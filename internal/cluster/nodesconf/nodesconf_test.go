@@ -395,3 +395,10 @@ func TestReplicaPriorityOfValkeyIsAccepted(t *testing.T) {
 		}
 	}
 }
+
+func TestFileAsAnEditorSavesIt(t *testing.T) {
+	text := "\ufeff" + strings.Repeat("a", 40) + " :7000@17000 myself,master - 0 0 3 connected 0-5 \r\n\r\n# by hand\r\nvars currentEpoch 3 lastVoteEpoch 0\r\n"
+	if c, _, err := Parse([]byte(text), false); err != nil || len(c.Nodes) != 1 || c.CurrentEpoch != 3 {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}

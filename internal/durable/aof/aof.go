@@ -458,14 +458,19 @@ func (a *AOF) AwaitFirstBase(ctx context.Context) {
 func (a *AOF) readManifest() (*Manifest, error) { return a.manifestIn(a.dir) }
 
 func (a *AOF) manifestIn(dir string) (*Manifest, error) {
-	text, err := disk.ReadFile(a.o.FS, filepath.Join(dir, manifestName(a.o.Name)))
+	path := filepath.Join(dir, manifestName(a.o.Name))
+	text, err := disk.ReadFile(a.o.FS, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("aof: %w", err)
 	}
-	return ParseManifest(text)
+	m, err := ParseManifest(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w (%s)", err, path)
+	}
+	return m, nil
 }
 
 // writeManifest writes m as the manifest, durably. After an error either the old manifest

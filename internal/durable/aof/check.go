@@ -88,7 +88,7 @@ func (c *checker) check(path string) error {
 	}
 	m, err := ParseManifest(text)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w (%s)", err, path)
 	}
 	dir := filepath.Dir(path)
 	files := m.Live()

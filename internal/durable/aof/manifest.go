@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/textfile"
 )
 
 // FileType is the purpose of a file of the log.
@@ -52,20 +53,23 @@ var errFormat = errors.New("Invalid AOF manifest file format: want file <name> s
 // pairs of unknown names. The errors have the words of Redis, for which
 // logs are searched.
 func ParseManifest(text []byte) (*Manifest, error) {
-	if len(text) == 0 {
+	text = textfile.Decode(text)
+	if len(bytes.TrimSpace(text)) == 0 {
 		return nil, errors.New("aof: manifest: Found an empty AOF manifest")
 	}
 	m := &Manifest{}
 	for n := 1; len(text) > 0; n++ {
 		line, rest, _ := bytes.Cut(text, []byte{'\n'})
-		text = rest
+		line, text = bytes.TrimSpace(line), rest
 		fail := func(format string, args ...any) (*Manifest, error) {
 			return nil, fmt.Errorf("aof: manifest: line %d: %s", n, fmt.Sprintf(format, args...))
 		}
 		switch {
 		case len(line) > maxLine:
 			return fail("The AOF manifest file contains too long line, of %d bytes", len(line))
-		case len(line) > 0 && line[0] == '#':
+		case bytes.Contains(line, []byte("\rfile ")): // after a comment, it would be ignored
+			return fail("each file needs a line that ends with a line feed")
+		case len(line) == 0 || line[0] == '#':
 			continue
 		}
 		f, err := parseFileInfo(string(line))

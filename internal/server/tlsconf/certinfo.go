@@ -3,10 +3,7 @@ package tlsconf
 import (
 	"cmp"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
@@ -53,24 +50,8 @@ func certificates(c *config.Config, t *tlsConfigs) (all certSummaries) {
 	if c.TLSClientCertFile.Get() != "" {
 		all.Client = certificate(t.dial.Certificates[0].Leaf)
 	}
-	files := []string{c.Path(c.TLSCACertFile.Get())}
-	if c.TLSCACertFile.Get() == "" {
-		files = nil
-	}
-	if dir := c.TLSCACertDir.Get(); dir != "" {
-		entries, _ := os.ReadDir(c.Path(dir))
-		for _, e := range entries {
-			files = append(files, filepath.Join(c.Path(dir), e.Name()))
-		}
-	}
-	for _, name := range files {
-		text, _ := os.ReadFile(name) // caPool has reported files that cannot be read
-		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-			ca, err := x509.ParseCertificate(block.Bytes)
-			if err == nil && (all.CA.Serial == "" || ca.NotAfter.Before(all.CA.Ends)) {
-				all.CA = certificate(ca)
-			}
-		}
+	if ca := t.authorities.FirstToExpire(); ca != nil {
+		all.CA = certificate(ca)
 	}
 	return all
 }

@@ -1,27 +1,27 @@
-// Package tlsconf turns the tls-* directives into configurations for crypto/tls. It reads
-// certificates and encrypted keys, understands OpenSSL's cipher strings, reloads the files when
+// Package tlsconf turns the tls-* directives into configurations for crypto/tls. It
+// understands OpenSSL's cipher strings, reloads the files when
 // they change, and logs failed handshakes.
 //
 // Read tlsconf.go first.
 package tlsconf
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/base/pemfile"
 )
 
 // Provider holds a node's current TLS configuration. Any goroutine may call its methods, but
@@ -48,6 +48,8 @@ type tlsConfigs struct {
 	clients *tls.Config // for clients that connect to tls-port
 	peers   *tls.Config // for nodes that connect to the cluster bus, always with a certificate
 	dial    *tls.Config // for connections to a primary and to other nodes' bus ports
+
+	authorities pemfile.Authorities
 }
 
 // ErrConfig ends the start of a node. The log has the details.
@@ -75,6 +77,9 @@ func (p *Provider) Reload() error {
 	if err != nil {
 		p.log.Warn("Failed to configure TLS", "err", err)
 		return err
+	}
+	for _, damage := range t.authorities.Damage {
+		p.log.Warn("A CA certificate cannot be read, and is left out", "err", damage)
 	}
 	p.current.Store(t)
 	certs := certificates(p.cfg, t)
@@ -175,11 +180,14 @@ func newTLS(c *config.Config) (*tlsConfigs, error) {
 			return nil, err
 		}
 	}
-	cas, err := caPool(c)
-	if err != nil {
-		return nil, err
+	base := &tls.Config{SessionTicketsDisabled: !c.TLSSessionCaching.Get()}
+	var cas pemfile.Authorities
+	if !noCA {
+		if err := authorities(c, &cas); err != nil {
+			return nil, fmt.Errorf("Failed to configure CA certificate(s) file/directory: %w", err)
+		}
+		base.ClientCAs, base.RootCAs = cas.ForClients(), cas.ForServers()
 	}
-	base := &tls.Config{ClientCAs: cas, RootCAs: cas, SessionTicketsDisabled: !c.TLSSessionCaching.Get()}
 	if base.CipherSuites, err = cipherSuites(c.TLSCiphers.Get()); err != nil {
 		return nil, err
 	}
@@ -189,7 +197,7 @@ func newTLS(c *config.Config) (*tlsConfigs, error) {
 	if base.MinVersion, base.MaxVersion, err = tlsVersions(c.TLSProtocols.Get()); err != nil {
 		return nil, err
 	}
-	t := &tlsConfigs{clients: base.Clone(), peers: base.Clone(), dial: base.Clone()}
+	t := &tlsConfigs{clients: base.Clone(), peers: base.Clone(), dial: base.Clone(), authorities: cas}
 	t.clients.Certificates = []tls.Certificate{cert}
 	t.clients.GetConfigForClient = connlimit.OnHello
 	switch c.TLSAuthClients.Get() {
@@ -205,7 +213,7 @@ func newTLS(c *config.Config) (*tlsConfigs, error) {
 	// as in Redis.
 	t.dial.InsecureSkipVerify = true
 	t.dial.VerifyConnection = func(st tls.ConnectionState) error {
-		o := x509.VerifyOptions{Roots: cas, Intermediates: x509.NewCertPool()}
+		o := x509.VerifyOptions{Roots: base.RootCAs, Intermediates: x509.NewCertPool()}
 		for _, c := range st.PeerCertificates[1:] {
 			o.Intermediates.AddCert(c)
 		}
@@ -217,89 +225,30 @@ func newTLS(c *config.Config) (*tlsConfigs, error) {
 
 // keyPair reads a certificate with its chain, and its private key.
 func keyPair(c *config.Config, certFile, keyFile, pass string) (tls.Certificate, error) {
-	fail := func(what string, err error) (tls.Certificate, error) {
-		return tls.Certificate{}, fmt.Errorf("Failed to load %s: %w", what, err)
-	}
-	cert, err := os.ReadFile(c.Path(certFile))
-	if err != nil {
-		return fail("certificate: "+certFile, err)
-	}
-	key, err := os.ReadFile(c.Path(keyFile))
-	if err != nil {
-		return fail("private key: "+keyFile, err)
-	}
-	if pass != "" {
-		if key, err = decryptKey(key, pass); err != nil {
-			return fail("private key: "+keyFile, err)
-		}
-	}
-	pair, err := tls.X509KeyPair(cert, key)
-	if err != nil {
-		return fail("certificate: "+certFile, err)
+	pair, err := pemfile.KeyPair(c.Path(certFile), c.Path(keyFile), pass)
+	switch {
+	case errors.As(err, new(pemfile.KeyError)):
+		return pair, fmt.Errorf("Failed to load private key: %s: %w", keyFile, err)
+	case err != nil:
+		return pair, fmt.Errorf("Failed to load certificate: %s: %w", certFile, err)
 	}
 	return pair, nil
 }
 
-// decryptKey decrypts a key with a password, in PKCS #8 or in OpenSSL's traditional form.
-// It returns a plain key as it is.
-func decryptKey(key []byte, pass string) ([]byte, error) {
-	block, _ := pem.Decode(key)
-	switch {
-	case block == nil:
-		return nil, errors.New("no PEM data")
-	case block.Type == "ENCRYPTED PRIVATE KEY":
-		der, err := decryptPKCS8(block.Bytes, pass)
-		if err != nil {
-			return nil, err
-		}
-		return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
-	//lint:ignore SA1019 the form is weak, but files have it
-	case !x509.IsEncryptedPEMBlock(block):
-		return key, nil
-	}
-	//lint:ignore SA1019 likewise
-	der, err := x509.DecryptPEMBlock(block, []byte(pass))
-	if err != nil {
-		return nil, err
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: der}), nil
-}
-
-// caPool returns the authorities in tls-ca-cert-file and tls-ca-cert-dir, nil if neither is
-// set.
-func caPool(c *config.Config) (*x509.CertPool, error) {
+// authorities reads tls-ca-cert-file and tls-ca-cert-dir, of which at least one is set.
+func authorities(c *config.Config, into *pemfile.Authorities) error {
 	file, dir := c.TLSCACertFile.Get(), c.TLSCACertDir.Get()
-	if file == "" && dir == "" {
-		return nil, nil
-	}
-	pool, found := x509.NewCertPool(), false
-	add := func(path string) error {
-		b, err := os.ReadFile(path)
-		if err == nil && pool.AppendCertsFromPEM(b) {
-			found = true
-		}
-		return err
-	}
 	if file != "" {
-		if err := add(c.Path(file)); err != nil {
-			return nil, fmt.Errorf("Failed to configure CA certificate(s) file/directory: %w", err)
+		if err := into.AddFile(c.Path(file)); err != nil {
+			return err
 		}
 	}
 	if dir != "" {
-		entries, err := os.ReadDir(c.Path(dir))
-		if err != nil {
-			return nil, fmt.Errorf("Failed to configure CA certificate(s) file/directory: %w", err)
-		}
-		for _, e := range entries {
-			if !e.IsDir() {
-				add(filepath.Join(c.Path(dir), e.Name())) // files that are not certificates are skipped
-			}
+		if err := into.AddDir(c.Path(dir)); err != nil {
+			return err
 		}
 	}
-	if !found {
-		return nil, errors.New("Failed to configure CA certificate(s) file/directory: no certificate found")
-	}
-	return pool, nil
+	return into.Require(c.Path(cmp.Or(file, dir)))
 }
 
 // tlsVersions reads tls-protocols; the default is 1.2 and 1.3.

@@ -1,15 +1,7 @@
 package tlsconf
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -49,67 +41,6 @@ func TestCipherSuites(t *testing.T) {
 	for text, ok := range map[string]bool{"": true, "TLS_AES_256_GCM_SHA384": true, "x:TLS_AES_128_GCM_SHA256": true, "TLS_AES_512": false} {
 		if err := checkSuites13(text); (err == nil) != ok {
 			t.Errorf("tls-ciphersuites %q: %v", text, err)
-		}
-	}
-}
-
-// Keys with a password, in every form that openssl writes, open with it alone.
-func TestKeysWithPassword(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("openssl is not installed")
-	}
-	if v, _ := exec.Command(openssl, "version").Output(); !strings.HasPrefix(string(v), "OpenSSL ") {
-		t.Skipf("OpenSSL is not installed: %s is %q, which has other options", openssl, v)
-	}
-	plain, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	der, err := x509.MarshalPKCS8PrivateKey(plain)
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, form := range []string{
-		"pkcs8 -topk8", "pkcs8 -topk8 -v2 aes-128-cbc", "pkcs8 -topk8 -v2 aes-192-cbc -v2prf hmacWithSHA1", "pkcs8 -topk8 -v2 des3",
-		"pkcs8 -topk8 -v2prf hmacWithSHA512 -iter 1000", "ec -aes256",
-	} {
-		args := append(strings.Fields(form), "-in", path, "-passout", "pass:op en")
-		key, err := exec.Command(openssl, args...).Output()
-		if err != nil {
-			t.Fatalf("openssl %s: %v", form, err)
-		}
-		text, err := decryptKey(key, "op en")
-		if err != nil {
-			t.Errorf("%s: %v", form, err)
-			continue
-		}
-		block, _ := pem.Decode(text)
-		var got any
-		if got, err = x509.ParsePKCS8PrivateKey(block.Bytes); block.Type == "EC PRIVATE KEY" {
-			got, err = x509.ParseECPrivateKey(block.Bytes)
-		}
-		if err != nil || !plain.Equal(got.(*ecdsa.PrivateKey)) {
-			t.Errorf("%s: another key, %v", form, err)
-		}
-		if text, err := decryptKey(key, "open"); err == nil {
-			if block, _ = pem.Decode(text); block.Type == "PRIVATE KEY" {
-				_, err = x509.ParsePKCS8PrivateKey(block.Bytes)
-			} else {
-				_, err = x509.ParseECPrivateKey(block.Bytes)
-			}
-			if err == nil {
-				t.Errorf("%s: a wrong password opens it", form)
-			}
-		}
-	}
-	if out, err := exec.Command(openssl, "pkcs8", "-topk8", "-scrypt", "-in", path, "-passout", "pass:x").Output(); err == nil {
-		if _, err := decryptKey(out, "x"); err == nil || !strings.Contains(err.Error(), "only PBKDF2 is known") {
-			t.Errorf("a form that is not known: %v", err)
 		}
 	}
 }

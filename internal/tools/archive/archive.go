@@ -32,9 +32,9 @@
 package archive
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -43,6 +43,8 @@ import (
 
 	"filippo.io/age"
 	"github.com/spf13/pflag"
+
+	"github.com/skeindb/skein/internal/base/textfile"
 )
 
 // Options say how to reach an archive, and how to encrypt or decrypt its files.
@@ -123,30 +125,53 @@ func readIdentities(path string) ([]age.Identity, error) {
 	case err != nil:
 		return nil, err
 	}
-	list, err := age.ParseIdentities(bytes.NewReader(content))
-	if err != nil { // which may quote a line
-		return nil, fmt.Errorf("%s is not a file of age private keys: each line must be a comment, or a key that begins with AGE-SECRET-KEY", path)
+
+	var all []age.Identity
+	for n, line := range textfile.Lines(content) {
+		list, err := age.ParseIdentities(keyIn(line))
+		if err != nil { // which may quote the line
+			return nil, fmt.Errorf("%s is not a file of age private keys: line %d must be a comment, or a key that begins with AGE-SECRET-KEY", path, n)
+		}
+		all = append(all, list...)
 	}
-	return list, nil
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%s is not a file of age private keys: it has no key", path)
+	}
+	return all, nil
 }
 
-func (a *Archive) addRecipients(text string) error {
-	if !strings.HasPrefix(text, "age1") {
-		if content, err := os.ReadFile(text); err == nil {
-			text = string(content)
-		} else if !privateKey().MatchString(text) {
+// keyIn returns a line of a key file without the comment at its end.
+func keyIn(line string) io.Reader {
+	key, _, _ := strings.Cut(line, "#")
+	return strings.NewReader(strings.TrimSpace(key))
+}
+
+// addRecipients takes a public key, or the name of a file with some. Its errors never quote a line.
+func (a *Archive) addRecipients(arg string) error {
+	source, content := "the value", []byte(arg)
+	if !strings.HasPrefix(strings.TrimSpace(arg), "age1") {
+		if text, err := os.ReadFile(arg); err == nil {
+			source, content = arg, text
+		} else if !privateKey().MatchString(arg) {
 			return err
 		}
 	}
-	if privateKey().MatchString(text) {
-		return errors.New("this is a private key; give the public key, which begins with age1")
+
+	before := len(a.recipients)
+	for n, line := range textfile.Lines(content) {
+		//lint:ignore SA1019 Existing X25519 keys must keep working, beside post-quantum ones.
+		list, err := age.ParseRecipients(keyIn(line))
+		if err != nil && privateKey().MatchString(line) {
+			return fmt.Errorf("%s, line %d: this is a private key; give the public key, which begins with age1", source, n)
+		} else if err != nil {
+			return fmt.Errorf("%s, line %d: this is not a valid public key of age, which begins with age1", source, n)
+		}
+		a.recipients, a.publicKeys = append(a.recipients, list[0]), append(a.publicKeys, fmt.Sprint(list[0]))
 	}
-	//lint:ignore SA1019 Existing X25519 keys must keep working, beside post-quantum ones.
-	list, err := age.ParseRecipients(strings.NewReader(text))
-	for _, r := range list {
-		a.recipients, a.publicKeys = append(a.recipients, r), append(a.publicKeys, fmt.Sprint(r))
+	if len(a.recipients) == before {
+		return fmt.Errorf("%s has no public key", source)
 	}
-	return err
+	return nil
 }
 
 func (a *Archive) String() string { return a.where }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/base/textfile"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/prompt"
 	"github.com/skeindb/skein/internal/tools/terminal"
@@ -59,7 +60,7 @@ func (t *tool) buildCommand(args []string) (_ []string, err error) {
 		if comma := slices.Index(args, ","); comma >= 0 {
 			keys, args = comma, slices.Delete(args, comma, comma+1)
 		}
-		args = append([]string{"EVAL", string(script), strconv.Itoa(keys)}, args...)
+		args = append([]string{"EVAL", string(textfile.Decode(script)), strconv.Itoa(keys)}, args...)
 	}
 	if !t.stdinLast && t.stdinTag == "" {
 		return args, nil
@@ -86,6 +87,7 @@ func (t *tool) runScript() error {
 	}
 	for lines := bufio.NewReader(t.in); ; {
 		line, readErr := lines.ReadString('\n')
+		line = strings.TrimPrefix(line, textfile.ByteOrderMark)
 		if readErr != nil && readErr != io.EOF {
 			return readErr
 		}

@@ -132,7 +132,7 @@ func openFile(p *Part, to archive.Time) error {
 		}
 		m, err := aof.ParseManifest(text)
 		if err != nil {
-			return err
+			return fmt.Errorf("%w (%s)", err, p.Name)
 		}
 		paths = nil
 		for _, f := range m.Live() {
