@@ -29,6 +29,7 @@ func (s *Server) newBus() error {
 	c := s.Config
 	s.busPort = s.findBusPort()
 	s.logins = s.newLogins()
+	s.acl.Vet = s.logins.VetUsers
 	s.peers = peers.New(s.ctx, peers.Options{Config: c, Engine: s.engine, Logins: s.logins, View: s.newestView, Dial: s.dialer.Dial})
 	log, replication := s.Log.With(journal.Kind("cluster")), clusterRepl{s.repl, s.changes}
 	s.cluster = commands.New(commands.Options{

@@ -81,6 +81,9 @@ func (s *Server) operatorSpecs() []*command.Spec {
 		Abort:       s.shutdown.Abort,
 		Debug:       s.debugSubcommands(),
 	}
+	if s.logins != nil {
+		o.Vet = s.logins.VetSettings
+	}
 	specs := admin.Specs(o)
 	specs = append(specs, s.observer.Specs()...)
 	users := s.acl.Specs()

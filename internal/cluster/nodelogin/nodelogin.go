@@ -12,7 +12,7 @@
 // them may be sent a password instead. They log in with a password too, or with Redis's internal secret.
 //
 // Read dial.go (logging in to another node), accept.go (checking a login, and ending it), exchange.go
-// (the messages), credentials.go, renewal.go. The package opens no sockets. Any goroutine may call Logins.
+// (the messages), credentials.go, renewal.go, lockout.go. The package opens no sockets. Any goroutine may call Logins.
 package nodelogin
 
 import (

@@ -3,7 +3,7 @@
 // also from requirepass. A User never changes; an Account is a name under which
 // clients are logged in, and leads to the present User.
 //
-// Read acl.go, rights.go, user.go, file.go, startup.go, narrower.go, log.go, commands.go. Everything is safe for
+// Read acl.go, rights.go, user.go, file.go, startup.go, narrower.go, preview.go, log.go, commands.go. Everything is safe for
 // concurrent use.
 package acl
 
@@ -35,6 +35,9 @@ type ACL struct {
 	Clock *clock.Clock
 	// DefaultIsShared reports whether the default user has been changed for the whole cluster. Set it before the first client.
 	DefaultIsShared func() bool
+	// Vet may refuse a command that changes the default user or masteruser. after returns a copy of the users
+	// as they would be, only for reading. It may be nil. Set it before the first client.
+	Vet func(c *command.Ctx, after func() *ACL) error
 
 	mu       sync.Mutex // held while accounts are changed
 	accounts syncMap    // of *Account, by name
@@ -210,6 +213,9 @@ func (a *ACL) change(c *command.Ctx, name string, rules []string, f func(*User) 
 		u = acc.user.Load().clone()
 	}
 	if err := f(u); err != nil {
+		return err
+	}
+	if err := a.vet(c, map[string]*User{name: u}); err != nil {
 		return err
 	}
 	a.put(u)

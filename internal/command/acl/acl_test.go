@@ -224,16 +224,16 @@ func TestFile(t *testing.T) {
 	if err != nil || !in(a, "default", "general") || in(a, "default", "x") {
 		t.Fatalf("a file without the user default must leave it its requirepass: %v", err)
 	}
-	write("user default on >secret ~* +@all\nuser bob on >pw ~b +get\n")
-	if _, err := a.load(nil); err != nil || !in(a, "default", "secret") || in(a, "default", "general") || !in(a, "bob", "pw") {
+	write("\ufeff# users\r\nuser default on >secret ~* +@all \r\n\t#user old on nopass\n\ufeffuser bob on >pw ~b +get\n")
+	if _, err := a.load(nil); err != nil || a.HasUser("old") || !in(a, "default", "secret") || in(a, "default", "general") || !in(a, "bob", "pw") {
 		t.Fatalf("after ACL LOAD the file's password counts: %v", err)
 	}
 	for text, want := range map[string]string{
 		"user default on nonsense\n":                      path + ":1: Syntax error.",
 		"\nuser default on ~* ~a\n":                       path + ":2: " + errAllKeys.Error() + ".",
 		"role r +get\nuser bob role=r\n":                  path + ":1: " + errRoles.Error() + ". " + path + ":2: " + errRoles.Error() + ".",
-		"# no comments\n":                                 path + ":1 " + errKeyword + ".",
-		"user default off\nuser default on\n":             "WARNING: Duplicate user 'default' found on line 2.",
+		"# a comment\nusers\n":                            path + ":2 " + errKeyword + ".",
+		"user default off\nuser default on\n":             "WARNING: Duplicate user 'default' found on line 2 of " + path + ".",
 		"user bob on +nosuch\nuser default on nonsense\n": path + ":1: Error in applying operation '+nosuch': " + errCommand.Error() + ". " + path + ":2: Syntax error.",
 	} {
 		write(text)

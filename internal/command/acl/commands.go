@@ -200,13 +200,20 @@ func settleFor(c *command.Ctx, gone []*Account) {
 
 // delUser runs ACL DELUSER. It disconnects the clients of a deleted user.
 func (a *ACL) delUser(c *command.Ctx) {
+	deleted := map[string]*User{}
 	for _, name := range c.Argv[2:] {
 		if string(name) == defaultUser {
 			c.Error("ERR The 'default' user cannot be removed")
 			return
 		}
+		deleted[string(name)] = nil
 	}
 	a.mu.Lock()
+	if err := a.vet(c, deleted); err != nil {
+		a.mu.Unlock()
+		c.Error("ERR " + err.Error())
+		return
+	}
 	var gone []*Account
 	for _, name := range c.Argv[2:] {
 		acc := a.drop(string(name))

@@ -3,14 +3,15 @@ package acl
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command"
 )
 
-// The ACL file (aclfile) has a line for each user, in the form of a configuration file, but
-// nothing else: no comments, and quotes are ordinary characters. If it does not mention the
+// The ACL file (aclfile) has comments and a line for each user, in the form of a configuration
+// file, but quotes are ordinary characters. If it does not mention the
 // default user, that user's password is requirepass; redis-server then lets everybody in.
 
 const (
@@ -39,7 +40,7 @@ func (a *ACL) parseFile(text []byte, allChannels bool) (map[string]*User, error)
 	for line := range strings.Lines(string(text)) {
 		n++
 		words := splitLine(line)
-		if len(words) == 0 {
+		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue
 		}
 		fault := func(sep, why string) {
@@ -51,7 +52,7 @@ func (a *ACL) parseFile(text []byte, allChannels bool) (map[string]*User, error)
 		case len(words) < 2 || words[0] != "user":
 			fault("", errKeyword)
 		case users[words[1]] != nil:
-			faults = append(faults, fmt.Sprintf("WARNING: Duplicate user '%s' found on line %d.", words[1], n))
+			faults = append(faults, fmt.Sprintf("WARNING: Duplicate user '%s' found on line %d of %s.", words[1], n, path))
 		default:
 			u, err := parseUser(a.table, words[1:], allChannels)
 			if err != nil {
@@ -81,11 +82,20 @@ func (a *ACL) load(c *command.Ctx) (gone []*Account, err error) {
 	if err != nil {
 		return nil, err
 	}
-	before := a.loaded
-	a.loaded = listingOf(users)
+	before, listed := a.loaded, listingOf(users)
 	if users[defaultUser] == nil {
 		users[defaultUser] = a.unlistedDefault(before[defaultUser].Rules != "")
 	}
+
+	changed := maps.Clone(users)
+	for _, name := range a.Names() {
+		changed[name] = users[name] // nil if the file lacks it
+	}
+	if err := a.vet(c, changed); err != nil {
+		return nil, err
+	}
+
+	a.loaded = listed
 	// An edited line is a change even if this node has those rules already: the other nodes then look at their own files.
 	for name, line := range a.loaded {
 		if before[name].Rules != line.Rules && a.Line(name) == line.Rules {

@@ -26,6 +26,8 @@ type Options struct {
 	// ResetStat zeroes the counters that the engine does not keep itself.
 	ResetStat func()
 
+	// Vet, if set, may refuse a CONFIG SET with these names and values.
+	Vet func(c *command.Ctx, pairs []string) error
 	// Configured, if set, is called after a CONFIG SET has succeeded, or after its transaction.
 	Configured func()
 	// PasswordSet is called in a cluster when a command has set requirepass.

@@ -43,6 +43,12 @@ func (a *admin) configSet(c *command.Ctx) {
 			}
 		}
 	}
+	if a.Vet != nil {
+		if err := a.Vet(c, args); err != nil {
+			c.Error("ERR " + err.Error())
+			return
+		}
+	}
 	limit := a.Config.MaxMemory.Get()
 	if err := a.Config.Set(args, engine.SessionOf(c).Local()); err != nil {
 		c.Error(err.Error())
