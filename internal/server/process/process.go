@@ -26,7 +26,7 @@ func IsDaemon() bool {
 // then the caller exits. It does so because a Go program cannot fork. The new process gets
 // the same arguments, and input, which was read from standard input, on its standard input.
 func Daemonize(input []byte) error {
-	exe, err := os.Executable()
+	exe, err := ownProgram()
 	if err != nil {
 		return fmt.Errorf("server: find own program: %w", err)
 	}
@@ -47,9 +47,26 @@ func Daemonize(input []byte) error {
 // Restart replaces the process by this program with the same arguments. It returns only if
 // that fails.
 func Restart() error {
-	exe, err := os.Executable()
+	exe, err := ownProgram()
 	if err == nil {
 		err = syscall.Exec(exe, os.Args, os.Environ())
 	}
 	return fmt.Errorf("server: restart: %w", err)
+}
+
+// ownProgram returns the path by which this program was called, which may be a link named redis-server. The
+// kernel names a process after that path, and pidof and the agents of cluster managers look for the name.
+func ownProgram() (string, error) {
+	exe, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+
+	called, _ := exec.LookPath(os.Args[0]) // a relative one in PATH is an error, and will do
+	a, errCalled := os.Stat(called)
+	b, errExe := os.Stat(exe)
+	if errCalled != nil || errExe != nil || !os.SameFile(a, b) { // the caller may choose any os.Args[0]
+		return exe, nil
+	}
+	return called, nil
 }
