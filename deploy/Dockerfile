@@ -2,7 +2,8 @@
 #   docker build -f deploy/Dockerfile -t NAME .
 #   docker run -p 6379:6379 -v skein:/data NAME
 # Directives follow the name, as with redis-server: NAME --protected-mode no --appendonly yes.
-# --target shell makes a variant on Debian, for scripts and for operators that need a shell.
+# --target compose makes a variant that behaves as the Redis image does. --target shell makes one on Debian
+# that runs as user 999 from the start, for scripts and for operators that need a shell.
 ARG GO_VERSION=1.26
 ARG SHELL_BASE=debian:bookworm-slim
 FROM --platform=$BUILDPLATFORM golang:${GO_VERSION} AS build
@@ -13,11 +14,26 @@ COPY . .
 ARG VERSION TARGETARCH
 RUN VERSION="$VERSION" scripts/image-files.sh "${TARGETARCH:-$(go env GOARCH)}" /files
 
+# It has no health check, because a compose file for the Redis image may use another port, or TLS.
+FROM ${SHELL_BASE} AS compose
+RUN for name in redis valkey skein; do \
+		echo "$name:x:999:999::/data:/bin/sh" >> /etc/passwd && echo "$name:x:999:" >> /etc/group; \
+	done && install -d -o 999 -g 999 /data
+COPY --from=build /files/image /
+COPY deploy/docker-entrypoint.sh /usr/local/bin/
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin SKEIN_IMAGE=compose
+WORKDIR /data
+VOLUME /data
+EXPOSE 6379
+STOPSIGNAL SIGTERM
+ENTRYPOINT ["docker-entrypoint.sh"]
+CMD ["redis-server"]
+
 FROM ${SHELL_BASE} AS shell
 RUN echo 'skein:x:999:999::/data:/bin/sh' >> /etc/passwd && echo 'skein:x:999:' >> /etc/group
 COPY --from=build /files/image /
 COPY --from=build --chown=999:999 /files/volume /
-ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin SKEIN_IMAGE=shell
 USER 999:999
 WORKDIR /data
 VOLUME /data
@@ -31,7 +47,7 @@ CMD ["--protected-mode", "no"]
 FROM scratch
 COPY --from=build /files/image /
 COPY --from=build --chown=999:999 /files/volume /
-ENV PATH=/usr/local/bin:/usr/bin
+ENV PATH=/usr/local/bin:/usr/bin SKEIN_IMAGE=small
 USER 999:999
 WORKDIR /data
 VOLUME /data

@@ -8,10 +8,16 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/skeindb/skein/internal/server"
 )
 
 // entrypoint is the first process of the container image, which has no shell for a script.
 func entrypoint(args []string) int {
+	if os.Getenv(server.ImageVariable) == "" { // the files of the image were copied into another
+		os.Setenv(server.ImageVariable, "small")
+	}
+
 	command := containerCommand(args, exec.LookPath)
 	path, err := exec.LookPath(command[0])
 	if err == nil {

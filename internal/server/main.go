@@ -48,6 +48,9 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if err := confcheck.Loader().Load(cfg, cl, bytes.NewReader(input)); err != nil {
 		var le *config.LoadError
 		if errors.As(err, &le) {
+			if cfg.File != "" {
+				fmt.Fprintln(stderr, "Cannot start with", cfg.File)
+			}
 			io.WriteString(stderr, le.Block(RedisVersion(os.Args[0])))
 		} else {
 			log.Warn(err.Error())
@@ -62,6 +65,14 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 
 	if err := process.StartSyslog(cfg, sink, "", ""); err != nil {
 		log.Warn("syslog-enabled has no effect", "err", err)
+	}
+	variant := image(os.Getenv(ImageVariable))
+	if err := variant.prepare(cfg, disk.OS{}); err != nil {
+		log.Warn(err.Error())
+		if cfg.LogFile.Get() != "" {
+			fmt.Fprintln(stderr, err)
+		}
+		return 1
 	}
 	supervised := process.Supervised(cfg, log)
 	background := cfg.Daemonize.Get() && !supervised
@@ -103,6 +114,8 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	node, err := New(cfg, log)
 	if err == nil {
 		node.memory.UseCgroupLimit(process.FileLimit())
+		node.saver.WarnOfDir()
+		cfg.OnChanges(func([]config.Change) error { node.saver.WarnOfDir(); return nil }, "dir", "save")
 		node.Listening = func() {
 			pid.Write()
 			showLogo(cfg, log, stdout)
@@ -133,7 +146,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		err = process.Restart()
 	}
 	if err != nil {
-		log.Warn(err.Error())
+		log.Warn(variant.explain(cfg, err).Error())
 		return 1
 	}
 	process.NotifySystemd("STOPPING=1\n", supervised) // systemd sees the exit anyway

@@ -84,7 +84,7 @@ func TestExits(t *testing.T) {
 		{"version", "--version", "", 0, `^Redis server v=8\.8\.0 sha=[0-9a-f]{8}:0 malloc=\S+ bits=64 build=\S+\n$`, `^$`},
 		{"short version", "-v", "", 0, `^Redis server v=`, `^$`},
 		{"help", "--help", "", 0, `^Usage: `, `^$`},
-		{"bad file", conf, "", 1, `^$`, "^" + regexp.QuoteMeta(fatal+"Reading the configuration file, at line 2\n>>> 'bogus 1'\nBad directive or wrong number of arguments\n") + "$"},
+		{"bad file", conf, "", 1, `^$`, "^" + regexp.QuoteMeta("Cannot start with "+conf+"\n"+fatal+"Reading the configuration file, at line 2\n>>> 'bogus 1'\nBad directive or wrong number of arguments\n") + "$"},
 		{"missing file", "/nonexistent/x.conf", "", 1, `# Fatal error, can't open config file '/nonexistent/x\.conf': No such file or directory\n$`, `^$`},
 		{"bad option", "--port abc", "", 1, `^$`, `>>> 'port "abc"'\nargument couldn't be parsed into an integer\n$`},
 		{"bad standard input", "-", "port 1 2\n", 1, `Reading config from stdin`, `>>> 'port 1 2'\nwrong number of arguments\n$`},

@@ -19,14 +19,16 @@ type engine struct {
 }
 
 const (
-	image      = "localhost/skein:test"
-	shellImage = "localhost/skein:test-shell"
+	image        = "localhost/skein:test"
+	shellImage   = "localhost/skein:test-shell"
+	composeImage = "localhost/skein:test-compose"
 )
 
 // The tests of containers share one engine, since making the image takes longer than they do.
 func TestContainers(t *testing.T) {
 	e := newEngine(t)
 	for name, test := range map[string]func(*testing.T, *engine){"Image": testImage, "Compose": testComposeCommand, "Shell": testShellImage, "Chart": testChart, "SmallChart": testSmallChart,
+		"ComposeFiles": testComposeFiles, "OtherCommand": testOtherCommand, "FolderOfRoot": testFolderOfRoot,
 		"ImageRestore": testImageRestore, "KubernetesRoll": testKubernetesRoll, "SkeinRoll": testSkeinRoll, "RestoreJob": testRestoreJob} {
 		t.Run(name, func(t *testing.T) { test(t, &engine{t, e.dir}) })
 	}
@@ -67,7 +69,7 @@ func newEngine(t *testing.T) *engine {
 	os.Remove(base)
 	run(t, "go", "-C", repo, "mod", "download") // into the cache that the build mounts, so it needs no network
 	run(t, "go", "-C", repo+"/scripts/licenses", "mod", "download")
-	for tag, target := range map[string][]string{image: nil, shellImage: {"--target", "shell"}} {
+	for tag, target := range map[string][]string{image: nil, shellImage: {"--target", "shell"}, composeImage: {"--target", "compose"}} {
 		e.must(append(append([]string{"build", "--isolation", "chroot", "--pull=never", "--network", "host", "--format", "docker", "--layers",
 			"--build-arg", "VERSION=0.0.1", "--build-arg", "SHELL_BASE=docker.io/library/golang:1.26", // which is Debian here
 			"--volume", strings.TrimSpace(run(t, "go", "env", "GOMODCACHE")) + ":/cache/mod",
@@ -79,9 +81,13 @@ func newEngine(t *testing.T) *engine {
 
 func (e *engine) podman(args ...string) (string, error) { return e.feed("", args...) }
 
+func (e *engine) flags() []string {
+	return []string{"--root", e.dir + "/root", "--runroot", e.dir + "/run", "--cgroup-manager", "cgroupfs", "--runtime", "runc", "--log-level", "fatal"}
+}
+
 // feed is podman with a standard input.
 func (e *engine) feed(input string, args ...string) (string, error) {
-	cmd := exec.Command("podman", append([]string{"--root", e.dir + "/root", "--runroot", e.dir + "/run", "--cgroup-manager", "cgroupfs", "--runtime", "runc", "--log-level", "fatal"}, args...)...)
+	cmd := exec.Command("podman", append(e.flags(), args...)...)
 	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
@@ -103,6 +109,12 @@ var limits = []string{"--ulimit", "nofile=4096:4096", "--ulimit", "nproc=4096:40
 func (e *engine) start(name string, args ...string) {
 	e.t.Helper()
 	e.must(append(append([]string{"run", "--detach", "--name", name}, limits...), args...)...)
+	e.await(name)
+}
+
+// await waits until the node in a container answers.
+func (e *engine) await(name string) {
+	e.t.Helper()
 	for end := time.Now().Add(20 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		out, err := e.podman("exec", name, "skein", "ping")
 		if err == nil {

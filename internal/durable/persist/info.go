@@ -36,6 +36,9 @@ func (s *Saver) Collect(set *stats.Set) {
 	set.Gauge("rdb_last_load_keys_expired", stats.Int(l.Expired), "Expired keys in the last file loaded.")
 	set.Gauge("rdb_last_load_keys_loaded", stats.Int(l.Keys), "Keys of the last file loaded.")
 	set.Gauge("rdb_last_load_module_data_skipped", stats.Int(l.ModuleDataSkipped), "Items of module data left out of the last file loaded.")
+	if s.dirForbidden.Load() {
+		set.Gauge("skein_dir_not_writable", stats.Flag(true), "1 if there are save points, and the server may not create files in dir.")
+	}
 	if l.Loading {
 		set.Gauge("loading_start_time", stats.Seconds(l.Start.Unix()), "When the load began.")
 		set.Gauge("loading_total_bytes", stats.Bytes(l.TotalBytes), "Size of what is being loaded.")

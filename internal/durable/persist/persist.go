@@ -2,7 +2,7 @@
 // at shutdown, and loading at start. Package snapshot produces the contents, without
 // forking. They go to a temporary file that replaces the old one when it is complete and synced.
 //
-// Read persist.go, save.go, synced.go, load.go, commands.go.
+// Read persist.go, save.go, synced.go, load.go, directory.go, commands.go.
 package persist
 
 import (
@@ -80,6 +80,8 @@ type Saver struct {
 	savedAt  time.Time    // likewise, for save points; under mu
 
 	unfinished atomic.Pointer[disk.Replacement] // what the running save writes to
+
+	dirForbidden atomic.Bool // see WarnOfDir
 
 	loadedFileTime time.Time // see LoadedFileTime; under mu
 }

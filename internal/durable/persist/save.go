@@ -71,6 +71,7 @@ func (s *Saver) end(err error, background bool) {
 	switch {
 	case err == nil:
 		s.failures = 0
+		s.dirForbidden.Store(false)
 		s.savedAt = s.opt.Now()
 		s.lastSave.Store(s.savedAt.Unix())
 	case errors.Is(err, store.ErrIncomplete):

@@ -430,6 +430,8 @@ func (e *examination) resources(n *Node) {
 	}
 	switch {
 	case refused("MISCONF"):
+	case n.info["skein_dir_not_writable"] == "1":
+		e.add(degraded, n, n.title()+" may not write to its dir, so it cannot save and a stop loses its data", "Let the server's user write to that directory, then", e.cli(n, "BGSAVE"))
 	case n.info["rdb_last_bgsave_status"] == "err":
 		e.add(degraded, n, n.title()+" could not save its last snapshot", snapshotAdvice, e.cli(n, "BGSAVE"))
 	case n.info["aof_enabled"] == "1" && (n.info["aof_last_write_status"] == "err" || n.info["aof_last_bgrewrite_status"] == "err"):
