@@ -94,7 +94,7 @@ func (t TLS) config() (*tls.Config, error) {
 		} else if err != nil {
 			return nil, fmt.Errorf("--cert %s: %w", t.Cert, err)
 		}
-		conf.Certificates = []tls.Certificate{pair}
+		conf.Certificates = []tls.Certificate{pair.Certificate}
 	}
 	// Redirects lead to addresses, which certificates seldom name. So the name counts
 	// only if one is given, as in redis-cli; the authority always does.

@@ -18,11 +18,18 @@ type KeyError struct{ error }
 
 func (e KeyError) Unwrap() error { return e.error }
 
+// Pair is a certificate with its chain and its private key.
+type Pair struct {
+	tls.Certificate
+	// Damage names the first block that was left out of the chain, if any.
+	Damage error
+}
+
 // KeyPair reads a certificate with its chain, and its private key. Both may be in one file. The password may be empty.
-func KeyPair(certPath, keyPath, password string) (tls.Certificate, error) {
+func KeyPair(certPath, keyPath, password string) (Pair, error) {
 	certs, err := read(certPath)
 	if err != nil {
-		return tls.Certificate{}, err
+		return Pair{}, err
 	}
 	var chain []byte
 	for _, b := range certs.blocks {
@@ -32,19 +39,19 @@ func KeyPair(certPath, keyPath, password string) (tls.Certificate, error) {
 	}
 	all := certs.certificates() // for its account of the damage
 	if len(all) == 0 {
-		return tls.Certificate{}, certs.lacks("certificate")
+		return Pair{}, certs.lacks("certificate")
 	}
 
 	key, line, err := readKey(keyPath, password)
 	if err != nil {
-		return tls.Certificate{}, KeyError{err}
+		return Pair{}, KeyError{err}
 	}
 
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil { // a damaged first certificate makes the key seem wrong
-		return pair, cmp.Or(certs.damage, fmt.Errorf("%s:%d with the key in %s:%d: %w", certPath, all[0].line, keyPath, line, err))
+		return Pair{}, cmp.Or(certs.damage, fmt.Errorf("%s:%d with the key in %s:%d: %w", certPath, all[0].line, keyPath, line, err))
 	}
-	return pair, nil
+	return Pair{pair, certs.damage}, nil
 }
 
 // readKey returns the first private key of a file, as a PEM block that is not encrypted.

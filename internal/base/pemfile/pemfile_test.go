@@ -64,8 +64,8 @@ func TestFilesAreReadWholeHoweverTheyWereSaved(t *testing.T) {
 		"trusted":           replace(" CERTIFICATE", " TRUSTED CERTIFICATE"),
 	} {
 		path := save(t, form(leaf)+form(key)+form(issuer))
-		if pair, err := KeyPair(path, path, ""); err != nil || len(pair.Certificate) != 2 {
-			t.Errorf("%s: a chain of %d, %v", name, len(pair.Certificate), err)
+		if pair, err := KeyPair(path, path, ""); err != nil || len(pair.Certificate.Certificate) != 2 {
+			t.Errorf("%s: a chain of %d, %v", name, len(pair.Certificate.Certificate), err)
 		}
 		var a Authorities
 		if err := a.AddFile(path); err != nil || len(a.list) != 2 || a.Damage != nil {
@@ -91,6 +91,10 @@ func TestErrorsNameTheFileAndTheLine(t *testing.T) {
 		if _, err := KeyPair(certPath, keyPath, ""); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", name, err, want)
 		}
+	}
+
+	if pair, err := KeyPair(save(t, cert+spoil(cert)), save(t, key), ""); err != nil || pair.Damage == nil {
+		t.Errorf("a damaged chain: %v, %v", err, pair.Damage)
 	}
 
 	var a Authorities

@@ -50,6 +50,7 @@ type tlsConfigs struct {
 	dial    *tls.Config // for connections to a primary and to other nodes' bus ports
 
 	authorities pemfile.Authorities
+	damage      error // what was left out of the files
 }
 
 // ErrConfig ends the start of a node. The log has the details.
@@ -78,8 +79,8 @@ func (p *Provider) Reload() error {
 		p.log.Warn("Failed to configure TLS", "err", err)
 		return err
 	}
-	for _, damage := range t.authorities.Damage {
-		p.log.Warn("A CA certificate cannot be read, and is left out", "err", damage)
+	if t.damage != nil {
+		p.log.Warn("A certificate cannot be read, and is left out", "err", t.damage)
 	}
 	p.current.Store(t)
 	certs := certificates(p.cfg, t)
@@ -198,7 +199,8 @@ func newTLS(c *config.Config) (*tlsConfigs, error) {
 		return nil, err
 	}
 	t := &tlsConfigs{clients: base.Clone(), peers: base.Clone(), dial: base.Clone(), authorities: cas}
-	t.clients.Certificates = []tls.Certificate{cert}
+	t.damage = errors.Join(append(cas.Damage, cmp.Or(cert.Damage, own.Damage))...)
+	t.clients.Certificates = []tls.Certificate{cert.Certificate}
 	t.clients.GetConfigForClient = connlimit.OnHello
 	switch c.TLSAuthClients.Get() {
 	case config.AuthClientsYes:
@@ -208,7 +210,7 @@ func newTLS(c *config.Config) (*tlsConfigs, error) {
 	}
 	t.peers.Certificates = t.clients.Certificates
 	t.peers.ClientAuth = tls.RequireAndVerifyClientCert
-	t.dial.Certificates = []tls.Certificate{own}
+	t.dial.Certificates = []tls.Certificate{own.Certificate}
 	// The addresses of nodes change, so the certificate chain is verified but not the name,
 	// as in Redis.
 	t.dial.InsecureSkipVerify = true
@@ -224,7 +226,7 @@ func newTLS(c *config.Config) (*tlsConfigs, error) {
 }
 
 // keyPair reads a certificate with its chain, and its private key.
-func keyPair(c *config.Config, certFile, keyFile, pass string) (tls.Certificate, error) {
+func keyPair(c *config.Config, certFile, keyFile, pass string) (pemfile.Pair, error) {
 	pair, err := pemfile.KeyPair(c.Path(certFile), c.Path(keyFile), pass)
 	switch {
 	case errors.As(err, new(pemfile.KeyError)):
