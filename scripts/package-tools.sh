@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs what `make package-test` needs: on Debian or Ubuntu as root, and with micromamba for
 # Kubernetes. A test is skipped if it lacks a program.
-packages="debhelper lintian mmdebstrap systemd-container iproute2 podman podman-compose runc haproxy logrotate openssl redis-server"
+packages="debhelper lintian mmdebstrap systemd-container iproute2 podman runc haproxy logrotate openssl redis-server"
 if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1 && ! dpkg -s $packages >/dev/null 2>&1; then
 	export DEBIAN_FRONTEND=noninteractive
 	apt-get install -y -q $packages >/dev/null || { apt-get update -q && apt-get install -y -q $packages; } >/dev/null

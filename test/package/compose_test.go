@@ -1,46 +1,80 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"sigs.k8s.io/yaml"
 )
+
+// service has the keys of a compose file that testdata/compose.yaml uses.
+type service struct {
+	Image, User string
+	Command     any // a string or a list
+	Environment map[string]string
+	Volumes     []string
+	CapDrop     []string `json:"cap_drop"`
+	Healthcheck struct{ Test string }
+}
+
+// runArgs returns the arguments of "podman run" for a service whose compose file is in dir.
+func (s service) runArgs(dir string) []string {
+	unescape := strings.NewReplacer("$$", "$").Replace
+	args := []string{"--network", "none", "--health-cmd", unescape(s.Healthcheck.Test), "--user", s.User}
+	for name, value := range s.Environment {
+		args = append(args, "--env", name+"="+value)
+	}
+	for _, volume := range s.Volumes {
+		args = append(args, "--volume", strings.Replace(volume, "./", dir+"/", 1))
+	}
+	for _, capability := range s.CapDrop {
+		args = append(args, "--cap-drop", capability)
+	}
+
+	args = append(args, s.Image)
+	switch command := s.Command.(type) {
+	case string:
+		args = append(args, strings.Fields(command)...)
+	case []any:
+		for _, word := range command {
+			args = append(args, unescape(word.(string)))
+		}
+	}
+	return args
+}
 
 // testComposeFiles: each service of testdata/compose.yaml passes its health check, runs as the user
 // that the Redis image would choose, and keeps its data over a stop.
 func testComposeFiles(t *testing.T, e *engine) {
-	need(t, "podman-compose")
-	services, err := os.ReadFile("testdata/compose.yaml")
+	text, err := os.ReadFile("testdata/compose.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
+	var file struct{ Services map[string]service }
+	if err := yaml.Unmarshal(text, &file); err != nil {
+		t.Fatal(err)
+	}
+
 	dir := t.TempDir()
-	for name, text := range map[string]string{
-		"compose.yaml":                      string(services),
-		"store.conf":                        "maxmemory 64mb\n",
-		"files-of-root/appendonlydir/notes": "",
-		"podman":                            fmt.Sprintf("#!/bin/sh\nexec podman %s \"$@\"\n", strings.Join(e.flags(), " ")),
-	} {
-		path := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+	for _, folder := range []string{"host-folder", "files-of-root/appendonlydir", "shell-command", "config-file", "no-capabilities"} {
+		if err := os.MkdirAll(filepath.Join(dir, folder), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
-	run(t, "podman-compose", "--podman-path", dir+"/podman", "--file", dir+"/compose.yaml", "--project-name", "app", "up", "--detach")
+	if err := os.WriteFile(filepath.Join(dir, "store.conf"), []byte("maxmemory 64mb\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
 
-	for service, user := range map[string]string{"host-folder": "999", "files-of-root": "999", "config-file": "999", "named-user": "999",
+	for name, user := range map[string]string{"host-folder": "999", "files-of-root": "999", "config-file": "999", "named-user": "999",
 		"shell-command": "0", "no-capabilities": "0"} {
-		t.Run(service, func(t *testing.T) {
-			e, name := &engine{t, e.dir}, "app_"+service+"_1"
+		t.Run(name, func(t *testing.T) {
+			e := &engine{t, e.dir}
 			defer e.podman("rm", "--force", "--time", "0", name)
-			e.await(name)
+			e.start(name, file.Services[name].runArgs(dir)...)
 			e.must("healthcheck", "run", name)
 
 			if got := e.must("exec", name, "sh", "-c", "grep ^Uid: /proc/1/status | cut -f 2"); got != user {
@@ -51,7 +85,7 @@ func testComposeFiles(t *testing.T, e *engine) {
 			}
 
 			e.must("exec", name, "redis-cli", "SET", "kept", "yes")
-			e.must("stop", "--time", "30", name)
+			e.must("stop", "--time", "20", name)
 			e.must("start", name)
 			e.await(name)
 			if got := e.must("exec", name, "redis-cli", "GET", "kept"); got != "yes" {

@@ -81,13 +81,9 @@ func newEngine(t *testing.T) *engine {
 
 func (e *engine) podman(args ...string) (string, error) { return e.feed("", args...) }
 
-func (e *engine) flags() []string {
-	return []string{"--root", e.dir + "/root", "--runroot", e.dir + "/run", "--cgroup-manager", "cgroupfs", "--runtime", "runc", "--log-level", "fatal"}
-}
-
 // feed is podman with a standard input.
 func (e *engine) feed(input string, args ...string) (string, error) {
-	cmd := exec.Command("podman", append(e.flags(), args...)...)
+	cmd := exec.Command("podman", append([]string{"--root", e.dir + "/root", "--runroot", e.dir + "/run", "--cgroup-manager", "cgroupfs", "--runtime", "runc", "--log-level", "fatal"}, args...)...)
 	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err

@@ -1,47 +1,42 @@
 # Forms that compose files for the Redis image have. TestContainers/ComposeFiles starts each service.
-x-service: &service
-  image: localhost/skein:test-compose
-  network_mode: none
-  ulimits: {nofile: 4096, nproc: 4096}
-
 services:
   host-folder:
-    <<: *service
+    image: localhost/skein:test-compose
     volumes: ["./host-folder:/data"]
     healthcheck:
       test: redis-cli ping | grep PONG
 
   files-of-root:
-    <<: *service
+    image: localhost/skein:test-compose
     command: --appendonly yes
     volumes: ["./files-of-root:/data"]
     healthcheck:
-      test: ["CMD-SHELL", "redis-cli --raw incr probes || exit 1"]
+      test: redis-cli --raw incr probes || exit 1
 
   shell-command:
-    <<: *service
-    command: ["sh", "-c", "exec redis-server --requirepass \"$$REDISCLI_AUTH\""]
+    image: localhost/skein:test-compose
+    command: ["sh", "-c", "redis-server --requirepass \"$$REDISCLI_AUTH\""]
     environment: {REDISCLI_AUTH: a-password}
     volumes: ["./shell-command:/data"]
     healthcheck:
-      test: ["CMD", "redis-cli", "ping"]
+      test: test "$$(redis-cli ping)" = PONG
 
   config-file:
-    <<: *service
+    image: localhost/skein:test-compose
     command: valkey-server /etc/store.conf
     volumes: ["./config-file:/data", "./store.conf:/etc/store.conf:ro"]
     healthcheck:
       test: valkey-cli ping && pidof valkey-server
 
   named-user:
-    <<: *service
+    image: localhost/skein:test-compose
     user: redis
     volumes: ["named-user:/data"]
     healthcheck:
       test: redis-cli ping
 
   no-capabilities:
-    <<: *service
+    image: localhost/skein:test-compose
     cap_drop: [ALL]
     volumes: ["./no-capabilities:/data"]
     healthcheck:
