@@ -30,6 +30,13 @@ func startNode(t *testing.T, directives ...string) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
+	runUntilCleanup(t, s)
+	return s
+}
+
+// runUntilCleanup returns when the server is ready.
+func runUntilCleanup(t *testing.T, s *Server) {
+	t.Helper()
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	go func() { ended <- s.Run(context.Background(), func() { close(ready) }) }()
 	t.Cleanup(func() {
@@ -43,7 +50,6 @@ func startNode(t *testing.T, directives ...string) *Server {
 	case err := <-ended:
 		t.Fatalf("start: %v", err)
 	}
-	return s
 }
 
 // Another client port is told to the cluster at once. The bus stays where it listens.
