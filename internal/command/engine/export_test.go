@@ -17,3 +17,6 @@ func (e *Engine) Claimed(key string) bool {
 
 // Billed returns the cost that Engine.Brake has yet to charge.
 func (s *Session) Billed() time.Duration { return time.Duration(s.bill.cost) }
+
+// WaitKinds is the number of kinds of wait.
+const WaitKinds = endOfWaits

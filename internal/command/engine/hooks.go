@@ -39,9 +39,11 @@ type Acknowledger interface {
 
 // Evictor enforces maxmemory; evict.Evictor implements it.
 type Evictor interface {
-	// Run evicts keys until memory is under the limit, and sets or clears gate.OOM. It returns how
-	// many more bytes the data may take. It is called without locks.
-	Run() (room int64)
+	// Run evicts keys until memory is under the limit, sets or clears gate.OOM, and may hold the writer back. It returns how
+	// many more bytes the data may take. It is called without locks, and blocks only in writer.Wait. writer may be nil.
+	Run(writer *Session) (room int64)
+	// Trim is Run after a batch. It does not hold the writer back, but reports whether Run would.
+	Trim(writer *Session) (short bool)
 }
 
 // Expirer lets writers delete expired keys; expire.Expirer implements it.

@@ -348,7 +348,12 @@ func (n fakeNode) Replicas() int                    { return n.replicas }
 // onEvict is an engine.Evictor that calls a function and frees nothing.
 type onEvict func()
 
-func (f onEvict) Run() (room int64) {
+func (f onEvict) Run(*engine.Session) (room int64) {
 	f()
 	return 0
+}
+
+func (f onEvict) Trim(*engine.Session) (short bool) {
+	f()
+	return false
 }

@@ -21,7 +21,8 @@ type Settings struct {
 	Lazy     bool          // freed in the background, and reported as UNLINK instead of DEL
 	Budget   time.Duration // time for one Run; Tick frees what is then still over the limit. 0: no limit
 
-	replica bool // the node was one; a run ends when that changes
+	replica bool            // the node was one; a run ends when that changes
+	writer  *engine.Session // that waits for the run; may be nil
 }
 
 // Policy says which keys of a database may be evicted, and which of them first.
@@ -72,7 +73,9 @@ type Evictor struct {
 	// Await, if set, may hold a writer back although memory is under the limit. It returns how many bytes
 	// the writer may add, or false if the writer must be refused. replaying says that the writer is a file or
 	// a primary, which cannot be refused.
-	Await func(replaying bool) (room int64, ok bool)
+	Await func(writer *engine.Session, replaying bool) (room int64, ok bool)
+	// Short reports whether Await would hold a writer back. It is set together with Await.
+	Short func() bool
 	// Futile, if set, reports that deleting a key would free no memory now. Await must then hold writers back.
 	Futile func() bool
 	// Reclaim, if set, deletes a few expired keys, and returns false if it finds none. They go before any other key,
@@ -87,34 +90,41 @@ const tickBudget = 25 * time.Millisecond
 
 // Run deletes keys until memory is under the limit or the budget is spent, and closes gate.OOM
 // if there is nothing to delete. It deletes nothing while data is being loaded. No locks are held. It
-// returns how many bytes are left below the limit.
-func (v *Evictor) Run() (room int64) {
-	set := v.settings()
+// returns how many bytes are left below the limit. writer is the session that needs the room, or nil.
+func (v *Evictor) Run(writer *engine.Session) (room int64) {
+	set := v.settings(writer)
 	room = v.run(&set)
 	replaying := set.replica || v.Engine.Gates.Closed(gate.Loading)
 	if v.Await == nil || (!replaying && v.Engine.Gates.Closed(gate.OOM)) {
 		return room
 	}
-	more, ok := v.Await(replaying)
+	more, ok := v.Await(writer, replaying)
 	if !ok && !replaying {
 		v.Engine.Gates.Set(gate.OOM, true)
 	}
 	return min(room, more)
 }
 
+// Trim is Run without Await. It reports whether that would have held the writer back.
+func (v *Evictor) Trim(writer *engine.Session) (short bool) {
+	set := v.settings(writer)
+	v.run(&set)
+	return v.Short != nil && v.Short()
+}
+
 // Tick continues where the budget of Run was too small, and makes room after the limit was
 // lowered. It is called several times a second.
 func (v *Evictor) Tick() {
-	set := v.settings()
+	set := v.settings(nil)
 	set.Budget = max(set.Budget, tickBudget)
 	v.run(&set)
 }
 
-// settings returns the settings with the role that they were made for.
-func (v *Evictor) settings() Settings {
+// settings returns the settings of one run.
+func (v *Evictor) settings(writer *engine.Session) Settings {
 	replica := v.Engine.View().Replica
 	set := v.Settings()
-	set.replica = replica
+	set.replica, set.writer = replica, writer
 	return set
 }
 
@@ -158,9 +168,11 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 	}
 	for n := 1; n == 1 || over(); n++ {
 		if e.Store.LazyfreePending() > 0 { // memory is being freed in the background
-			for e.Store.LazyfreePending() > 0 && over() && (e.Store.FreeingAside() || !late()) {
-				runtime.Gosched()
-			}
+			set.writer.Wait(engine.ForMemory, func() {
+				for e.Store.LazyfreePending() > 0 && over() && (e.Store.FreeingAside() || !late()) {
+					runtime.Gosched()
+				}
+			})
 			if !over() {
 				break
 			}

@@ -96,12 +96,14 @@ func (p *pool) refill(set *Settings) (found bool) {
 			return found
 		}
 		for _, d := range draws {
-			if !e.Store.TryLockFor(&p.log, d.Slot) && !e.LockOrSkip(d.Slot) {
+			if !p.lockOrSkip(d.Slot, set) {
 				if skipped++; found || skipped < maxSkipped {
 					want--
 					continue
 				}
-				if !e.Store.LockUnless(d.Slot, e.ScriptBusy) { // the script holds nearly all keys
+				locked := false // the script holds nearly all keys
+				set.writer.Wait(engine.ForLocks, func() { locked = e.Store.LockUnless(d.Slot, e.ScriptBusy) })
+				if !locked {
 					return false
 				}
 			}
@@ -180,10 +182,19 @@ func (p *pool) offer(d store.Draw) {
 	p.victims[i] = c
 }
 
+// lockOrSkip locks a slot, unless a script holds it.
+func (p *pool) lockOrSkip(slot uint16, set *Settings) (locked bool) {
+	locked = p.e.Store.TryLockFor(&p.log, slot)
+	if !locked {
+		set.writer.Wait(engine.ForLocks, func() { locked = p.e.LockOrSkip(slot) })
+	}
+	return locked
+}
+
 // take deletes a candidate, unless it has gone or has been used since it was sampled.
 func (p *pool) take(c *victim, set *Settings) bool {
 	e, o := p.e, &p.obj
-	if !e.Store.TryLockFor(&p.log, c.slot) && !e.LockOrSkip(c.slot) {
+	if !p.lockOrSkip(c.slot, set) {
 		return false
 	}
 	defer e.Store.Unlock(c.slot)

@@ -50,7 +50,7 @@ func (cat *Catalog) carryOut(ctx context.Context, chores []chore) {
 			chores = slices.DeleteFunc(chores, func(do chore) bool {
 				steps++
 				if steps%stepsPerCheck == 0 && cat.e.Gates.Closed(gate.CheckOOM) && !cat.e.Gates.Closed(gate.Recovery) && !cat.unverified() {
-					cat.e.Evictor.Run()
+					cat.e.Evictor.Run(nil)
 				}
 				turns.Pass()
 				return !do()

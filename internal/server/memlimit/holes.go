@@ -4,6 +4,8 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // A deleted value leaves a hole, which takes memory but holds only values of about its size. Holes must
@@ -129,7 +131,7 @@ const (
 // await holds a writer back while holes leave no room. It returns how many bytes the writer may add, or
 // false if it must be refused. The append-only file of a full cache and a primary's stream make the same
 // holes as the clients did, so they wait too, unless that has been in vain.
-func (h *Holes) await(replaying bool) (room int64, ok bool) {
+func (h *Holes) await(writer *engine.Session, replaying bool) (room int64, ok bool) {
 	room, ok = h.writable()
 	if ok && h.inVain.Load() {
 		h.inVain.Store(false)
@@ -137,6 +139,11 @@ func (h *Holes) await(replaying bool) (room int64, ok bool) {
 	if room > 0 || replaying && h.inVain.Load() {
 		return max(room, 0), ok
 	}
+	writer.Wait(engine.ForMemory, func() { room, ok = h.outwait() })
+	return room, ok
+}
+
+func (h *Holes) outwait() (room int64, ok bool) {
 	began := time.Now()
 	for {
 		time.Sleep(time.Millisecond)

@@ -124,16 +124,16 @@ func (l *Limiter) NewEvictor(awaitShrinking func(short func() bool)) *evict.Evic
 		return l.heap.Booked() - l.engine.Store.HeldBySnapshot() - l.engine.Env.Transient.Load() + l.bufferMemory() // evicting more would not free those bytes
 	}
 	short := l.nearlyExhausted
-	await := func(replaying bool) (room int64, ok bool) {
+	await := func(writer *engine.Session, replaying bool) (room int64, ok bool) {
 		if l.engine.Gates.Closed(gate.Loading) {
 			awaitShrinking(short)
 		}
-		if !l.awaitSnapshot() {
+		if !l.awaitSnapshot(writer) {
 			return 0, false
 		}
-		return l.holes.await(replaying)
+		return l.holes.await(writer, replaying)
 	}
-	return &evict.Evictor{Engine: l.engine, Used: used, Await: await, Futile: l.snapshotBehind, Settings: func() evict.Settings {
+	return &evict.Evictor{Engine: l.engine, Used: used, Await: await, Short: l.holdsWritersBack, Futile: l.snapshotBehind, Settings: func() evict.Settings {
 		limits := l.limits.Load()
 		p := limits.policy
 		set := evict.Settings{Limit: limits.max, Order: p.Order, Volatile: p.Volatile, Own: limits.own, Samples: int(c.MaxMemorySamples.Get()),
@@ -162,6 +162,12 @@ func (l *Limiter) NewEvictor(awaitShrinking func(short func() bool)) *evict.Evic
 		}
 		return set
 	}}
+}
+
+// holdsWritersBack reports whether a writer would have to wait for the defragmenter or for a snapshot.
+func (l *Limiter) holdsWritersBack() bool {
+	room, _ := l.holes.writable()
+	return room <= 0 || l.snapshotBehind()
 }
 
 // nearlyExhausted reports whether the data exceeds what even a full cache takes of the container or the region.

@@ -1,6 +1,10 @@
 package memlimit
 
-import "time"
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/command/engine"
+)
 
 // During a snapshot, a key that is changed or evicted is first copied to the snapshot's buffer. If the disk
 // or the replica is slower than the writers, that buffer grows, and eviction only moves data into it. So
@@ -21,11 +25,17 @@ func (l *Limiter) snapshotBehind() bool {
 }
 
 // awaitSnapshot holds a writer back while a snapshot is behind. It returns false if the writer must be
-// refused. A snapshot whose output takes nothing in all that time is aborted; its owner starts it again.
-func (l *Limiter) awaitSnapshot() bool {
+// refused.
+func (l *Limiter) awaitSnapshot(writer *engine.Session) (ok bool) {
 	if !l.snapshotBehind() {
 		return true
 	}
+	writer.Wait(engine.ForMemory, func() { ok = l.outwaitSnapshot() })
+	return ok
+}
+
+// outwaitSnapshot is that wait. A snapshot whose output takes nothing in all that time is aborted; its owner starts it again.
+func (l *Limiter) outwaitSnapshot() bool {
 	st, began := l.engine.Store, time.Now()
 	defer func() { l.snapshotWait.Add(int64(time.Since(began))) }()
 	_, before := st.SnapshotBuffer()
