@@ -117,11 +117,11 @@ func (r *Repl) Await(ctx context.Context, off int64, limit time.Duration, need f
 		return true
 	}
 	r.mu.Lock()
-	r.waits[w] = struct{}{}
+	r.waits.add(w)
 	r.mu.Unlock()
 	defer func() {
 		r.mu.Lock()
-		delete(r.waits, w)
+		r.waits.remove(w)
 		r.mu.Unlock()
 	}()
 	r.askAcks(w.target)

@@ -125,13 +125,13 @@ func (r *Repl) park(c *command.Ctx, w *wait, timeoutMs int64, reply func()) {
 func (r *Repl) parkUntil(w *wait, deadlineMs int64, reply func(interrupted bool)) {
 	w.parking = w.s.ParkUntil(deadlineMs, func(interrupted bool) {
 		r.mu.Lock()
-		delete(r.waits, w)
+		r.waits.remove(w)
 		r.mu.Unlock()
 		reply(interrupted)
 	})
 	// The session is not answered before this command has returned.
 	r.mu.Lock()
-	r.waits[w] = struct{}{}
+	r.waits.add(w)
 	r.mu.Unlock()
 	// Whatever would end the wait may have happened since the command checked for it.
 	switch _, logged := r.log.Durable(); {
@@ -207,22 +207,34 @@ func (r *Repl) countLocked(w *wait) (n int) {
 
 // localCount returns 1 if the own disk has what w waits for, else 0.
 func (r *Repl) localCount(w *wait) int {
-	if off, on := r.log.Durable(); on && r.log.End().At(off).Covers(w.target) {
+	if r.durableMark().Covers(w.target) {
 		return 1
 	}
 	return 0
+}
+
+// durableMark returns how much of the stream is on the own disk. The caller does not hold r.mu.
+func (r *Repl) durableMark() changelog.Mark {
+	off, on := r.log.Durable()
+	if !on {
+		return changelog.Mark{}
+	}
+	return r.log.End().At(off)
 }
 
 // checkWaits wakes the clients whose wait is over. The AOF calls it after an fsync. Any
 // goroutine may call it, without locks.
 func (r *Repl) checkWaits() {
 	r.mu.Lock()
-	var wake []*wait
-	for w := range r.waits {
-		if r.countLocked(w) >= w.want {
-			wake = append(wake, w)
-		}
+	waiting := len(r.waits) > 0
+	r.mu.Unlock()
+	if !waiting {
+		return
 	}
+
+	durable := r.durableMark()
+	r.mu.Lock()
+	wake := r.waits.met(func(w *wait) bool { return r.countLocked(w) >= w.want && (w.local == 0 || durable.Covers(w.target)) })
 	r.mu.Unlock()
 	for _, w := range wake {
 		r.wakeIfMet(w)
@@ -233,12 +245,7 @@ func (r *Repl) checkWaits() {
 // wait for ever.
 func (r *Repl) Unlogged() {
 	r.mu.Lock()
-	var end []*wait
-	for w := range r.waits {
-		if w.local > 0 && w.await == nil {
-			end = append(end, w)
-		}
-	}
+	end := r.waits.met(func(w *wait) bool { return w.local > 0 })
 	r.mu.Unlock()
 	for _, w := range end {
 		w.parking.Fail(errWaitAOFLocal)

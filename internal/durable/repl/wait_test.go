@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -129,5 +130,31 @@ func wantOneReplica(t *testing.T, conn net.Conn) {
 func (n *node) waits() []*wait {
 	n.repl.mu.Lock()
 	defer n.repl.mu.Unlock()
-	return slices.Collect(maps.Keys(n.repl.waits))
+	return slices.Concat(slices.Collect(maps.Values(n.repl.waits))...)
+}
+
+func TestAcknowledgementVisitsOnlyTheWaitsThatItEnds(t *testing.T) {
+	start, q := newNode(t, nil).repl.log.End(), waitQueues{}
+	for _, offset := range rand.New(rand.NewPCG(1, 2)).Perm(1000) {
+		q.add(&wait{target: start.At(int64(offset)), want: 1})
+		q.add(&wait{target: start.At(int64(offset)), want: 2})
+	}
+
+	for acknowledged := int64(9); acknowledged < 1000; acknowledged += 10 {
+		visits := 0
+		met := q.met(func(w *wait) bool {
+			visits++
+			return w.want == 1 && start.At(acknowledged).Covers(w.target)
+		})
+		if len(met) != 10 || visits > 12 {
+			t.Fatalf("offset %d ends %d waits, and visits %d", acknowledged, len(met), visits)
+		}
+		for _, w := range slices.Backward(met) {
+			q.remove(w)
+			q.remove(w)
+		}
+	}
+	if len(q) != 1 {
+		t.Errorf("%d queues are left, want that for two replicas", len(q))
+	}
 }
