@@ -16,7 +16,7 @@ type plainWaits struct {
 	single  [store.Stripes]atomic.Int32 // the others, by their lock
 
 	mu   sync.Mutex // a leaf
-	left sync.Cond  // one of them has its locks
+	left sync.Cond  // several or an element of single has fallen to zero
 }
 
 // lockPlainly takes the locks noted in l, unless more scripts are running than the caller's own.
@@ -35,8 +35,8 @@ func (e *Engine) lockPlainly(l *heldLocks, own int32) (locked bool) {
 		l.lock(e.Store)
 	}
 	w.all.Add(-1)
-	count.Add(-1)
-	if e.scripts.Load() != own {
+	last := count.Add(-1) == 0
+	if last && e.scripts.Load() != own {
 		w.mu.Lock()
 		w.left.Broadcast()
 		w.mu.Unlock()
