@@ -57,6 +57,7 @@ type parked struct {
 	gone      bool                    // run again even when its key is gone
 	refused   bool                    // it ended without a call that the statistics should count
 	idle      func(o *store.Obj) bool // command.Block.Idle
+	idleGroup string                  // command.Block.IdleGroup
 	locks     store.StripeSet
 	places    []place // one for each key waited for
 
@@ -89,7 +90,7 @@ func (s *Session) park(b *command.Block) bool {
 	bs, c := &s.blocked, &s.ctx
 	argv := copyArgs(c.Argv)
 	p := &parked{s: s, planned: planned{spec: c.Spec, argv: argv}, db: s.dbIndex, deadline: s.e.deadline(b.DeadlineMs, c.Now),
-		retryAt: s.e.deadline(b.RetryAtMs, c.Now), nullArray: b.NullArray, gone: b.Gone, idle: b.Idle, asking: s.flags&flagAsking != 0,
+		retryAt: s.e.deadline(b.RetryAtMs, c.Now), nullArray: b.NullArray, gone: b.Gone, idle: b.Idle, idleGroup: b.IdleGroup, asking: s.flags&flagAsking != 0,
 		demotions: s.terms.view.Demotions}
 	for _, k := range c.Keys {
 		p.locks.Add(k.Slot)

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/route"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // Clients of a key are served in the order in which they came, one element each.
@@ -378,5 +381,51 @@ func TestBlockedCallsCount(t *testing.T) {
 	b.want("*2 $1 q $1 x")
 	if n := l.Stats.Command(blpop).Calls; n != 1 {
 		t.Errorf("%d calls once it has its element, want 1", n)
+	}
+}
+
+// Method: XREADGROUP is wrapped, to count how often the engine asks whether a blocked consumer is idle.
+func TestNewEntryDoesNotVisitAllBlockedConsumers(t *testing.T) {
+	const consumers = 50
+	l := newLab(t)
+	var visits atomic.Int32
+	read := l.Table.ByName("xreadgroup")
+	run := read.Run
+	read.Run = func(c *command.Ctx) {
+		run(c)
+		if b := c.Blocked; b != nil && b.Idle != nil {
+			idle := b.Idle
+			b.Idle = func(o *store.Obj) bool {
+				visits.Add(1)
+				return idle(o)
+			}
+		}
+	}
+
+	producer := l.dial()
+	producer.send("XGROUP CREATE s a $ MKSTREAM", "XGROUP CREATE s b $")
+	producer.want("+OK +OK")
+	var waiting []*client
+	block := func(command string) {
+		c := l.dial()
+		c.send(command)
+		l.until("the client blocks", c.s.Parked)
+		waiting = append(waiting, c)
+	}
+	for i := range consumers {
+		block(fmt.Sprintf("XREADGROUP GROUP %c c%d BLOCK 0 STREAMS s >", "ab"[i%2], i))
+	}
+
+	producer.is("XADD s 1-1 f v", "$3 1-1")
+	if n := visits.Load(); n != 4 {
+		t.Errorf("an entry for two groups has visited %d of %d consumers", n, consumers)
+	}
+
+	block("XREAD BLOCK 0 STREAMS s $") // behind all idle consumers
+	producer.is("XADD s 2-1 f v", "$3 2-1")
+	for i, c := range waiting {
+		if served := !c.s.Parked(); served != (i < 4 || i == consumers) {
+			t.Errorf("client %d is served: %v", i, served)
+		}
 	}
 }

@@ -183,7 +183,7 @@ func xread(c *command.Ctx) {
 			if r.claim >= 0 {
 				c.Blocked.RetryAtMs = r.retryAt(c.Now)
 			} else if r.streams == 1 && !c.Retry {
-				c.Blocked.Idle = nothingNew(r.name)
+				c.Blocked.Idle, c.Blocked.IdleGroup = nothingNew(r.name), string(r.name)
 			}
 		}
 	}
