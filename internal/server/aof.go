@@ -14,12 +14,15 @@ func (s *Server) files() disk.FS {
 	if s.env.FS != nil {
 		return s.env.FS
 	}
-	return disk.OS{Unsynced: func(dir string, err error) {
+	return disk.OS{MakeRoom: s.makeRoom, Unsynced: func(dir string, err error) {
 		s.unsynced.Do(func() {
 			s.Log.Warn("The file system cannot sync directories: newly created or replaced files may be lost in a power failure", "dir", dir, "err", err)
 		})
 	}}
 }
+
+// makeRoom implements disk.MakeRoom.
+func (s *Server) makeRoom(full error) error { return s.aside.MakeRoom(full) }
 
 // newAOF makes the node's append-only file, which is off at first.
 func (s *Server) newAOF() {

@@ -135,13 +135,28 @@ func (s *Server) newSpool() (repl.Spool, error) {
 	if s.env.simulated() {
 		return s.simulatedSpool()
 	}
-	f, err := os.CreateTemp(s.Config.Path("."), "temp-repl-*.rdb")
+	f := &spool{room: s.makeRoom}
+	err := f.room.Retry(func() (err error) {
+		f.File, err = os.CreateTemp(s.Config.Path("."), "temp-repl-*.rdb")
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("server: spool of a full sync: %w", err)
 	}
 	os.Remove(f.Name()) // the file exists until it is closed
 	return f, nil
 }
+
+// spool is a file for which copies that were set aside give way, as they do for the files of Server.files.
+type spool struct {
+	*os.File
+	room disk.MakeRoom
+}
+
+func (f *spool) Write(b []byte) (int, error) { return f.room.Write(f.File, b) }
+
+// ReadFrom hides the method of os.File, by which io.Copy would bypass Write.
+func (f *spool) ReadFrom(r io.Reader) (int64, error) { return io.Copy(struct{ io.Writer }{f}, r) }
 
 // diskFree returns the bytes that are available in dir, or 0 if the system does not tell.
 func (s *Server) diskFree() int64 {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -67,5 +68,54 @@ func fillUp(t *testing.T, path string) {
 		if !errors.Is(err, syscall.ENOSPC) {
 			t.Fatal(err)
 		}
+	}
+}
+
+// A full sync leaves a copy, and other files then take the rest of the disk.
+func TestCopyGivesWayOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	for name, left := range map[string]int{"small loss": 99, "large loss": 10} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p, n := proc.StartNode(t, proc.Skein(t), "--save", ""), proc.NewNode(t, proc.Skein(t), withSaves...)
+			dir := n.Path("data")
+			if err := errors.Join(os.Mkdir(dir, 0o755), mountSmall(dir)); err != nil {
+				t.Skipf("full disks are not tried: no small file system can be mounted: %v", err)
+			}
+			t.Cleanup(func() {
+				n.Kill()
+				syscall.Unmount(dir, 0)
+			})
+			n.Args = append(n.Args, "--dir", dir, "--rdbcompression", "no")
+			n.Start()
+			setKeys(p, "k", left)
+			setKeys(n, "k", 100)
+			n.Must("SET", "k0", strings.Repeat("x", 100_000))
+			n.Must("SAVE")
+			n.Must("REPLICAOF", "127.0.0.1", p.Port)
+			proc.WaitForSync(t, p, n)
+			n.Must("REPLICAOF", "NO", "ONE")
+			awaitFiles(t, n)
+			n.Must("SAVE")
+			logged(t, n, "The old data was set aside")
+			fillUp(t, n.Path("data/ballast"))
+
+			n.Must("BGSAVE")
+			awaitFiles(t, n)
+			status := n.Info("persistence")["rdb_last_bgsave_status"]
+			if name == "small loss" {
+				if status != "ok" || n.InfoInt("persistence", "set_aside_bytes") != 0 {
+					t.Errorf("the save ends with %s: %v", status, n.Info("persistence"))
+				}
+				logged(t, n, "Deleted data that was set aside, because the disk is full")
+				return
+			}
+
+			logged(t, n, "dump.rdb.aside takes")
+			out, _ := proc.Run(t, proc.Patience, "", proc.Binary(t), "status", n.Addr())
+			if _, err := os.Stat(n.Path("data/dump.rdb.aside")); err != nil || !strings.Contains(out, "move dump.rdb.aside to another disk") {
+				t.Errorf("the copy: %v; skein status:\n%s", err, out)
+			}
+		})
 	}
 }

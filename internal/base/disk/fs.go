@@ -61,16 +61,22 @@ type OS struct {
 	// Unsynced is called each time that a directory's file system cannot sync
 	// directories. Nothing better can be done there. May be nil.
 	Unsynced func(dir string, err error)
+	// MakeRoom is called when the disk is full. May be nil.
+	MakeRoom MakeRoom
 }
 
 var _ FS = OS{}
 
-func (OS) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
-	f, err := os.OpenFile(path, flag, perm)
+func (o OS) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
+	var f *os.File
+	err := o.MakeRoom.Retry(func() (err error) {
+		f, err = os.OpenFile(path, flag, perm)
+		return err
+	})
 	if err != nil {
 		return nil, err // not a File that holds a nil *os.File
 	}
-	return osFile{f}, nil
+	return osFile{f, &o.MakeRoom}, nil
 }
 
 func (OS) Remove(path string) error {
@@ -78,11 +84,15 @@ func (OS) Remove(path string) error {
 	return wait(func() error { return os.Remove(path) })
 }
 
-func (OS) Rename(from, to string) error {
-	return wait(func() error { return os.Rename(from, to) })
+func (o OS) Rename(from, to string) error {
+	return o.MakeRoom.Retry(func() error {
+		return wait(func() error { return os.Rename(from, to) })
+	})
 }
 
-func (OS) MkdirAll(path string, perm fs.FileMode) error { return os.MkdirAll(path, perm) }
+func (o OS) MkdirAll(path string, perm fs.FileMode) error {
+	return o.MakeRoom.Retry(func() error { return os.MkdirAll(path, perm) })
+}
 
 func (OS) ReadDir(path string) ([]string, error) {
 	entries, err := os.ReadDir(path)

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"io"
 	"os"
 	"sync"
 	"time"
@@ -63,6 +64,15 @@ func wait(call func() error) error {
 }
 
 // osFile is a file of the system, with a Sync that goes through wait.
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	room *MakeRoom // a pointer, because callers compare files
+}
 
-func (f osFile) Sync() error { return wait(f.File.Sync) }
+func (f osFile) Write(b []byte) (int, error) { return f.room.Write(f.File, b) }
+
+// ReadFrom hides the method of os.File, by which io.Copy would bypass Write.
+func (f osFile) ReadFrom(r io.Reader) (int64, error) { return io.Copy(struct{ io.Writer }{f}, r) }
+
+// Sync is never repeated, because the kernel may have discarded the pages.
+func (f osFile) Sync() error { return f.room.once(wait(f.File.Sync)) }

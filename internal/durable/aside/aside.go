@@ -5,7 +5,7 @@
 //
 // Files are set aside at the last moment, just before the save or the rewrite that replaces them.
 // Until then they stay in place, so a crash leaves the node with the data that it had. If they cannot
-// be set aside, that save or rewrite fails.
+// be set aside, that save or rewrite fails. But on a full disk, only a protected copy is made or kept (room.go).
 //
 // # When a copy is made
 //
@@ -47,8 +47,8 @@
 // # Files and locks
 //
 // Read aside.go (when files are kept), shelf.go (how, and for how long), stamp.go (which files the
-// node has written itself), count.go, imports.go and info.go. Any goroutine may call the methods of Keeper. Its
-// locks are held during disk operations, so nobody takes them under slot locks.
+// node has written itself), count.go, imports.go, room.go and info.go. Any goroutine may call the methods of Keeper. Its
+// locks are held during disk operations, so nobody takes them under slot locks, except for a write that finds the disk full.
 package aside
 
 import (
@@ -93,8 +93,10 @@ type Keeper struct {
 	deletions  burst
 	lastImport importCopy
 
-	mu                sync.Mutex
+	room              room
 	rdb, aof, imports shelf
+
+	mu sync.Mutex
 	// Why the present files are at risk; nil: the next save or rewrite continues them.
 	rdbRisk, aofRisk *risk
 	own              ownFiles
@@ -212,7 +214,13 @@ func (k *Keeper) BeforeFullSync(ctx context.Context, s FullSync) error {
 	case !farMore(keys, saved) && !manyOf(n.Lost, keys):
 		return nil
 	}
-	return k.keepMemory(ctx, n)
+
+	err := k.keepMemory(ctx, n)
+	if disk.IsFull(err) && !n.largeLoss() {
+		k.logNoRoom(&n, err)
+		return nil
+	}
+	return err
 }
 
 // Dropping is called when a full sync drops the data in memory. No snapshot of that data can begin
@@ -273,7 +281,7 @@ func (k *Keeper) keepMemory(ctx context.Context, n note) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	kept, err := k.rdb.put(k.rdbPlace(staged), n)
+	kept, err := k.put(&k.rdb, k.rdbPlace(staged), n)
 	if kept && !farMore(k.own.rdbKeys(), n.Keys) {
 		k.own.superseded, k.shortLog, k.rdbRisk = true, false, nil
 	}
@@ -309,7 +317,7 @@ func (k *Keeper) SaveCut() (replace func(commit func() error) error) {
 			r = nil
 		}
 		if n, keep := k.judgeRDB(r, keys); keep {
-			if _, err := k.rdb.put(k.rdbPlace(k.rdbPath()), n); err != nil {
+			if _, err := k.put(&k.rdb, k.rdbPlace(k.rdbPath()), n); err != nil {
 				return err
 			}
 		}
@@ -371,7 +379,7 @@ func (k *Keeper) BeforeReplace(old aof.Files, own bool) error {
 		keep = r.keys > 0 || n.Undone
 	}
 	if keep && k.enabled() && len(old.Names) > 0 {
-		if _, err := k.aof.put(k.aofPlace(old), n); err != nil {
+		if _, err := k.put(&k.aof, k.aofPlace(old), n); err != nil {
 			return err
 		}
 	}
@@ -403,7 +411,7 @@ func (k *Keeper) BeforeReload(log aof.Files) {
 // keepLog sets an append-only file aside that is replaced in any case, because a start would load outdated
 // data from it. It reports whether it could. The caller holds mu.
 func (k *Keeper) keepLog(at place, n note) bool {
-	kept, err := k.aof.put(at, n)
+	kept, err := k.put(&k.aof, at, n)
 	if err != nil {
 		k.o.Log.Warn("The append-only file is replaced without a copy", "err", err)
 	}

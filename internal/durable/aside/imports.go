@@ -40,10 +40,7 @@ func (k *Keeper) BeforeDiscardImport(ctx context.Context, eachSlot func(visit fu
 	called := k.o.Clock.Now()
 	k.deleting.Lock()
 	defer k.deleting.Unlock()
-	k.mu.Lock()
-	k.imports.forgetIfGone()
-	old := k.imports.copy.Load()
-	k.mu.Unlock()
+	old := k.imports.present()
 
 	keys := make([]int, store.Slots)
 	for slot := range keys {
@@ -58,9 +55,7 @@ func (k *Keeper) BeforeDiscardImport(ctx context.Context, eachSlot func(visit fu
 		}
 	})
 	if shared > 0 {
-		k.mu.Lock()
 		old = k.imports.raiseLost(k.lastImport.discard(eachSlot))
-		k.mu.Unlock()
 	}
 	n := note{Reason: importBroke, Keys: k.keys(), Lost: deleted}
 	switch {
@@ -85,6 +80,6 @@ func (k *Keeper) keepImport(ctx context.Context, n note) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	_, err := k.imports.put(at, n)
+	_, err := k.put(&k.imports, at, n)
 	return err
 }

@@ -25,6 +25,7 @@ func (s *shelf) collect(set *stats.Set, prefix string) (size int64) {
 	set.Gauge(prefix+"time", stats.Seconds(c.Time.Unix()), "When it was set aside.")
 	set.Gauge(prefix+"keys", stats.Int(c.Keys), "Keys in it, 0 if they were not counted.")
 	set.Gauge(prefix+"bytes", stats.Bytes(c.Bytes), "Its size.")
+	set.Gauge(prefix+"protected", stats.Flag(c.protected()), "Whether it stands for a large loss, and so stays on a full disk.")
 	set.Gauge(prefix+"ttl", stats.Seconds(s.secondsLeft(c)), "Time until the node deletes it.")
 	return c.Bytes
 }

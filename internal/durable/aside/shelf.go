@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,11 +19,21 @@ import (
 
 const suffix = ".aside"
 
-// shelf holds at most one copy: of the RDB file, of the append-only file, or of an import. Keeper.mu
-// guards it, except that copy may be read at any time.
+// shelf holds at most one copy: of the RDB file, of the append-only file, or of an import. copy may be
+// read at any time.
 type shelf struct {
 	o    *Options
+	mu   sync.Mutex           // held to change copy or its files; a leaf
 	copy atomic.Pointer[kept] // nil: there is none
+}
+
+// fs returns the file system without MakeRoom, which takes mu.
+func (s *shelf) fs() disk.FS {
+	if real, ok := s.o.FS.(disk.OS); ok {
+		real.MakeRoom = nil
+		return real
+	}
+	return s.o.FS
 }
 
 // note is what the file beside a copy says about it, in JSON.
@@ -73,8 +84,14 @@ func (k *Keeper) aofPlace(files aof.Files) place {
 
 // find looks for a copy that an earlier process has left. Files without a note are never deleted.
 func (s *shelf) find(at place) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.findLocked(at)
+}
+
+func (s *shelf) findLocked(at place) {
 	var n note
-	text, err := disk.ReadFile(s.o.FS, at.note)
+	text, err := disk.ReadFile(s.fs(), at.note)
 	notLocal := func(name string) bool { return name != filepath.Base(name) }
 	if err != nil || json.Unmarshal(text, &n) != nil || len(n.Files) == 0 || slices.ContainsFunc(n.Files, notLocal) {
 		s.copy.Store(nil)
@@ -102,19 +119,43 @@ func (old *note) outranks(n *note) bool {
 }
 
 // protected reports whether the copy may outrank another. c may be nil.
-func (c *kept) protected() bool {
-	return c != nil && (c.Undone || c.Shrunk || manyOf(c.Lost, c.Keys))
+func (c *kept) protected() bool { return c != nil && c.largeLoss() }
+
+func (n *note) largeLoss() bool { return n.Undone || n.Shrunk || manyOf(n.Lost, n.Keys) }
+
+// put is shelf.put on a disk that may be full. An ordinary copy that does not fit is not made. For any other,
+// the ordinary copies give way.
+func (k *Keeper) put(s *shelf, at place, n note) (done bool, err error) {
+	makeRoom := disk.MakeRoom(k.MakeRoom)
+	if !n.largeLoss() {
+		makeRoom = nil
+	}
+	err = makeRoom.Retry(func() (err error) {
+		done, err = s.put(at, n)
+		return err
+	})
+
+	switch {
+	case err == nil:
+		return done, nil
+	case disk.IsFull(err) && !n.largeLoss():
+		k.logNoRoom(&n, err)
+		return false, nil
+	}
+	return false, fmt.Errorf("aside: cannot keep the old data in %s: %w. Make room, or run CONFIG SET set-aside-ttl 0 to go on without a copy", at.path, err)
 }
 
 // put makes a durable copy in place of the present one, and reports whether it has done so.
 func (s *shelf) put(at place, n note) (done bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if old := s.copy.Load(); old == nil || old.at.path != at.path { // the note may have been unreadable, or dir or dbfilename has changed
-		s.find(at)
+		s.findLocked(at)
 	}
 	s.forgetIfGone()
 	n.Time, n.Files = s.o.Clock.Now(), at.names
 	for _, from := range at.from {
-		size, _ := s.o.FS.Stat(from) // stage reports a file that cannot be read
+		size, _ := s.fs().Stat(from) // stage reports a file that cannot be read
 		n.Bytes += size
 	}
 	old := s.copy.Load()
@@ -123,7 +164,7 @@ func (s *shelf) put(at place, n note) (done bool, err error) {
 		return false, nil
 	}
 	if err := s.install(at, old); err != nil {
-		return false, fmt.Errorf("aside: cannot keep the old data in %s: %w. Make room, or run CONFIG SET set-aside-ttl 0 to go on without a copy", at.path, err)
+		return false, err
 	}
 	s.record(&kept{note: n, at: at, since: n.Time})
 	s.o.Log.Warn("The old data was set aside, because "+n.Reason, "path", at.path, "keys", n.Keys, "bytes", n.Bytes, "ttl-seconds", s.o.Config.SetAsideTTL.Get())
@@ -134,13 +175,15 @@ func (s *shelf) put(at place, n note) (done bool, err error) {
 func (s *shelf) record(c *kept) {
 	s.copy.Store(c)
 	text, _ := json.Marshal(c.note)
-	if err := disk.AtomicWrite(s.o.FS, c.at.note, append(text, '\n'), true); err != nil {
+	if err := disk.AtomicWrite(s.fs(), c.at.note, append(text, '\n'), true); err != nil {
 		s.o.Log.Warn("Cannot write the note about data that was set aside. After a restart the node will neither show nor delete it", "path", c.at.path, "err", err)
 	}
 }
 
 // raiseLost notes that the copy stands for at least so many lost keys, and returns it, or nil if there is none.
 func (s *shelf) raiseLost(keys int) *kept {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if c := s.copy.Load(); c != nil && c.Lost < keys {
 		raised := *c
 		raised.Lost = keys
@@ -155,13 +198,13 @@ func (s *shelf) logOutranked(at place, n *note) {
 
 // install gives up the old copy, if there is one, only when all files of the new one are there.
 func (s *shelf) install(at place, old *kept) error {
-	if err := disk.MakeDir(s.o.FS, at.dir); err != nil {
+	if err := disk.MakeDir(s.fs(), at.dir); err != nil {
 		return err
 	}
 	staged := func(name string) string { return filepath.Join(at.dir, name+disk.TempSuffix) }
 	defer func() {
 		for _, name := range at.names {
-			s.o.FS.Remove(staged(name))
+			s.fs().Remove(staged(name))
 		}
 	}()
 	for i, name := range at.names {
@@ -175,18 +218,18 @@ func (s *shelf) install(at place, old *kept) error {
 		}
 	}
 	for _, name := range at.names {
-		if err := s.o.FS.Rename(staged(name), filepath.Join(at.dir, name)); err != nil {
+		if err := s.fs().Rename(staged(name), filepath.Join(at.dir, name)); err != nil {
 			return err
 		}
 	}
-	return s.o.FS.SyncDir(at.dir)
+	return s.fs().SyncDir(at.dir)
 }
 
 // linkOrCopy makes a hard link, which takes no time and no space. Unlike a rename, it leaves the
 // original in place until its replacement is committed.
 func (s *shelf) linkOrCopy(from, to string) error {
-	s.o.FS.Remove(to) // left by a crash
-	if _, real := s.o.FS.(disk.OS); real {
+	s.fs().Remove(to) // left by a crash
+	if _, real := s.fs().(disk.OS); real {
 		if target, err := filepath.EvalSymlinks(from); err == nil && os.Link(target, to) == nil {
 			return nil
 		}
@@ -195,12 +238,12 @@ func (s *shelf) linkOrCopy(from, to string) error {
 }
 
 func (s *shelf) copyFile(from, to string) error {
-	src, err := disk.Open(s.o.FS, from)
+	src, err := disk.Open(s.fs(), from)
 	if err != nil {
 		return err
 	}
 	defer src.Close()
-	return disk.AtomicReplace(s.o.FS, to, func(w io.Writer) error {
+	return disk.AtomicReplace(s.fs(), to, func(w io.Writer) error {
 		_, err := io.Copy(w, src)
 		return err
 	}, true)
@@ -209,7 +252,9 @@ func (s *shelf) copyFile(from, to string) error {
 // separate replaces links to files that are still in use by copies. There are such links if the
 // replacement failed after put. Later writes to the original would change the copy too.
 func (s *shelf) separate(at place) {
-	if _, real := s.o.FS.(disk.OS); !real || s.copy.Load() == nil {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, real := s.fs().(disk.OS); !real || s.copy.Load() == nil {
 		return
 	}
 	for i, name := range at.names {
@@ -227,23 +272,31 @@ func (s *shelf) separate(at place) {
 
 func (s *shelf) remove(c *kept) error {
 	for _, name := range slices.Backward(c.Files) {
-		if err := s.o.FS.Remove(filepath.Join(c.at.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := s.fs().Remove(filepath.Join(c.at.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	s.o.FS.Remove(c.at.note)
+	s.fs().Remove(c.at.note)
 	s.copy.Store(nil)
 	return nil
 }
 
-// forgetIfGone notices that an operator has moved or deleted the copy.
+// present returns the copy, unless an operator has moved or deleted it.
+func (s *shelf) present() *kept {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.forgetIfGone()
+	return s.copy.Load()
+}
+
+// forgetIfGone notices that an operator has moved or deleted the copy. The caller holds mu.
 func (s *shelf) forgetIfGone() {
 	c := s.copy.Load()
 	if c == nil {
 		return
 	}
-	if _, err := s.o.FS.Stat(filepath.Join(c.at.dir, c.Files[len(c.Files)-1])); errors.Is(err, fs.ErrNotExist) {
-		s.o.FS.Remove(c.at.note)
+	if _, err := s.fs().Stat(filepath.Join(c.at.dir, c.Files[len(c.Files)-1])); errors.Is(err, fs.ErrNotExist) {
+		s.fs().Remove(c.at.note)
 		s.copy.Store(nil)
 	}
 }
@@ -260,20 +313,26 @@ func (s *shelf) secondsLeft(c *kept) int64 {
 }
 
 func (s *shelf) expire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.forgetIfGone()
-	c := s.copy.Load()
-	if c == nil || s.secondsLeft(c) > 0 {
-		return
+	if c := s.copy.Load(); c != nil && s.secondsLeft(c) == 0 {
+		s.discard(c, "set-aside-ttl has passed")
 	}
+}
+
+// discard deletes the copy, and reports whether it could. The caller holds mu.
+func (s *shelf) discard(c *kept, why string) bool {
 	if err := s.remove(c); err != nil {
 		s.copy.Store(nil) // the next start tries again
 		s.o.Log.Warn("Cannot delete data that was set aside", "path", c.at.path, "err", err)
-		return
+		return false
 	}
 	if c.at.dir == c.at.path {
-		s.o.FS.Remove(c.at.dir) // this fails if someone else has files in it
+		s.fs().Remove(c.at.dir) // this fails if someone else has files in it
 	}
-	s.o.Log.Warn("Deleted data that was set aside, because set-aside-ttl has passed", "path", c.at.path)
+	s.o.Log.Warn("Deleted data that was set aside, because "+why, "path", c.at.path, "bytes", c.Bytes)
+	return true
 }
 
 // Tick deletes copies whose time is over, in the background. Call it once a second.

@@ -209,6 +209,9 @@ func (e *examination) refusals(n *Node, ofWrites, ofReads severity) {
 		if r.command != "" {
 			command = e.cli(n, r.command)
 		}
+		if r.code == "MISCONF" {
+			r.advice = n.diskAdvice(r.advice)
+		}
 		e.add(s, n, n.title()+" "+r.text, r.advice, command)
 	}
 }
@@ -426,16 +429,16 @@ func (e *examination) resources(n *Node) {
 		e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit), "To raise the limit", e.cli(n, full(limit).command))
 	}
 	if n.unsaved {
-		e.add(degraded, n, n.title()+" cannot save nodes.conf, so it takes no part in elections and failovers can fail", snapshotAdvice, e.cli(n, "CLUSTER SAVECONFIG"))
+		e.add(degraded, n, n.title()+" cannot save nodes.conf, so it takes no part in elections and failovers can fail", n.diskAdvice(snapshotAdvice), e.cli(n, "CLUSTER SAVECONFIG"))
 	}
 	switch {
 	case refused("MISCONF"):
 	case n.info["skein_dir_not_writable"] == "1":
 		e.add(degraded, n, n.title()+" may not write to its dir, so it cannot save and a stop loses its data", "Let the server's user write to that directory, then", e.cli(n, "BGSAVE"))
 	case n.info["rdb_last_bgsave_status"] == "err":
-		e.add(degraded, n, n.title()+" could not save its last snapshot", snapshotAdvice, e.cli(n, "BGSAVE"))
+		e.add(degraded, n, n.title()+" could not save its last snapshot", n.diskAdvice(snapshotAdvice), e.cli(n, "BGSAVE"))
 	case n.info["aof_enabled"] == "1" && (n.info["aof_last_write_status"] == "err" || n.info["aof_last_bgrewrite_status"] == "err"):
-		e.add(degraded, n, n.title()+" could not write its append-only file", snapshotAdvice, e.cli(n, "BGREWRITEAOF"))
+		e.add(degraded, n, n.title()+" could not write its append-only file", n.diskAdvice(snapshotAdvice), e.cli(n, "BGREWRITEAOF"))
 	}
 }
 
