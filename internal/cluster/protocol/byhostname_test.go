@@ -7,12 +7,13 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// All nodes are restarted at once, each with the address that another had before. By their
+// All nodes are restarted at once, each with a new address or with one that another had before. By their
 // names they find each other again, once the name server knows the new addresses, and nobody is promoted: a replica's election would
 // mean that its primary had been taken for dead.
 func TestAllAddressesChangeAtOnce(t *testing.T) {
-	for _, byHostname := range []bool{true, false} {
-		t.Run(fmt.Sprint("by hostname ", byHostname), func(t *testing.T) {
+	for _, tt := range []struct{ byHostname, traded bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
+		byHostname := tt.byHostname
+		t.Run(fmt.Sprintf("%+v", tt), func(t *testing.T) {
 			w := newCluster(t, []int{1, 1, 1}, func(i int, s *model.Settings) {
 				s.Hostname = fmt.Sprint("node", i)
 				s.ByHostname = byHostname
@@ -39,6 +40,9 @@ func TestAllAddressesChangeAtOnce(t *testing.T) {
 			w.run(100)
 			for i, p := range w.peers {
 				p.ip = ips[(i+1)%len(ips)]
+				if !tt.traded {
+					p.ip = fmt.Sprint("10.9.0.", i+1)
+				}
 			}
 			for i := range w.peers {
 				w.restart(i)
@@ -58,10 +62,10 @@ func TestAllAddressesChangeAtOnce(t *testing.T) {
 				})
 			}
 			if !byHostname {
-				// What the setting is for: without it they stay lost.
+				// What the setting is for: without it they stay lost, unless they reach each other at the old addresses.
 				w.run(20 * testTimeout)
-				if found() {
-					t.Error("the nodes find each other without names")
+				if found() != tt.traded {
+					t.Errorf("the nodes find each other without names: %v", found())
 				}
 				return
 			}

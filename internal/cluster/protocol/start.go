@@ -29,6 +29,7 @@ func New(cfg model.Settings, rnd model.Rand, boot *model.NodesConf, now model.Ti
 		if cfg.ByHostname {
 			m.self.Addr.IP = "" // the first PING tells it
 		}
+		m.members.Admission.DoubtOwnIP()
 		m.quorum.Majority.StartFromFile()
 	}
 	m.slots.Table.CountSeats() // messages may come before the first tick

@@ -12,6 +12,7 @@ import (
 type Admission struct {
 	*deps
 	blacklist []blacklisted
+	storedIP  string // self's address from nodes.conf, until a peer has used it or a MEET has replaced it
 }
 
 // Meet is CLUSTER MEET.
@@ -191,13 +192,22 @@ func (ad *Admission) Verify(n *Node, msg *model.Message) bool {
 	return false
 }
 
-// LearnOwnIP learns from the socket the address at which peers reach this node.
+// DoubtOwnIP says that self's address comes from nodes.conf, and may be another node's by now.
+func (ad *Admission) DoubtOwnIP() { ad.storedIP = ad.self.Addr.IP }
+
+// LearnOwnIP learns from the socket the address at which peers reach this node. After a start, the first PING
+// replaces the stored address. A node with several addresses goes back to that one as soon as a peer uses it.
 func (ad *Admission) LearnOwnIP(msg *model.Message, local string) {
 	s := ad.self
-	if ad.env.Cfg.AnnounceIP != "" || local == "" || s.Addr.IP == local {
+	if ad.env.Cfg.AnnounceIP != "" || local == "" {
 		return
 	}
-	if msg.Type == model.TypeMeet || s.Addr.IP == "" {
+
+	certain := msg.Type == model.TypeMeet || local == ad.storedIP
+	if certain {
+		ad.storedIP = ""
+	}
+	if s.Addr.IP != local && (certain || s.Addr.IP == "" || s.Addr.IP == ad.storedIP) {
 		s.Addr.IP = local
 		ad.nodes.MembersChanged()
 		ad.nodes.Changed(s)
