@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/commands"
 	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
+	"github.com/skeindb/skein/internal/cluster/migration/calledoff"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
@@ -32,7 +33,12 @@ func (s *Server) newBus() error {
 	s.acl.Vet = s.logins.VetUsers
 	s.peers = peers.New(s.ctx, peers.Options{Config: c, Engine: s.engine, Logins: s.logins, View: s.newestView, Dial: s.dialer.Dial})
 	log, replication := s.Log.With(journal.Kind("cluster")), clusterRepl{s.repl, s.changes}
+	s.sweeper = calledoff.New(calledoff.Options{Engine: s.engine, Clock: s.env.Nodes, Log: log, Swept: func(c model.Swept) { s.bus.Swept(c) },
+		Open: func(ctx context.Context, id model.NodeID) (*client.Conn, error) {
+			return s.peers.Open(ctx, id, peers.Partner)
+		}})
 	s.cluster = commands.New(commands.Options{
+		Sweeper:      s.sweeper,
 		MayMoveKeys:  func(slot int, to *model.NodeView) string { return s.unsharded.MayMoveKeys(slot, to) },
 		AwaitTargets: func(c *command.Ctx, ids ...[]byte) { s.unsharded.AwaitTargets(c, ids...) },
 		Engine:       s.engine,

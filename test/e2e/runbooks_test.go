@@ -196,6 +196,26 @@ func TestSetSlotGoesOnWithoutReplicaThatLeaves(t *testing.T) {
 	}
 }
 
+func TestForcedFailoverDuringAFirstSyncIsRefused(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0, 0}, "--cluster-node-timeout", "15000")
+	primary := c.Nodes[0]
+	primary.WaitSet("{b}", 1)
+	primary.Must("ACL", "SETUSER", "default", "-psync", "-sync")
+	replica := proc.StartNode(t, proc.Skein(t), primary.Args...)
+	replica.Must("CLUSTER", "MEET", "127.0.0.1", primary.Port)
+	proc.WaitKnown(t, 4, append(c.Nodes, replica)...)
+	replica.Must("CLUSTER", "REPLICATE", primary.Myself().ID)
+	if reply := replica.Raw(2).Do("CLUSTER", "FAILOVER", "FORCE"); !strings.Contains(reply, "when its full sync has finished") {
+		t.Fatalf("FORCE: %s", reply)
+	}
+
+	primary.Must("ACL", "SETUSER", "default", "+@all")
+	proc.WaitForSync(t, primary, replica)
+	replica.Must("CLUSTER", "FAILOVER", "FORCE")
+	replica.WaitSet("{b}", 2)
+}
+
 func TestForcedFailoverWithoutDataNamesTakeover(t *testing.T) {
 	t.Parallel()
 	c := proc.FormShards(t, []int{1, 0, 0}, "--cluster-node-timeout", "15000")

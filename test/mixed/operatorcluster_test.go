@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/skeindb/skein/test/proc"
 )
@@ -13,6 +14,8 @@ import (
 var clusterProcedures = map[string]func(*site){
 	"add-replica":        func(s *site) { s.addReplica(s.newServer(), oneOf(s, s.owners())) },
 	"call-off-move":      callOffMove,
+	"call-off-scale-out": callOffScaleOut,
+	"call-off-timeout":   callOffTimedOutMove,
 	"failover":           failOverByHand,
 	"fix-move":           fixMove,
 	"flush":              flushAll,
@@ -153,6 +156,55 @@ func callOffMove(s *site) {
 		s.verify()
 	}
 	s.clusterTool("fix")
+}
+
+// callOffTimedOutMove closes a slot after its MIGRATE has timed out. Clients write before fix runs.
+func callOffTimedOutMove(s *site) {
+	from, to := s.twoOwners()
+	slot := usedSlotsOf(from)[0]
+	command(to, "CLUSTER", "SETSLOT", slot, "IMPORTING", from.Myself().ID)
+	command(from, "CLUSTER", "SETSLOT", slot, "MIGRATING", to.Myself().ID)
+	keys := command(from, "CLUSTER", "GETKEYSINSLOT", slot, 100).([]any)
+	to.Freeze()
+	from.Do(append([]any{"MIGRATE", "127.0.0.1", to.Port, "", 0, 100, "KEYS"}, keys...)...)
+	early := s.chance()
+	if early {
+		to.Signal(syscall.SIGCONT)
+	}
+	command(from, "CLUSTER", "SETSLOT", slot, "STABLE")
+	to.Signal(syscall.SIGCONT)
+	command(to, "CLUSTER", "SETSLOT", slot, "STABLE")
+
+	s.settle()
+	s.writeAll()
+	s.clusterTool("fix", "--cluster-replace")
+}
+
+// callOffScaleOut closes the first slot that was moving to a new node, and removes that node after clients have written.
+func callOffScaleOut(s *site) {
+	from, _ := s.twoOwners()
+	slot, to := usedSlotsOf(from)[0], s.newServer()
+	s.join(to)
+	s.settle()
+	command(to, "CLUSTER", "SETSLOT", slot, "IMPORTING", from.Myself().ID)
+	command(from, "CLUSTER", "SETSLOT", slot, "MIGRATING", to.Myself().ID)
+	for _, key := range command(from, "CLUSTER", "GETKEYSINSLOT", slot, 1).([]any) {
+		command(from, "MIGRATE", "127.0.0.1", to.Port, key, 0, 30000)
+	}
+	for _, n := range s.shuffled([]*proc.Node{from, to}) {
+		command(n, "CLUSTER", "SETSLOT", slot, "STABLE")
+	}
+	s.writeAll()
+
+	out, err := proc.Run(s.t, proc.ToolPatience, "", "redis-cli", "--cluster", "del-node", s.nodes[0].Addr(), to.Myself().ID)
+	if err == nil || !strings.Contains(out, "fix") { // Redis forgets the node, which then refuses its reset
+		s.retire(to)
+		return
+	}
+	s.clusterTool("fix")
+	if len(usedSlotsOf(to)) == 0 {
+		s.deleteNode(to)
+	}
 }
 
 func failOverByHand(s *site) {

@@ -182,3 +182,8 @@ func (b *Bus) LoadDivisions(text string) {
 		}
 	})
 }
+
+// Swept notes that a node no longer has stale copies of a slot's keys.
+func (b *Bus) Swept(c model.Swept) {
+	b.call(untilSaved, func(m *protocol.Machine, now model.Times) { m.Admin(now, c) })
+}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/migration/calledoff"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
@@ -20,11 +21,12 @@ import (
 
 // Options are what a Cluster needs.
 type Options struct {
-	Engine *engine.Engine
-	Config *config.Config
-	Log    *slog.Logger
-	Repl   Replication
-	Peers  *peers.Peers // may be nil
+	Engine  *engine.Engine
+	Config  *config.Config
+	Log     *slog.Logger
+	Repl    Replication
+	Peers   *peers.Peers       // may be nil
+	Sweeper *calledoff.Sweeper // may be nil
 	// Drain closes the clients of the proxy port before the node leaves the cluster. It may be nil.
 	Drain func() (resume func())
 

@@ -1,9 +1,11 @@
 package commands
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -23,6 +25,10 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 			Complexity: "O(N) with what it names", Tips: subTips(name), Run: func(c *command.Ctx) {
 				if cl == nil {
 					c.Error(command.ErrNoCluster)
+					return
+				}
+				if flags&command.AllowRecovery != 0 && !cl.bus.Running() && !engine.SessionOf(c).IsPrimary() {
+					c.Error(engine.ErrLoading)
 					return
 				}
 				engine.SessionOf(c).SetClusterAware()
@@ -56,12 +62,12 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 				sub("bumpepoch", 2, admin, "3.0.0", "", "Advances this node's configEpoch.", bumpEpoch),
 				sub("set-config-epoch", 3, admin, "3.0.0", "config-epoch", "Sets the configEpoch of a new node.", setConfigEpoch),
 				sub("saveconfig", 2, admin, "3.0.0", "", "Writes nodes.conf.", func(cl *Cluster, c *command.Ctx) { cl.Admin(c, model.SaveConfig{}) }),
-				sub("meet", -4, admin, "3.0.0", "ip port [cluster-bus-port:integer@4.0.0]", "Introduces this node to another.", meet),
-				sub("forget", 3, admin, "3.0.0", "node-id", "Removes a node from this node's list of cluster nodes.", func(cl *Cluster, c *command.Ctx) { cl.Admin(c, model.Forget{Node: string(c.Arg(2))}) }),
+				sub("meet", -4, admin|command.AllowRecovery, "3.0.0", "ip port [cluster-bus-port:integer@4.0.0]", "Introduces this node to another.", meet),
+				sub("forget", 3, admin|command.AllowRecovery, "3.0.0", "node-id", "Removes a node from this node's list of cluster nodes.", forget),
 				sub("replicate", -3, admin|command.LocksLate, "3.0.0", "<args: node-id | {no-one@9.0.0: NO ONE}>", "Makes this node a replica of another, or an empty primary.", replicate),
 				sub("failover", -2, admin|command.AllowRecovery, "3.0.0", "[options: FORCE | TAKEOVER]", "Makes this replica the primary of its shard.", failover),
 				sub("acceptdata", 2, f|command.Admin|command.Loading, "7.2.4", "", "Makes a restarted primary serve the data that it has loaded, although a replica may have newer data.", acceptData),
-				sub("acceptid", 3, admin, "7.2.4", "cluster-id", "Lets nodes with another cluster ID meet this node for ten minutes.", acceptID),
+				sub("acceptid", 3, admin|command.AllowRecovery, "7.2.4", "cluster-id", "Lets nodes with another cluster ID meet this node for ten minutes.", acceptID),
 				sub("reset", -2, f|command.Admin|command.NoScript|command.LocksLate|command.AllowWaiting, "3.0.0", "[reset-type: HARD | SOFT]", "Takes this node out of the cluster.", reset),
 				sub("setslot", -4, admin|command.LocksLate, "3.0.0", "slot <subcommand: IMPORTING importing/node-id | MIGRATING migrating/node-id | NODE node/node-id | STABLE> [TIMEOUT timeout@8.0.0]", "Marks a slot as migrating, importing or stable, or assigns it to a node.", setSlot),
 				sub("count-failure-reports", 3, f|command.Admin|command.Loading, "3.0.0", "node-id", "Counts the nodes that report another as failing.", countFailureReports),
@@ -78,7 +84,7 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 				sub("replicas", 3, f|command.Admin|command.Loading, "5.0.0", "node-id", "Lists the replicas of a primary.", replicasCommand),
 				old("5.0.0 CLUSTER REPLICAS", sub("slaves", 3, f|command.Admin|command.Loading, "3.0.0", "node-id", "Lists the replicas of a primary. Older name of CLUSTER REPLICAS.", replicasCommand)),
 				sub("slot-stats", -4, f|command.Loading|command.ShowsData|command.CountsKeys, "8.0.0", "<filter: SLOTSRANGE {slotsrange: start-slot end-slot} | ORDERBY {orderby: metric [LIMIT limit] [order: ASC | DESC]}>", "Returns usage statistics of slots.", slotStats),
-				sub("voters", -2, admin, "7.2.4", "[action: AUTO | PRIMARIES | RESET]", "Lists the voters, or sets whether replicas may vote in a cluster of one or two shards.", votersCommand),
+				sub("voters", -2, admin|command.AllowRecovery, "7.2.4", "[action: AUTO | PRIMARIES | RESET]", "Lists the voters, or sets whether replicas may vote in a cluster of one or two shards.", votersCommand),
 				listEvents,
 				sub("refusecopies", 4, f|command.Admin|command.Internal, "7.2.4", "slot ticket", "Refuses late keys from an abandoned MIGRATE; used between servers.", refuseCopies),
 				sub("help", 2, f|command.Loading, "5.0.0", "", "Lists the subcommands.", help),
@@ -262,6 +268,29 @@ func meet(cl *Cluster, c *command.Ctx) {
 	cl.Admin(c, model.Meet{IP: string(c.Arg(2)), Port: port, BusPort: bus})
 }
 
+// Tools and scripts give up at the first error. So a command waits for a refusal that may end by itself.
+const (
+	refusalPatience = 4 * time.Second // more than the two seconds for which an importing node counts as having keys
+	refusalPoll     = 20 * time.Millisecond
+)
+
+// adminPatiently is Admin, but repeats cmd for a while if it gets the refusal.
+func (cl *Cluster) adminPatiently(c *command.Ctx, cmd model.Command, refusal error) {
+	clock := cl.opt.Engine.Nodes
+	for end := clock.Now().Add(refusalPatience); ; {
+		_, err := cl.bus.AdminFor(cmd, c.MayBlock)
+		if !errors.Is(err, refusal) || !c.MayBlock || engine.SessionOf(c).IsPrimary() || clock.Now().After(end) {
+			replyOK(c, err)
+			return
+		}
+		engine.SessionOf(c).Wait(engine.ForOutside, func() { <-clock.After(refusalPoll) })
+	}
+}
+
+func forget(cl *Cluster, c *command.Ctx) {
+	cl.adminPatiently(c, model.Forget{Node: string(c.Arg(2))}, model.ErrHoldsKeys)
+}
+
 func unknownForm(c *command.Ctx) {
 	c.Error("ERR unknown subcommand or wrong number of arguments for '" + string(c.Arg(1)) + "'. Try CLUSTER HELP.")
 }
@@ -269,9 +298,6 @@ func unknownForm(c *command.Ctx) {
 func failover(cl *Cluster, c *command.Ctx) {
 	mode := model.FailoverDefault
 	switch {
-	case !cl.bus.Running() && !engine.SessionOf(c).IsPrimary():
-		c.Error(engine.ErrLoading)
-		return
 	case len(c.Argv) == 5 && command.Word(c.Arg(2), "force") && command.Word(c.Arg(3), "replicaid") && engine.SessionOf(c).IsPrimary():
 		// A primary that is about to stop sends this to all its replicas, and names the one
 		// it means.
@@ -304,7 +330,7 @@ func failover(cl *Cluster, c *command.Ctx) {
 		}
 		return
 	}
-	cl.Admin(c, model.Failover{Mode: mode})
+	cl.adminPatiently(c, model.Failover{Mode: mode}, model.ErrUnsynced)
 }
 
 func reset(cl *Cluster, c *command.Ctx) {

@@ -9,6 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // redirectSettings are the directives that redirects obey.
@@ -136,6 +137,11 @@ func (r *router) route(q *route.Query) string {
 	}
 	existing, missing := 0, 0
 	if moving && !q.Shard {
+		if sweeper := r.cl.opt.Sweeper; sweeper != nil && owner == me {
+			q.Counts = func(db *store.DB, key []byte, exists bool) bool {
+				return sweeper.Serves(v, q.Slot, db, key, exists, q.Write || q.MayWrite)
+			}
+		}
 		existing, missing = q.Present()
 	}
 	if target != nil && missing > 0 {

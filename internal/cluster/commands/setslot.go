@@ -38,6 +38,9 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 	if errText == "" && cmd.Action == model.SlotMigrating && cl.opt.AwaitTargets != nil {
 		cl.opt.AwaitTargets(c, c.Arg(4))
 	}
+	if errText == "" && cmd.Action == model.SlotMigrating && c.MayBlock {
+		cl.awaitSweep(s, cmd.Slot)
+	}
 
 	v := cl.bus.View()
 	me := v.Myself()
@@ -102,13 +105,26 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 	if v.Safe.Idle && cmd.Action == model.SlotImporting && c.MayBlock && me.Flags.Has(model.FlagPrimary) {
 		cl.bus.PrepareImport()
 	}
-	if cmd.Action == model.SlotMigrating && c.MayBlock {
+	done := func() {}
+	switch {
+	case cmd.Action == model.SlotMigrating && c.MayBlock:
 		var slots engine.SlotSet
 		slots[cmd.Slot>>6] = 1 << (cmd.Slot & 63)
-		release := cl.opt.Engine.HoldWatches(&slots, engine.WatchTime)
-		cl.replicateSetSlot(c, cmd, timeout, release)
-	} else {
-		cl.replicateSetSlot(c, cmd, timeout, func() {})
+		done = cl.opt.Engine.HoldWatches(&slots, engine.WatchTime)
+	case cmd.Action == model.SlotStable && c.MayBlock:
+		done = func() { cl.awaitSweep(s, cmd.Slot) }
+	}
+	cl.replicateSetSlot(c, cmd, timeout, done)
+}
+
+// awaitSweep gives the target of a move that was called off a moment to delete its stale copies. A tool may
+// move its keys, or give it the slot, as soon as it has the reply.
+func (cl *Cluster) awaitSweep(s *engine.Session, slot int) {
+	if cl.opt.Sweeper == nil {
+		return
+	}
+	if wait := cl.opt.Sweeper.Await(uint16(slot)); wait != nil {
+		s.Wait(engine.ForOutside, wait)
 	}
 }
 

@@ -50,6 +50,7 @@ type (
 	Divisions struct {
 		Divided  []SlotMark // the shard's own slots, each with the node that may have keys of it
 		Draining []SlotMark // other slots of which the shard may have keys, each with its owner
+		Unswept  []SlotMark // those of Divided for which View.Unswept is true. A full sync does not send them.
 	}
 	// Reset empties the node table.
 	Reset struct{ Hard bool }
@@ -111,6 +112,13 @@ func (e AdminError) Error() string { return string(e) }
 
 // ErrMayBeReplaced refuses to take slots. Unless the node is still cut off, it lasts for at most 5 s.
 const ErrMayBeReplaced = AdminError("ERR This node was cut off a moment ago and may have been replaced. Try again")
+
+// ErrHoldsKeys refuses CLUSTER FORGET. It ends by itself within moments if the node turns out to have no keys.
+const ErrHoldsKeys = AdminError("ERR That node has keys of a slot whose move was called off, and they would be lost. " +
+	"Run skein cluster fix or redis-cli --cluster fix first. To give the keys up, stop that node")
+
+// ErrUnsynced refuses CLUSTER FAILOVER FORCE. It ends by itself with the replica's full sync.
+const ErrUnsynced = AdminError("ERR This replica has no complete data of its shard yet. Try again when its full sync has finished, or give the data up with CLUSTER FAILOVER TAKEOVER")
 
 // Errorf returns an AdminError with the prefix ERR.
 func Errorf(format string, args ...any) error {
@@ -209,6 +217,14 @@ type Undivide struct {
 }
 
 func (Undivide) command() {}
+
+// Swept says that Node no longer has stale copies of the keys of Slot.
+type Swept struct {
+	Slot int
+	Node NodeID
+}
+
+func (Swept) command() {}
 
 // Whole says that the slots are handed over together with their data, so that keys left
 // here when they are claimed are useless.

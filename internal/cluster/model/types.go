@@ -98,6 +98,7 @@ const (
 	FeatureCatalog                          // has the catalog of definitions, and all else that came with release 0.5.0
 	FeatureParts                            // reads a published message in parts (wire/parts.go)
 	FeatureWideCursors                      // does not take the long scan cursors of 0.8.0 for the end
+	FeatureDrains                           // is a primary that has keys of another shard's slot (slots/interrupted.go)
 )
 
 // Secret is an internal secret. The zero value is none.

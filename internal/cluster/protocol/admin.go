@@ -57,6 +57,9 @@ func (m *Machine) Admin(now model.Times, cmd model.Command) (model.AdminReply, e
 	case model.Undivide:
 		m.slots.Guard.Undivide(c)
 		return model.AdminReply{}, nil
+	case model.Swept:
+		m.slots.Guard.Swept(c)
+		return model.AdminReply{}, nil
 	case model.Whole:
 		m.slots.Guard.HandWhole(c)
 		return model.AdminReply{}, nil
@@ -137,6 +140,9 @@ func (m *Machine) forgetCommand(c model.Forget) error {
 	}
 	if m.quorum.Voters.StillServes(n) {
 		return model.Errorf("Node %s owns slots and has not failed. Move its slots or fail over to a replica first, or stop it and wait for the node timeout", c.Node)
+	}
+	if m.slots.Guard.NeedsKeysOf(n) {
+		return model.ErrHoldsKeys
 	}
 	if m.quorum.Voters.LastOfMajority(n) {
 		return model.Errorf("The voters would lose their majority without this node. Try again when the voters have changed. If most of them are gone for good, run CLUSTER VOTERS RESET first")
@@ -222,6 +228,8 @@ func (m *Machine) promoteSelf(c model.Failover) error {
 		return m.forceSafely()
 	case c.Mode == model.FailoverForce && m.lacksData() && !m.nodes.Answers(p):
 		return model.Errorf("This replica has no complete data of its shard, and its primary does not answer. Start the primary, promote another replica, or give the data up with CLUSTER FAILOVER TAKEOVER")
+	case c.Mode == model.FailoverForce && m.lacksData():
+		return model.ErrUnsynced
 	}
 	if c.Mode == model.FailoverTakeover {
 		m.quorum.Voters.DropListIfLost()

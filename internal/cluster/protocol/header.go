@@ -45,6 +45,9 @@ func (m *Machine) features() model.Features {
 	if m.quorum.Voters.Abstaining() {
 		f |= model.FeatureAbstains
 	}
+	if m.slots.Guard.Drains() {
+		f |= model.FeatureDrains
+	}
 	return f
 }
 

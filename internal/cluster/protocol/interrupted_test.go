@@ -142,6 +142,7 @@ func TestDividedByCommands(t *testing.T) {
 		{"the other node is forgotten", func(l *lab) {
 			l.setSlot(own, model.SlotMigrating, "b")
 			l.setSlot(own, model.SlotStable, "")
+			l.m.links.Close(l.node("b").Out) // it is refused while the node runs
 			l.admin(model.Forget{Node: nid("b").String()})
 		}, own, moves{}},
 		{"the slot is given away", func(l *lab) {
@@ -511,5 +512,66 @@ func TestStableEndsADivisionWithADeadShard(t *testing.T) {
 	l.setSlot(slot, model.SlotStable, "")
 	if got := l.moves(slot); got != (moves{}) {
 		t.Errorf("after STABLE: %+v", got)
+	}
+}
+
+// After ADDSLOTS the other node has the valid keys, so only STABLE may begin a sweep.
+func TestOnlyACalledOffMoveIsSwept(t *testing.T) {
+	const own, taken = 5, model.SlotCount - 1
+	l := observerLab(t)
+	l.setSlot(own, model.SlotMigrating, "d")
+	l.setSlot(own, model.SlotStable, "")
+	l.admin(model.DelSlots{Slots: []int{taken}})
+	l.admin(model.AddSlots{Slots: []int{taken}})
+	l.setSlot(taken, model.SlotStable, "")
+	if v := l.m.View(); !v.Unswept(own) || v.Unswept(taken) || l.moves(taken).divided != "f" {
+		t.Fatalf("unswept: %v and %v; %+v", v.Unswept(own), v.Unswept(taken), l.moves(taken))
+	}
+
+	l.admin(model.Swept{Slot: own, Node: nid("b")})
+	if saved := l.m.Conf().Divisions.Unswept; len(saved) != 1 {
+		t.Errorf("after the sweep of another node, nodes.conf has %v", saved)
+	}
+}
+
+func TestRunningNodeWithKeysOfADividedSlotIsNotForgotten(t *testing.T) {
+	l := observerLab(t)
+	l.setSlot(5, model.SlotMigrating, "e")
+	l.setSlot(5, model.SlotStable, "")
+	l.pong("e")
+	forget := model.Forget{Node: nid("e").String()}
+	if got := l.admin(forget); got != model.ErrHoldsKeys.Error() {
+		t.Errorf("FORGET: %q", got)
+	}
+
+	word := l.msg("b", model.TypePing)
+	word.Ext.Forgotten = []model.Forgotten{{Node: nid("e"), TTLSec: 60}}
+	l.recv("b", word)
+	if l.node("e") == nil {
+		t.Fatal("the node is forgotten on a peer's word")
+	}
+
+	l.m.links.Close(l.node("e").Out)
+	if got := l.admin(forget); got != "" {
+		t.Errorf("FORGET of the stopped node: %q", got)
+	}
+}
+
+// del-node may follow STABLE at once, and a node that has forgotten the target hides it from fix.
+func TestTargetWithKeysTellsAllNodesAtStable(t *testing.T) {
+	const slot = model.SlotCount - 1
+	l := observerLab(t)
+	l.setSlot(slot, model.SlotImporting, "f")
+	l.keys[slot] = 1
+	l.clear()
+	l.setSlot(slot, model.SlotStable, "")
+	if l.m.features()&model.FeatureDrains == 0 || len(l.sentOf(model.TypePong)) == 0 {
+		t.Errorf("features %b, %d PONGs", l.m.features(), len(l.sentOf(model.TypePong)))
+	}
+
+	l.keys[slot] = 0
+	l.run(model.TickPeriod)
+	if l.m.features()&model.FeatureDrains != 0 {
+		t.Error("it still says so without keys")
 	}
 }

@@ -207,6 +207,9 @@ func (m *Machine) takeExtensions(sender *node, msg *model.Message) {
 		if n == nil || n == m.self || n == m.self.Primary || n.InHandshake() || m.slots.Markers.DependOn(n) || m.quorum.Voters.StillServes(n) || m.quorum.Voters.LastOfMajority(n) {
 			continue
 		}
+		if m.slots.Guard.NeedsKeysOf(n) {
+			continue
+		}
 		ttl := model.Millis(min(f.TTLSec, 1<<40)) * 1000
 		m.out.Log(model.LevelInfo, "forgotten on a peer's word", n)
 		m.forget(n, ttl)

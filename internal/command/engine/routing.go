@@ -155,13 +155,12 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, w
 	q.Present = func() (existing, missing int) {
 		switch {
 		case spec == s.e.exec && several:
-			return s.queuedPresent()
+			return s.queuedPresent(&q)
 		case spec != s.e.exec && s.e.Env.Valkey && s.InMulti() && !s.multi.inAtomicUnit:
 			return len(keys), 0 // EXEC looks
 		}
-		o := s.ctx.Obj(0)
 		for _, k := range keys {
-			if s.ctx.Scripted && s.script.declares(k) || s.ctx.DB.Find(k.Slot, k.Hash, s.ctx.Argv[k.Arg], o) && !o.Expired(s.ctx.Now) {
+			if s.present(&q, s.ctx.DB, k, s.ctx.Argv[k.Arg]) || (s.ctx.Scripted && s.script.declares(k)) {
 				existing++
 			} else {
 				missing++
@@ -223,14 +222,13 @@ func (s *Session) eachQueued(visit func(q queued, db int)) {
 }
 
 // queuedPresent is Query.Present for EXEC.
-func (s *Session) queuedPresent() (existing, missing int) {
-	o := s.ctx.Obj(0)
+func (s *Session) queuedPresent(query *route.Query) (existing, missing int) {
 	s.eachQueued(func(q queued, db int) {
 		if q.spec.Flags&command.PubSubFlag != 0 {
 			return
 		}
 		q.spec.EachKey(q.argv, func(arg int, _ command.KeyFlags) {
-			if k := command.KeyIn(s.e.Store.DB(db), arg, q.argv[arg]); s.e.Store.DB(db).Find(k.Slot, k.Hash, q.argv[arg], o) && !o.Expired(s.ctx.Now) {
+			if k := command.KeyIn(s.e.Store.DB(db), arg, q.argv[arg]); s.present(query, s.e.Store.DB(db), k, q.argv[arg]) {
 				existing++
 			} else {
 				missing++
@@ -238,6 +236,16 @@ func (s *Session) queuedPresent() (existing, missing int) {
 		})
 	})
 	return existing, missing
+}
+
+// present reports whether a key counts as existing for Query.Present.
+func (s *Session) present(q *route.Query, db *store.DB, k command.Key, name []byte) bool {
+	o := s.ctx.Obj(0)
+	exists := db.Find(k.Slot, k.Hash, name, o) && !o.Expired(s.ctx.Now)
+	if q.Counts == nil {
+		return exists
+	}
+	return q.Counts(db, name, exists)
 }
 
 // crossesDBs reports whether the planned command carries a key into another database.

@@ -93,6 +93,8 @@ type Query struct {
 	LocalIP   string // address that the client connected to
 	// Present counts existing and missing keys; only asked while a slot moves.
 	Present func() (existing, missing int)
+	// Counts may be set by the Router. Present then lets it decide whether each key counts as existing.
+	Counts func(db *store.DB, key []byte, exists bool) bool
 
 	HangUp bool // set by the Router: close the connection after the error reply
 	Moved  bool // set by the Router: the reply is MOVED

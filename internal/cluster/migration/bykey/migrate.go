@@ -8,7 +8,7 @@
 // lasts. In a transaction the locks are held instead.
 //
 // Read migrate.go (the command), transfer.go (the exchange with the target), replicas.go (the
-// waits for replicas), conns.go (open connections). The handler runs in its session's goroutine.
+// waits for replicas), sweeper.go (stale copies), conns.go (open connections). The handler runs in its session's goroutine.
 // All sessions share the connections, under one lock.
 //
 // MIGRATE freezes slots because a lock held during a network call would stop the node. It waits for
@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/migration/calledoff"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/ds"
@@ -45,6 +46,8 @@ type Options struct {
 	Replicas Replicas
 	// Safe supports safe writes. It is nil on a node that cannot have them.
 	Safe Safe
+	// Sweeper deletes stale copies after a move is called off. It is nil outside a cluster.
+	Sweeper *calledoff.Sweeper
 }
 
 // Safe is what MIGRATE needs to know of a slot with safe writes.
@@ -209,8 +212,14 @@ func (m *Migrator) run(c *command.Ctx) {
 	}
 	end := time.Now().Add(r.timeout)
 	for patience := stallPatience; ; patience *= 2 {
-		t := m.attempt(c, &r, patience)
-		if t == nil {
+		t := m.newTransfer(c, &r, patience)
+		if errText := t.excludeSweep(c, end); errText != "" {
+			c.PassError(errText)
+			return
+		}
+		t.attempt(c)
+		t.admitSweep(c)
+		if t.stalled == nil {
 			return
 		}
 		primary := s.Yield(func() { t.awaitStalled(end) })
@@ -221,9 +230,7 @@ func (m *Migrator) run(c *command.Ctx) {
 	}
 }
 
-// attempt moves the keys and replies. But if the target's replicas do not confirm them within
-// patience, it may take the keys back, and then returns the transfer without a reply.
-func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (stalled *transfer) {
+func (m *Migrator) newTransfer(c *command.Ctx, r *request, patience time.Duration) *transfer {
 	t := &transfer{m: m, r: r, name: []byte("RESTORE")}
 	if r.first < r.last {
 		t.slot = command.KeyIn(c.DB, 0, c.Arg(r.first)).Slot
@@ -234,6 +241,13 @@ func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (
 	if m.opt.Cluster {
 		t.name = []byte("RESTORE-ASKING")
 	}
+	return t
+}
+
+// attempt moves the keys and replies. But if the target's replicas do not confirm them within
+// the patience, it may take the keys back, and then sets stalled without a reply.
+func (t *transfer) attempt(c *command.Ctx) {
+	m, r := t.m, t.r
 	cleared := uint64(0)
 	if safe := m.opt.Safe; safe != nil && c.MayBlock {
 		if t.moves, cleared = safe.MovesTo(t.slot), safe.Cleared(); t.moves != "" && !r.copy {
@@ -260,7 +274,7 @@ func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (
 	}
 	if len(t.args) == 0 {
 		c.Simple("NOKEY")
-		return nil
+		return
 	}
 	t.scratch = nil
 
@@ -274,7 +288,7 @@ func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (
 		}
 	})
 	if t.stalled != nil {
-		return t
+		return
 	}
 	if t.moves != "" && m.opt.Safe.Cleared() != cleared && len(t.accepted) > 0 {
 		t.accepted, t.errText = nil, errCleared
@@ -296,7 +310,6 @@ func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (
 	default:
 		c.OK()
 	}
-	return nil
 }
 
 // specialForm returns the form, if any, that some servers need instead of o's usual payload, and how to write it.

@@ -45,7 +45,8 @@ func (t *transfer) confirm(c *conn) error {
 	}
 	ok, err := t.replicated(c, end)
 	if !ok && err == nil {
-		if t.accepted = nil; t.errText == "" {
+		t.accepted, t.unsure = nil, true
+		if t.errText == "" {
 			t.errText = t.unconfirmed(c)
 		}
 	}

@@ -43,6 +43,7 @@ type transfer struct {
 	stalled  *conn         // set if the keys were withdrawn because patience ran out
 
 	accepted []int  // positions of the keys that were restored
+	unsure   bool   // the target may have restored other keys too
 	errText  string // the first error
 }
 
@@ -121,6 +122,7 @@ func (t *transfer) run() {
 			return
 		}
 		c.Close()
+		t.unsure = true
 		if retry && !answered && !client.TimedOut(err) {
 			continue
 		}

@@ -97,7 +97,7 @@ func (cp *Copies) AcceptIncomplete() error {
 	case cp.shard.Complete():
 		return model.Errorf("This primary is comparing its data with its replicas. Try again in a few seconds")
 	case cp.majority.Unproven() || !cp.majority.Reached():
-		return model.Errorf("This primary has not heard from a majority of the %s whether it was replaced. Try again in a few seconds", cp.voters.Noun())
+		return model.Errorf("This primary has not heard from a majority of the %s whether it was replaced. Start those that are down, and try again in a few seconds", cp.voters.Noun())
 	}
 	// The voters would not confirm a primary that lacks writes.
 	cp.claims.SetOwnEpoch(cp.nodes.TopEpoch() + 1)

@@ -226,7 +226,7 @@ func (cm *Commands) SetSlot(c model.SetSlot) error {
 		cm.guard.giveUpLostPart(c.Slot)
 		switch mine := cur != nil && cm.slots.Owner(c.Slot) == cur; {
 		case mine && cm.markers.migrating[slot] != nil:
-			cm.guard.divide(c.Slot, cm.markers.migrating[slot])
+			cm.guard.callOff(c.Slot, cm.markers.migrating[slot])
 		case !mine && cm.markers.importing[slot] != nil:
 			cm.guard.startDrain(c.Slot, false)
 			if cm.env.Cfg.MoveGuard && !c.Propagated && cm.env.Cfg.KeysInSlot(c.Slot) > 0 {

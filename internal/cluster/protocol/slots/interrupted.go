@@ -40,6 +40,7 @@ type Guard struct {
 	divisions map[uint16]division     // divided slots -> what that node has answered (divided.go)
 	withheld  map[uint16]model.Millis // divided slots -> not claimed before then
 	draining  map[uint16]drain        // others' slots of which self may have keys
+	drains    bool                    // see Drains
 	blind     *model.SlotSet          // self's slots that may be moving without its knowledge; nil: none
 	overtaken *model.SlotSet          // slots that another shard claimed while they were migrating, until SETSLOT; nil: none
 	deleted   map[uint16]*node        // slot without owner after DELSLOTS -> its last owner
@@ -112,20 +113,23 @@ func (gd *Guard) withholds(slot int) bool {
 }
 
 // divide notes that n may have keys of a slot that belongs to self's shard. The exception
-// is a dead shard: whoever gives away its slots has given up its keys.
-func (gd *Guard) divide(slot int, n *node) {
-	if gd.env.Cfg.MoveGuard && n != nil && n != gd.self && n.Shard != gd.self.Shard && !n.Gone && !n.Top().Lost() {
-		gd.divided[uint16(slot)], gd.divisions[uint16(slot)] = n, division{since: gd.env.Now.Mono}
-		gd.out.Save(false)
-		gd.out.ViewChanged = true
-		gd.out.LogEvent(model.Event{Level: model.LevelInfo, What: "keys of a slot may still be at another node", Slot: slot}, n)
+// is a dead shard: whoever gives away its slots has given up its keys. It reports whether it has noted that.
+func (gd *Guard) divide(slot int, n *node) bool {
+	if !gd.env.Cfg.MoveGuard || n == nil || n == gd.self || n.Shard == gd.self.Shard || n.Gone || n.Top().Lost() {
+		return false
 	}
+	gd.divided[uint16(slot)], gd.divisions[uint16(slot)] = n, division{since: gd.env.Now.Mono}
+	gd.out.Save(false)
+	gd.out.ViewChanged = true
+	gd.out.LogEvent(model.Event{Level: model.LevelInfo, What: "keys of a slot may still be at another node", Slot: slot}, n)
+	return true
 }
 
 // startDrain makes self keep the keys of a slot that it does not own, or no longer owns.
 func (gd *Guard) startDrain(slot int, armed bool) {
 	if gd.env.Cfg.MoveGuard {
 		gd.draining[uint16(slot)] = drain{armed: armed, holds: gd.holdsKeys(slot), until: gd.env.Now.Mono + drainTime}
+		gd.announceDrains(gd.drains || gd.draining[uint16(slot)].holds)
 		gd.out.Save(false)
 		gd.out.ViewChanged = true
 	}
@@ -144,8 +148,17 @@ func (gd *Guard) Divisions() model.Divisions {
 			owners[slot] = o
 		}
 	}
-	return model.Divisions{Divided: sortedMarks(gd.divided), Draining: sortedMarks(owners)}
+	stale := map[uint16]*node{}
+	for slot, n := range gd.divided {
+		if gd.divisions[slot].copies == unswept {
+			stale[slot] = n
+		}
+	}
+	return model.Divisions{Divided: sortedMarks(gd.divided), Draining: sortedMarks(owners), Unswept: sortedMarks(stale)}
 }
+
+// Drains reports whether self is a primary that has keys of another shard's slot, as it has last announced.
+func (gd *Guard) Drains() bool { return gd.drains }
 
 // Restore replaces the slots that are divided or draining. It leaves out those that have changed hands.
 func (gd *Guard) Restore(d model.Divisions) {
@@ -157,6 +170,11 @@ func (gd *Guard) Restore(d model.Divisions) {
 	for _, m := range d.Divided {
 		if n, o := gd.nodes.Get(&m.Node), gd.slots.Owner(int(m.Slot)); n != nil && n != gd.self && (o == nil || o.Shard == gd.self.Shard) {
 			gd.divided[m.Slot], gd.divisions[m.Slot] = n, division{since: gd.env.Now.Mono}
+		}
+	}
+	for _, m := range d.Unswept {
+		if gd.divided[m.Slot] != nil {
+			gd.divisions[m.Slot] = division{since: gd.env.Now.Mono, copies: unswept}
 		}
 	}
 	for _, m := range d.Draining {
@@ -308,6 +326,20 @@ func (gd *Guard) TickDrains() {
 			gd.out.ViewChanged = true
 		}
 	}
+
+	holds := false
+	for _, d := range gd.draining {
+		holds = holds || d.holds
+	}
+	gd.announceDrains(holds)
+}
+
+// announceDrains tells every node when self begins or ceases to hold keys of other shards, so that none forgets it meanwhile.
+func (gd *Guard) announceDrains(holds bool) {
+	if drains := holds && gd.self.IsPrimary(); drains != gd.drains {
+		gd.drains, gd.out.ViewChanged = drains, true
+		gd.out.Todo |= step.TodoPong
+	}
 }
 
 // Forget forgets interrupted moves that involve n, or all if n is nil.
@@ -345,7 +377,7 @@ func (gd *Guard) followSuccessors() {
 			continue
 		}
 		if successor := gd.nodes.SuccessorOf(n.Top()); successor != nil && successor.Shard != gd.self.Shard {
-			gd.divided[slot], gd.divisions[slot] = successor, division{since: gd.env.Now.Mono}
+			gd.divided[slot], gd.divisions[slot] = successor, division{since: gd.env.Now.Mono, copies: gd.divisions[slot].copies}
 			gd.out.Save(false)
 			gd.out.ViewChanged = true
 		}

@@ -72,6 +72,9 @@ func (tb *Table) viewMoves(v *model.View, pos []uint16) {
 		for slot, n := range tb.guard.divided {
 			v.DividedNodes[slot] = pos[n.Top().Idx]
 			v.Open.Add(int(slot))
+			if tb.guard.divisions[slot].copies == unswept {
+				model.AddSlot(&v.UnsweptSlots, int(slot))
+			}
 		}
 	}
 	if len(tb.guard.draining) > 0 {
