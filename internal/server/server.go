@@ -380,6 +380,10 @@ func (s *Server) memoryAsPrimary() recompress.Memory {
 	return recompress.Memory{Used: s.evict.Used(), Limit: limit}
 }
 
+// startPatience is how long a restarted primary that does not answer PING yet holds up whoever has started it.
+// It may be waiting for an operator, who needs to see the reason.
+const startPatience = 10 * time.Second
+
 // Run starts the node, calls ready when it accepts connections, and serves until ctx ends;
 // then it stops the parts in order.
 func (s *Server) Run(ctx context.Context, ready func()) (err error) {
@@ -462,7 +466,13 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		select {
 		case <-s.bus.Answers():
 		case <-ctx.Done():
+		case <-s.env.Clock.After(startPatience):
+			endShortStart()
+			ready()
+			s.awaitRecovery(ctx, s.bus.Answers())
 		}
+		s.wg.Go(s.peers.Run)
+		s.wg.Go(func() { s.runCatalog(ctx) }) // a primary that waits runs some commands on data, and those wait for the catalog
 		if ctx.Err() == nil && s.engine.Gates.Closed(gate.Recovery) {
 			endShortStart()
 			ready()
@@ -472,9 +482,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	settled := s.settle(data)
 	if s.bus != nil {
 		s.mover.Start()
-		s.wg.Go(s.peers.Run)
 		s.wg.Go(func() { s.unsharded.Run(ctx) })
-		s.wg.Go(func() { s.runCatalog(ctx) })
 		if s.hasProxyPort() {
 			go s.courier.Learn() // scripts cannot wait for that
 		}

@@ -288,6 +288,61 @@ func TestOperatorResetsAWaitingPrimary(t *testing.T) {
 	awaitStatus("STATUS=Ready to accept connections", "\n")
 }
 
+func TestPrimaryThatAsksTheOperatorReportsToSystemd(t *testing.T) {
+	t.Parallel()
+	c, p, r := formFirstShard(t, append([]string{"--cluster-replica-no-failover", "yes"}, withSaves...)...)
+	p.Must("SAVE")
+	p.Must("SET", "{bar}new", 1)
+	proc.WaitForSync(t, p, r)
+	p.Kill()
+	awaitStatus := superviseBySystemd(t, p)
+	p.Launch()
+	awaitStatus("STATUS=Not serving yet: replica ", "\nREADY=1\n")
+
+	// A rolling restart must not go on to the replica, which has the only copy of a write.
+	if _, err := p.Do("PING"); err == nil {
+		t.Error("the primary answers PING")
+	}
+	p.Must("CLUSTER", "MEET", "127.0.0.1", c.Nodes[1].Port)
+	p.Must("CLUSTER", "FORGET", r.Myself().ID)
+	p.WaitSet("{bar}served", 1)
+}
+
+// The node waits for good, so a command that waits with it runs into the limit of Raw.
+func TestWaitingPrimaryRunsOrRefusesEveryCommand(t *testing.T) {
+	t.Parallel()
+	c, p, r := formFirstShard(t, append([]string{"--cluster-acl-sync", "yes"}, withSaves...)...)
+	commands := p.Must("COMMAND", "LIST").([]any)
+	p.Must("SAVE")
+	p.Must("SET", "{bar}new", 1)
+	proc.WaitForSync(t, p, r)
+	r.Must("SAVE")
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	r.Start()
+	p.Start()
+
+	disruptive := []string{"shutdown", "client|reply", "client|pause", "sync", "psync", "replconf", "flushall", "cluster|reset", "cluster|acceptdata"}
+	for _, name := range commands {
+		if slices.Contains(disruptive, name.(string)) {
+			continue
+		}
+		arity := p.Must("COMMAND", "INFO", name).([]any)[0].([]any)[1].(int64)
+		args := strings.Split(name.(string), "|")
+		for int64(len(args)) < max(arity, -arity) {
+			args = append(args, "1")
+		}
+		p.Raw(2).Do(args...)
+	}
+
+	p.Must("DBSIZE")
+	p.Must("CLUSTER", "MEET", "127.0.0.1", r.Port)
+	p.Must("CLUSTER", "VOTERS")
+	p.Must("FLUSHALL")
+	p.Must("CLUSTER", "RESET")
+}
+
 // superviseBySystemd stands in for systemd from the node's next start on. await reads messages until one has that beginning and end.
 func superviseBySystemd(t *testing.T, n *proc.Node) (await func(prefix, suffix string)) {
 	t.Helper()
