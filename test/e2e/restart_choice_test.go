@@ -213,6 +213,33 @@ func TestRestoredAOFIsNotUndone(t *testing.T) {
 	awaitKeys(t, 1, p, r)
 }
 
+// The layout for three machines: the replicas are voters, so they must start before the primary can be chosen.
+func TestFilesOfTheOnlyShardAreReplacedWithSafeWrites(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{2}, slices.Concat(noFailover, withAOF, []string{"--cluster-safe-writes", "yes"})...)
+	p := c.Nodes[0]
+	c.WaitInSyncSets()
+	p.WaitSet("{bar}0", 0)
+	incr := p.Path("appendonlydir/appendonly.aof.1.incr.aof")
+	backup := readWhole(t, incr)
+	p.WaitSet("{bar}new", 1)
+	for _, n := range slices.Backward(c.Nodes) {
+		n.Stop()
+	}
+	writeWhole(t, incr, backup)
+
+	for _, n := range c.Nodes {
+		n.Launch()
+	}
+	proc.Wait(t, proc.Patience, "CLUSTER ACCEPTDATA", func() string {
+		if _, err := p.Do("CLUSTER", "ACCEPTDATA"); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+	awaitKeys(t, 1, c.Nodes...)
+}
+
 // A replica gets no write before it is in its primary's append-only file. So a primary that is killed
 // under load has lost nothing, and needs neither a failover nor an operator.
 func TestKilledPrimaryIsNotBehindItsReplica(t *testing.T) {
