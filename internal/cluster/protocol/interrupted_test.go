@@ -575,3 +575,16 @@ func TestTargetWithKeysTellsAllNodesAtStable(t *testing.T) {
 		t.Error("it still says so without keys")
 	}
 }
+
+// fix confirms an owner by DELSLOTS and ADDSLOTS. An importing node that hears of the first would take the slot, and then lose it with its keys.
+func TestDelSlotsIsNotAnnounced(t *testing.T) {
+	const slot = 5
+	l := observerLab(t)
+	l.keys[slot] = 1
+	l.clear()
+	l.admin(model.DelSlots{Slots: []int{slot}})
+	l.run(model.TickPeriod)
+	if l.m.features()&model.FeatureDrains != 0 || len(l.sentOf(model.TypePong)) > 0 {
+		t.Errorf("features %b, %d PONGs", l.m.features(), len(l.sentOf(model.TypePong)))
+	}
+}

@@ -229,6 +229,7 @@ func (cm *Commands) SetSlot(c model.SetSlot) error {
 			cm.guard.callOff(c.Slot, cm.markers.migrating[slot])
 		case !mine && cm.markers.importing[slot] != nil:
 			cm.guard.startDrain(c.Slot, false)
+			cm.guard.announceDrains()
 			if cm.env.Cfg.MoveGuard && !c.Propagated && cm.env.Cfg.KeysInSlot(c.Slot) > 0 {
 				cm.out.LogEvent(model.Event{Level: model.LevelWarn, Slot: c.Slot,
 					What: "This node has keys of another node's slot, so the slot stays open. Close it with skein cluster fix or redis-cli --cluster fix"}, cm.slots.Owner(c.Slot))

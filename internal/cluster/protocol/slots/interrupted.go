@@ -129,7 +129,6 @@ func (gd *Guard) divide(slot int, n *node) bool {
 func (gd *Guard) startDrain(slot int, armed bool) {
 	if gd.env.Cfg.MoveGuard {
 		gd.draining[uint16(slot)] = drain{armed: armed, holds: gd.holdsKeys(slot), until: gd.env.Now.Mono + drainTime}
-		gd.announceDrains(gd.drains || gd.draining[uint16(slot)].holds)
 		gd.out.Save(false)
 		gd.out.ViewChanged = true
 	}
@@ -326,16 +325,16 @@ func (gd *Guard) TickDrains() {
 			gd.out.ViewChanged = true
 		}
 	}
-
-	holds := false
-	for _, d := range gd.draining {
-		holds = holds || d.holds
-	}
-	gd.announceDrains(holds)
+	gd.announceDrains()
 }
 
 // announceDrains tells every node when self begins or ceases to hold keys of other shards, so that none forgets it meanwhile.
-func (gd *Guard) announceDrains(holds bool) {
+// A drain that DELSLOTS has begun does not count: a PONG before the ADDSLOTS that follows would make an importing node take the slot.
+func (gd *Guard) announceDrains() {
+	holds := false
+	for _, d := range gd.draining {
+		holds = holds || (d.holds && !d.armed)
+	}
 	if drains := holds && gd.self.IsPrimary(); drains != gd.drains {
 		gd.drains, gd.out.ViewChanged = drains, true
 		gd.out.Todo |= step.TodoPong
