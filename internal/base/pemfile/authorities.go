@@ -20,7 +20,6 @@ type Authorities struct {
 type certificate struct {
 	*x509.Certificate
 	trust
-	line int
 }
 
 // trust is what follows the certificate in a TRUSTED CERTIFICATE (openssl x509 -trustout).
@@ -102,7 +101,7 @@ func (f *file) certificates() (list []certificate) {
 			continue
 		}
 
-		c := certificate{line: b.line}
+		var c certificate
 		var err error
 		c.Certificate, err = x509.ParseCertificate(der)
 		if err == nil && len(rest) > 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -31,14 +32,8 @@ func KeyPair(certPath, keyPath, password string) (Pair, error) {
 	if err != nil {
 		return Pair{}, err
 	}
-	var chain []byte
-	for _, b := range certs.blocks {
-		if der, _, ok := b.certificate(); ok {
-			chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
-		}
-	}
-	all := certs.certificates() // for its account of the damage
-	if len(all) == 0 {
+	chain, firstLine := certs.chain()
+	if chain == nil {
 		return Pair{}, certs.lacks("certificate")
 	}
 
@@ -49,9 +44,28 @@ func KeyPair(certPath, keyPath, password string) (Pair, error) {
 
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil { // a damaged first certificate makes the key seem wrong
-		return Pair{}, cmp.Or(certs.damage, fmt.Errorf("%s:%d with the key in %s:%d: %w", certPath, all[0].line, keyPath, line, err))
+		return Pair{}, cmp.Or(certs.damage, fmt.Errorf("%s:%d with the key in %s:%d: %w", certPath, firstLine, keyPath, line, err))
 	}
 	return Pair{pair, certs.damage}, nil
+}
+
+// chain returns the complete certificates of the file in plain PEM, and notes the others as damage. It does not
+// parse them, because a peer may know an algorithm that crypto/x509 lacks.
+func (f *file) chain() (chain []byte, firstLine int) {
+	for _, b := range f.blocks {
+		der, _, ok := b.certificate()
+		if !ok {
+			continue
+		}
+		if rest, err := asn1.Unmarshal(der, new(asn1.RawValue)); err != nil || len(rest) > 0 {
+			f.leaveOut(b.line, errLength)
+			continue
+		}
+
+		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+		firstLine = cmp.Or(firstLine, b.line)
+	}
+	return chain, firstLine
 }
 
 // readKey returns the first private key of a file, as a PEM block that is not encrypted.

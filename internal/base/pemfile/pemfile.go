@@ -32,6 +32,7 @@ type block struct {
 var (
 	errNoEnd  = errors.New("the PEM block that begins here has no END line")
 	errBase64 = errors.New("the PEM block that begins here is not valid base64")
+	errLength = errors.New("the certificate that begins here has the wrong length; a line may be missing or repeated")
 )
 
 func read(path string) (*file, error) {

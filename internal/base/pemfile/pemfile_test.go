@@ -1,6 +1,7 @@
 package pemfile
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -81,7 +82,7 @@ func TestErrorsNameTheFileAndTheLine(t *testing.T) {
 	for name, tt := range map[string]struct{ cert, key, want string }{
 		"a damaged certificate":    {spoil(cert), key, "CERT:3: "},
 		"a cut certificate":        {"\n" + cert[:100], key, "CERT:2: "},
-		"a certificate of garbage": {encode("CERTIFICATE", []byte("x")), key, "CERT:1: x509"},
+		"a certificate of garbage": {encode("CERTIFICATE", []byte("x")), key, "CERT:1: "},
 		"a damaged key":            {cert, spoil(key), "KEY:3: "},
 		"another key":              {cert, "\n" + otherKey, "CERT:1 with the key in KEY:2: "},
 		"no key":                   {cert, cert, "KEY: no private key"},
@@ -93,14 +94,33 @@ func TestErrorsNameTheFileAndTheLine(t *testing.T) {
 		}
 	}
 
-	if pair, err := KeyPair(save(t, cert+spoil(cert)), save(t, key), ""); err != nil || pair.Damage == nil {
-		t.Errorf("a damaged chain: %v, %v", err, pair.Damage)
-	}
-
 	var a Authorities
 	path := save(t, spoil(cert)+cert+"#"+strings.ReplaceAll(cert, "\n", "\n#"))
 	if err := errors.Join(a.AddFile(path), a.Require(path)); err != nil || len(a.list) != 1 || len(a.Damage) != 1 {
 		t.Errorf("a damaged, a good and a commented authority: %v, %d, %v", err, len(a.list), a.Damage)
+	}
+}
+
+func TestChainLacksExactlyWhatItReportsAsDamaged(t *testing.T) {
+	cert, key := newPair(t)
+	lines := strings.SplitAfter(cert, "\n")
+	b, _ := pem.Decode([]byte(cert))
+	p256, otherCurve := []byte{0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7}, []byte{0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 4}
+
+	for name, tt := range map[string]struct {
+		issuer  string
+		damaged bool
+	}{
+		"not base64":            {cert[:40] + "*" + cert[41:], true},
+		"a lost line":           {strings.Replace(cert, lines[2], "", 1), true},
+		"a doubled line":        {strings.Replace(cert, lines[2], lines[2]+lines[2], 1), true},
+		"a curve that Go lacks": {encode("CERTIFICATE", bytes.Replace(b.Bytes, p256, otherCurve, 1)), false},
+	} {
+		pair, err := KeyPair(save(t, cert+tt.issuer), save(t, key), "")
+		leftOut := len(pair.Certificate.Certificate) == 1
+		if err != nil || leftOut != tt.damaged || (pair.Damage != nil) != tt.damaged {
+			t.Errorf("%s: left out: %v, damage: %v, error: %v", name, leftOut, pair.Damage, err)
+		}
 	}
 }
 
