@@ -15,7 +15,8 @@ import (
 // commands, nor tell each other of the change that undoes it. So such a change is refused.
 
 var errLockout = errors.New("The nodes could no longer log in to each other after this change. " +
-	"First give all of them a cluster-secret, or a masteruser and masterauth that keep working and may do everything")
+	"First give all of them a cluster-secret, or a masteruser and masterauth that keep working and may do everything. " +
+	"To change the password of default, use CONFIG SET requirepass NEW masterauth NEW")
 
 // loginSettings are the directives that decide how a node logs in, and which logins it accepts.
 var loginSettings = []string{"masteruser", "masterauth", "requirepass", "cluster-secret", "cluster-secret-also", "tls-cluster", "cluster-bus-trusted"}

@@ -37,6 +37,14 @@ func TestChangeThatTakesTheNodesLoginIsRefused(t *testing.T) {
 	c.reachesAllShards()
 }
 
+func TestRefusedPasswordChangeNamesOneThatWorks(t *testing.T) {
+	t.Parallel()
+	c := dial(t, skeintest.Cluster(t, 3, 0).Nodes()[0].ProxyAddr())
+	c.want("ACL SETUSER default >p1", lockout+"CONFIG SET requirepass NEW masterauth NEW...")
+	c.want("CONFIG SET requirepass p1 masterauth p1; AUTH p1", "OK; OK")
+	c.reachesAllShards()
+}
+
 func TestDefaultUserCanBeSwitchedOffWhereNoNodeNeedsIt(t *testing.T) {
 	t.Parallel()
 	withSecret := dial(t, skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-secret": "a long secret"}).Nodes()[0].ProxyAddr())
