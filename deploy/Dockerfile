@@ -16,10 +16,11 @@ RUN VERSION="$VERSION" scripts/image-files.sh "${TARGETARCH:-$(go env GOARCH)}" 
 
 # It has no health check, because a compose file for the Redis image may use another port, or TLS.
 # Its sh is bash: dash would remain the first process after `sh -c`, and the server would be killed without saving.
+# Anyone may write to a new volume, because under `user:` or `cap_drop:` the entry point cannot give it to the server.
 FROM ${SHELL_BASE} AS compose
 RUN for name in redis valkey skein; do \
 		echo "$name:x:999:999::/data:/bin/sh" >> /etc/passwd && echo "$name:x:999:" >> /etc/group; \
-	done && install -d -o 999 -g 999 /data && ln -sf bash /bin/sh
+	done && install -d -m 777 -o 999 -g 999 /data && ln -sf bash /bin/sh
 COPY --from=build /files/image /
 COPY deploy/docker-entrypoint.sh /usr/local/bin/
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin SKEIN_IMAGE=compose

@@ -70,7 +70,7 @@ func testComposeFiles(t *testing.T, e *engine) {
 	}
 
 	for name, user := range map[string]string{"host-folder": "999", "files-of-root": "999", "config-file": "999", "named-user": "999",
-		"shell-command": "0", "no-capabilities": "0"} {
+		"shell-command": "0", "no-capabilities": "0", "no-capabilities-named": "0", "other-user": "1000"} {
 		t.Run(name, func(t *testing.T) {
 			e := &engine{t, e.dir}
 			defer e.podman("rm", "--force", "--time", "0", name)

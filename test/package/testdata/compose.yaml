@@ -42,5 +42,19 @@ services:
     healthcheck:
       test: redis-cli ping
 
+  no-capabilities-named:
+    image: localhost/skein:test-compose
+    cap_drop: [ALL]
+    volumes: ["no-capabilities-named:/data"]
+    healthcheck:
+      test: redis-cli ping
+
+  other-user:
+    image: localhost/skein:test-compose
+    user: "1000:1000"
+    healthcheck:
+      test: redis-cli ping
+
 volumes:
   named-user: {}
+  no-capabilities-named: {}
