@@ -45,6 +45,15 @@ func TestRefusedPasswordChangeNamesOneThatWorks(t *testing.T) {
 	c.reachesAllShards()
 }
 
+func TestRequirePassCanBeRotatedAndRemoved(t *testing.T) {
+	t.Parallel()
+	c := dial(t, skeintest.Cluster(t, 3, 0).Nodes()[0].ProxyAddr())
+	for _, password := range []string{"p1", "p2", `""`} {
+		c.want("CONFIG SET requirepass "+password+" masterauth "+password, "OK")
+		c.reachesAllShards()
+	}
+}
+
 func TestDefaultUserCanBeSwitchedOffWhereNoNodeNeedsIt(t *testing.T) {
 	t.Parallel()
 	withSecret := dial(t, skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-secret": "a long secret"}).Nodes()[0].ProxyAddr())
