@@ -267,6 +267,7 @@ const outside = `
 
 // modules are the imports from other modules; what is not listed has none.
 const modules = `
+	pemfile: golang.org/x/crypto/scrypt
 	observe: golang.org/x/sys/unix
 	bitvec: golang.org/x/sys/cpu
 	rdb: golang.org/x/sys/cpu

@@ -100,5 +100,5 @@ func decrypt(b *pem.Block, password string) (der []byte, err error) {
 		//lint:ignore SA1019 likewise
 		return x509.DecryptPEMBlock(b, []byte(password))
 	}
-	return decryptPKCS8(b.Bytes, password)
+	return decryptPKCS8(b.Bytes, password, roundsLimit)
 }

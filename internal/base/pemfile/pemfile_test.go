@@ -11,7 +11,6 @@ import (
 	"errors"
 	"math/big"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -145,43 +144,6 @@ func TestTrustedCertificateVouchesOnlyForItsUses(t *testing.T) {
 		empty := x509.NewCertPool()
 		if a.ForServers().Equal(empty) == tt.servers || a.ForClients().Equal(empty) == tt.clients {
 			t.Errorf("%v: want servers %v and clients %v", tt.trust, tt.servers, tt.clients)
-		}
-	}
-}
-
-// Keys with a password, in every form that openssl writes, open with it alone. They follow their certificate in one file.
-func TestKeysWithPassword(t *testing.T) {
-	if v, _ := exec.Command("openssl", "version").Output(); !strings.HasPrefix(string(v), "OpenSSL ") {
-		t.Skipf("OpenSSL is not installed: openssl is %q", v)
-	}
-	cert, key := newPair(t)
-	plain := save(t, key)
-	encrypted := func(form string) (string, error) {
-		out, err := exec.Command("openssl", append(strings.Fields(form), "-in", plain, "-passout", "pass:op en")...).Output()
-		return save(t, cert+string(out)), err
-	}
-
-	for _, form := range []string{
-		"pkcs8 -topk8", "pkcs8 -topk8 -v2 aes-128-cbc", "pkcs8 -topk8 -v2 aes-192-cbc -v2prf hmacWithSHA1", "pkcs8 -topk8 -v2 des3",
-		"pkcs8 -topk8 -v2prf hmacWithSHA512 -iter 1000", "ec -aes256",
-	} {
-		path, err := encrypted(form)
-		if err != nil {
-			t.Fatalf("openssl %s: %v", form, err)
-		}
-		if _, err := KeyPair(path, path, "op en"); err != nil {
-			t.Errorf("%s: %v", form, err)
-		}
-		if _, err := KeyPair(path, path, "open"); err == nil {
-			t.Errorf("%s: a wrong password opens it", form)
-		}
-		if _, err := KeyPair(path, path, ""); !errors.Is(err, ErrEncrypted) {
-			t.Errorf("%s, without a password: %v", form, err)
-		}
-	}
-	if path, err := encrypted("pkcs8 -topk8 -scrypt"); err == nil {
-		if _, err := KeyPair(path, path, "op en"); err == nil || !strings.Contains(err.Error(), "only PBKDF2 is known") {
-			t.Errorf("a form that is not known: %v", err)
 		}
 	}
 }

@@ -1,129 +1,115 @@
 package pemfile
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
 	"crypto/des"
-	"crypto/pbkdf2"
-	"crypto/sha1"
-	"crypto/sha256"
-	"crypto/sha512"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
 	"fmt"
-	"hash"
 )
 
-// How OpenSSL writes a private key with a password since version 3: PKCS #8 with the scheme
-// PBES2 of PKCS #5 (RFC 8018, appendix A.4). PBKDF2 derives a key from the password, for a
-// block cipher in CBC mode.
+// The object identifiers of the encryption schemes.
+const (
+	oidPBES2           = "1.2.840.113549.1.5.13"   // OpenSSL's default
+	oidPKCS12ThreeKeys = "1.2.840.113549.1.12.1.3" // PBE-SHA1-3DES
+	oidPKCS12TwoKeys   = "1.2.840.113549.1.12.1.4" // PBE-SHA1-2DES
+)
 
+// encryptedKey is EncryptedPrivateKeyInfo of RFC 5208.
 type encryptedKey struct {
 	Scheme pkix.AlgorithmIdentifier
 	Data   []byte
+}
+
+// plainKey is the start of PrivateKeyInfo of RFC 5208.
+type plainKey struct {
+	Version   int
+	Algorithm pkix.AlgorithmIdentifier
+	Key       []byte
 }
 
 type pbes2 struct {
 	KDF, Cipher pkix.AlgorithmIdentifier
 }
 
-type kdfParams struct {
-	Salt       []byte
-	Iterations int
-	KeyLength  int                      `asn1:"optional"`
-	PRF        pkix.AlgorithmIdentifier `asn1:"optional"`
-}
-
-var (
-	oidPBES2  = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 13}
-	oidPBKDF2 = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}
-
-	// By the text of their object identifiers.
-	prfs = map[string]func() hash.Hash{
-		"":                    sha1.New, // the default
-		"1.2.840.113549.2.7":  sha1.New,
-		"1.2.840.113549.2.9":  sha256.New,
-		"1.2.840.113549.2.10": sha512.New384,
-		"1.2.840.113549.2.11": sha512.New,
-		"1.2.840.113549.2.8":  sha256.New224,
-		"1.2.840.113549.2.13": sha512.New512_256,
-		"1.2.840.113549.2.12": sha512.New512_224,
-	}
-	blockCiphers = map[string]struct {
-		keyLength int
-		block     func(key []byte) (cipher.Block, error)
-	}{
-		"2.16.840.1.101.3.4.1.2":  {16, aes.NewCipher},
-		"2.16.840.1.101.3.4.1.22": {24, aes.NewCipher},
-		"2.16.840.1.101.3.4.1.42": {32, aes.NewCipher},
-		"1.2.840.113549.3.7":      {24, des.NewTripleDESCipher},
-	}
-)
-
-// The most rounds of PBKDF2 that are accepted: a hundred times what OpenSSL writes, which
-// takes some seconds.
-const maxRounds = 100 * 2048 * 100
-
 var errKeyPassword = errors.New("the password is wrong, or the key is damaged")
 
-// decryptPKCS8 decrypts the key in der and returns it in plain PKCS #8.
-func decryptPKCS8(der []byte, password string) ([]byte, error) {
+// decryptPKCS8 decrypts the key in der and returns it in plain PKCS #8. It refuses a key whose password
+// would be hashed for more than maxRounds.
+func decryptPKCS8(der []byte, password string, maxRounds int64) ([]byte, error) {
 	var k encryptedKey
-	if _, err := asn1.Unmarshal(der, &k); err != nil {
-		return nil, fmt.Errorf("encrypted PKCS #8 key: %w", err)
+	err := unmarshal(der, &k)
+	if err != nil {
+		return nil, err
 	}
-	if !k.Scheme.Algorithm.Equal(oidPBES2) {
-		return nil, fmt.Errorf("the key is encrypted by the scheme %v: only PBES2 is known (openssl pkcs8 -topk8 -v2 aes256)", k.Scheme.Algorithm)
+
+	var plain []byte
+	switch k.Scheme.Algorithm.String() {
+	case oidPBES2:
+		plain, err = k.decryptPBES2(password, maxRounds)
+	case oidPKCS12ThreeKeys:
+		plain, err = k.decryptPKCS12(keyCipher{24, newTripleDES, decryptCBC}, password, maxRounds)
+	case oidPKCS12TwoKeys:
+		plain, err = k.decryptPKCS12(keyCipher{16, newTripleDES, decryptCBC}, password, maxRounds)
+	default:
+		err = unsupported("scheme", k.Scheme)
 	}
+	if err != nil {
+		return nil, err
+	}
+
+	// Some modes have no padding, and the padding of the others is right by chance for one wrong password in 256.
+	if unmarshal(plain, new(plainKey)) != nil {
+		return nil, errKeyPassword
+	}
+	return plain, nil
+}
+
+// decryptPBES2 follows RFC 8018, section 6.2.
+func (k encryptedKey) decryptPBES2(password string, maxRounds int64) ([]byte, error) {
 	var scheme pbes2
-	if _, err := asn1.Unmarshal(k.Scheme.Parameters.FullBytes, &scheme); err != nil {
-		return nil, fmt.Errorf("encrypted PKCS #8 key: %w", err)
-	}
-	if !scheme.KDF.Algorithm.Equal(oidPBKDF2) {
-		return nil, fmt.Errorf("the key's password is hashed by %v: only PBKDF2 is known (openssl pkcs8 -topk8 -v2 aes256)", scheme.KDF.Algorithm)
-	}
-	var kdf kdfParams
-	if _, err := asn1.Unmarshal(scheme.KDF.Parameters.FullBytes, &kdf); err != nil {
-		return nil, fmt.Errorf("encrypted PKCS #8 key: %w", err)
-	}
-	prf, knownPRF := prfs[kdf.PRF.Algorithm.String()]
-	c, knownCipher := blockCiphers[scheme.Cipher.Algorithm.String()]
-	switch {
-	case !knownPRF:
-		return nil, fmt.Errorf("the key's password is hashed by %v, which is not known", kdf.PRF.Algorithm)
-	case !knownCipher:
-		return nil, fmt.Errorf("the key is encrypted by %v: want AES or triple DES in CBC mode", scheme.Cipher.Algorithm)
-	case kdf.Iterations < 1 || kdf.Iterations > maxRounds:
-		return nil, fmt.Errorf("the key's password is hashed %d times", kdf.Iterations)
-	}
-	key, err := pbkdf2.Key(prf, password, kdf.Salt, kdf.Iterations, c.keyLength)
-	if err != nil {
+	if err := unmarshal(k.Scheme.Parameters.FullBytes, &scheme); err != nil {
 		return nil, err
 	}
-	block, err := c.block(key)
-	if err != nil {
-		return nil, err
+	c, ok := pbes2Ciphers[scheme.Cipher.Algorithm.String()]
+	if !ok {
+		return nil, unsupported("cipher", scheme.Cipher)
 	}
 	var iv []byte
-	if _, err := asn1.Unmarshal(scheme.Cipher.Parameters.FullBytes, &iv); err != nil {
-		return nil, fmt.Errorf("encrypted PKCS #8 key: %w", err)
+	if err := unmarshal(scheme.Cipher.Parameters.FullBytes, &iv); err != nil {
+		return nil, err
 	}
-	size := block.BlockSize()
-	if len(iv) != size || len(k.Data) == 0 || len(k.Data)%size != 0 {
-		return nil, errKeyPassword
+
+	derive, ok := pbes2KDFs[scheme.KDF.Algorithm.String()]
+	if !ok {
+		return nil, unsupported("key derivation function", scheme.KDF)
 	}
-	out := make([]byte, len(k.Data))
-	cipher.NewCBCDecrypter(block, iv).CryptBlocks(out, k.Data)
-	// The last byte is the number of padding bytes in the last block.
-	fill := int(out[len(out)-1])
-	if fill < 1 || fill > size {
-		return nil, errKeyPassword
+	key, err := derive(scheme.KDF.Parameters.FullBytes, password, c.keyBytes, maxRounds)
+	if err != nil {
+		return nil, err
 	}
-	for _, b := range out[len(out)-fill:] {
-		if int(b) != fill {
-			return nil, errKeyPassword
-		}
+	return c.decrypt(key, iv, k.Data)
+}
+
+// decryptPKCS12 follows RFC 7292, appendix C.
+func (k encryptedKey) decryptPKCS12(c keyCipher, password string, maxRounds int64) ([]byte, error) {
+	var p pkcs12Params
+	if err := unmarshal(k.Scheme.Parameters.FullBytes, &p); err != nil {
+		return nil, err
 	}
-	return out[:len(out)-fill], nil
+	if err := checkIterations(p.Iterations, maxRounds); err != nil {
+		return nil, err
+	}
+	return c.decrypt(p.derive(pkcs12Key, password, c.keyBytes), p.derive(pkcs12IV, password, des.BlockSize), k.Data)
+}
+
+func unmarshal(der []byte, into any) error {
+	if _, err := asn1.Unmarshal(der, into); err != nil {
+		return fmt.Errorf("encrypted PKCS #8 key: %w", err)
+	}
+	return nil
+}
+
+func unsupported(what string, id pkix.AlgorithmIdentifier) error {
+	return fmt.Errorf("the key is encrypted with the unsupported %s %v: convert it with openssl pkcs8 -topk8 -v2 aes256", what, id.Algorithm)
 }
