@@ -112,7 +112,7 @@ func (s *Session) excludesScripts(spec *command.Spec) bool {
 // On a node that has all slots, scripts may use any key.
 func (s *Session) staysInSlot(spec *command.Spec) bool {
 	v, p := s.e.view.Load(), s.ctx.Program
-	return v.Cluster && v.Held != nil && s.locks.kind == heldSlot && s.special&specialPrimary == 0 &&
+	return v.Cluster && v.Held != nil && s.locks.kind == heldSlot && s.rule().checked &&
 		spec.Program != nil && !p.AnySlot && (p.OneSlot || s.e.Env.Limits().ScriptsOneSlot) &&
 		slices.ContainsFunc(v.Held[:], func(word uint64) bool { return word != ^uint64(0) })
 }

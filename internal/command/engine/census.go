@@ -1,12 +1,12 @@
 package engine
 
-// The kinds of connections that are counted as they change, so that INFO need not look at each.
+// The groups of connections that are counted as they change, so that INFO need not look at each.
 const (
-	kindNew = iota
-	kindOrdinary
-	kindSubscriber
-	kindReplica
-	kindGone // killed or closed, for good
+	censusNew = iota
+	censusOrdinary
+	censusSubscriber
+	censusReplica
+	censusGone // killed or closed, for good
 )
 
 // Census holds numbers of connections.
@@ -17,9 +17,9 @@ type Census struct {
 
 // Census counts the connections. O(1).
 func (e *Engine) Census() Census {
-	n := &e.clients.byKind
-	subscribers := int(n[kindSubscriber].Load())
-	return Census{Clients: int(n[kindOrdinary].Load()) + subscribers, Replicas: int(n[kindReplica].Load()),
+	n := &e.clients.byGroup
+	subscribers := int(n[censusSubscriber].Load())
+	return Census{Clients: int(n[censusOrdinary].Load()) + subscribers, Replicas: int(n[censusReplica].Load()),
 		Subscribers: subscribers, Watching: e.Watches.Watchers(), Timed: int(e.clients.timed.Load())}
 }
 
@@ -27,20 +27,20 @@ func (e *Engine) Census() Census {
 func (s *Session) recount() {
 	switch {
 	case s.IsReplica():
-		s.countAs(kindReplica)
+		s.countAs(censusReplica)
 	case s.Subscribed():
-		s.countAs(kindSubscriber)
+		s.countAs(censusSubscriber)
 	default:
-		s.countAs(kindOrdinary)
+		s.countAs(censusOrdinary)
 	}
 }
 
-// countAs moves the session to another kind. Any goroutine may call it.
-func (s *Session) countAs(kind uint32) {
-	for was := s.kind.Load(); was != kind && was != kindGone; was = s.kind.Load() {
-		if s.kind.CompareAndSwap(was, kind) {
-			s.e.clients.byKind[kind].Add(1)
-			s.e.clients.byKind[was].Add(-1)
+// countAs moves the session to another group. Any goroutine may call it.
+func (s *Session) countAs(group uint32) {
+	for was := s.census.Load(); was != group && was != censusGone; was = s.census.Load() {
+		if s.census.CompareAndSwap(was, group) {
+			s.e.clients.byGroup[group].Add(1)
+			s.e.clients.byGroup[was].Add(-1)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (s *Session) after() {
 		if in&interestIndex != 0 {
 			s.index()
 		}
-		if s.special&specialImport == 0 { // clients cannot see imported keys yet
+		if !s.IsImport() { // clients cannot see imported keys yet
 			if in&(interestNotify|interestTracking) != 0 && !s.multi.inAtomicUnit {
 				s.locks.publish(e.Store)
 			}

@@ -31,16 +31,11 @@ type shown struct {
 // typeName returns the client's type as CLIENT LIST TYPE and KILL TYPE name it. Any
 // goroutine.
 func (s *Session) typeName() string {
-	st := s.shown.state.Load()
-	switch {
-	case st>>16&specialPrimary != 0:
-		return "master"
-	case st>>16&specialReplica != 0:
-		return "replica"
-	case st>>16&specialSub != 0:
+	switch name := s.rule().listType; {
+	case name != "":
+		return name
+	case s.Subscribed():
 		return "pubsub"
-	case s.isExport():
-		return "export"
 	}
 	return "normal"
 }
@@ -55,16 +50,16 @@ func (s *Session) RESP3() bool { return s.shown.proto3.Load() }
 func (s *Session) appendFlags(dst []byte) []byte {
 	n := len(dst)
 	st := s.shown.state.Load()
-	special := st >> 16
+	special, rule := st>>16, s.rule()
 	track := s.cache.Status()
 	for _, f := range []struct {
 		on     bool
 		letter byte
 	}{
-		{special&specialReplica != 0, 'S'},
+		{rule.lists('S'), 'S'},
 		{st&flagSnapshotOnly != 0 && !s.e.Env.Valkey, 'C'},
 		{st&flagMonitor != 0, 'O'},
-		{special&specialPrimary != 0, 'M'},
+		{rule.lists('M'), 'M'},
 		{special&specialSub != 0, 'P'},
 		{s.shown.queued.Load() >= 0, 'x'},
 		{s.Parked(), 'b'},
@@ -78,8 +73,8 @@ func (s *Session) appendFlags(dst []byte) []byte {
 		{st&FlagNoEvict != 0, 'e'},
 		{st&FlagNoTouch != 0, 'T'},
 		{st&FlagImportSource != 0, 'I'},
-		{s.IsImport(), 'i'},
-		{s.isExport(), 'E'},
+		{rule.lists('i'), 'i'},
+		{rule.lists('E'), 'E'},
 	} {
 		if f.on {
 			dst = append(dst, f.letter)
@@ -124,7 +119,7 @@ func (s *Session) Info(me *Session) clientinfo.Info {
 	s.shown.mu.Lock()
 	i.Name, i.Library, i.LibraryVersion, i.User = s.shown.name, s.shown.libName, s.shown.libVer, s.login.user
 	s.shown.mu.Unlock()
-	if s.IsPrimary() {
+	if !s.rule().checked {
 		i.User = "(superuser)"
 	}
 	if s.RESP3() {

@@ -12,8 +12,8 @@ type clients struct {
 	mu   sync.Mutex
 	byID map[int64]*Session
 
-	byKind [kindGone + 1]atomic.Int64 // see census.go
-	timed  atomic.Int64
+	byGroup [censusGone + 1]atomic.Int64 // see census.go
+	timed   atomic.Int64
 
 	quiet   sync.Cond // signalled when a killed session has stopped
 	quietMu sync.Mutex
@@ -93,7 +93,7 @@ func (s *Session) Killed() bool { return s.kill.Load() }
 // on: see awaitStopped.
 func (s *Session) Kill() {
 	s.kill.Store(true)
-	s.countAs(kindGone)
+	s.countAs(censusGone)
 	s.e.clients.wake()
 	s.conn.Close()
 }

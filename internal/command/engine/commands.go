@@ -64,7 +64,7 @@ func pingRun(c *command.Ctx) {
 // primary, which may have more, for the proxy port, and for all clients while it behaves like a standalone server.
 func (s *Session) UsableDBs() int {
 	st := s.e.Store
-	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.Standalone() || s.Dispatcher() != nil || s.View().ReportsStandalone()) {
+	if st.DBs() < st.MaxDBs() && (!s.rule().checked || s.Standalone() || s.Dispatcher() != nil || s.View().ReportsStandalone()) {
 		return st.MaxDBs()
 	}
 	return st.DBs()

@@ -71,6 +71,9 @@ func (s *Session) SetDispatcher(d Dispatcher, o DispatchOptions) {
 	if s.ctx.NoTouch, s.noBlock = o.NoTouch, o.NoBlock; o.RESP3 {
 		s.out.Proto = 3
 	}
+	if o.Link {
+		s.become(kindLink)
+	}
 	s.publishState()
 }
 

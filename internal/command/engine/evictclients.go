@@ -86,7 +86,7 @@ func (e *Engine) enforceClientMemory(spared *Session) {
 
 // clientSize returns the bytes of a session that count towards maxmemory-clients.
 func clientSize(s *Session) int64 {
-	if s.isLink() {
+	if s.rule().shared {
 		return 0 // its clients count on their own nodes
 	}
 	return s.MemUsed()
@@ -118,7 +118,7 @@ func (e *Engine) evictLargest(limit int64, size func(*Session) int64, spared *Se
 	var all []client
 	e.clients.mu.Lock()
 	for _, s := range e.clients.byID {
-		if s.kill.Load() || s.IsReplica() || s.IsPrimary() || s.isExport() {
+		if s.kill.Load() || s.rule().node {
 			continue
 		}
 		if n := size(s); s.shown.state.Load()&FlagNoEvict != 0 {

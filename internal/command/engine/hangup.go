@@ -41,7 +41,7 @@ func (e *Engine) killDirectClients(sparedTraits uint32, spared func(pubsub.Kind,
 		}
 	})
 	for _, s := range e.Clients() {
-		if !s.shownAs(specialPrimary|specialReplica|specialInternal) && !s.isExport() && !s.hasTrait(sparedTraits) && !listens[s] && s.dispatch.Load() == nil {
+		if !s.belongsToNode() && !s.hasTrait(sparedTraits) && !listens[s] && s.dispatch.Load() == nil {
 			s.sever()
 		}
 	}
@@ -53,8 +53,7 @@ func (e *Engine) HasDirectClients() bool {
 	for _, s := range e.Clients() {
 		last := s.shown.lastCmd.Load()
 		operator := s.Parked() && last != nil && last.Flags&command.Admin != 0 // it waits for its SHUTDOWN
-		node := s.shownAs(specialPrimary|specialReplica|specialInternal) || s.isExport()
-		if !operator && !node && s.dispatch.Load() == nil && !s.Killed() {
+		if !operator && !s.belongsToNode() && s.dispatch.Load() == nil && !s.Killed() {
 			return true
 		}
 	}
@@ -65,14 +64,16 @@ func (e *Engine) HasDirectClients() bool {
 // none of those commands gets a reply.
 func (e *Engine) KillRunningClients() {
 	for _, s := range e.Clients() {
-		if s.busy.Load() && !s.shownAs(specialPrimary|specialReplica) {
+		if s.busy.Load() && !s.rule().node {
 			s.sever()
 		}
 	}
 }
 
-// shownAs reports whether the session has any of the special bits. Any goroutine may call it.
-func (s *Session) shownAs(special uint64) bool { return uint64(s.shown.state.Load())>>16&special != 0 }
+// belongsToNode reports whether the peer is another node, by its kind or by its login. Any goroutine may call it.
+func (s *Session) belongsToNode() bool {
+	return s.rule().node || s.shown.state.Load()>>16&specialInternal != 0
+}
 
 // sever is Kill, but the client does not have to wait for the end of its running command to notice.
 func (s *Session) sever() {

@@ -207,7 +207,7 @@ func resetRun(c *command.Ctx) {
 	s.stopListening()
 	s.pushesFirst()
 	s.flags, s.login.proved = 0, false
-	s.special &= specialWatched | specialReplica // the reply then ends the link, instead of entering the stream
+	s.special &= specialWatched | specialNode
 	s.ctx.NoTouch, s.ctx.Fieldsets = false, nil
 	s.dbIndex = 0
 	s.out.Proto = 2

@@ -40,9 +40,8 @@ func (s *Session) BecomeImport(i Importer, reply []byte) {
 	if s.sendReplies(); !s.closing { // otherwise reply would be dropped like the replies after it
 		s.conn.Write(reply)
 	}
-	s.special |= specialPrimary | specialImport
 	s.parser.MaxBulk = -1
-	s.publishState()
+	s.become(kindImporter)
 }
 
 // OpenImport makes an import session for a connection that this node has opened to the source at
@@ -50,12 +49,8 @@ func (s *Session) BecomeImport(i Importer, reply []byte) {
 // Close. Closing it in the list of clients calls hangUp. The source may also send its function
 // libraries.
 func (e *Engine) OpenImport(i Importer, addr string, hangUp func()) *Session {
-	s := e.Open(&primaryConn{addr: addr, hangUp: hangUp, created: e.Clock.Now()})
+	s := e.openForNode(kindPuller, addr, hangUp)
 	s.Link.Import = i
-	s.special = specialPrimary | specialImport | specialFunctions
-	s.parser.Unauthenticated = false
-	s.parser.MaxBulk = -1
-	s.publishState()
 	return s
 }
 
@@ -63,28 +58,21 @@ func (e *Engine) OpenImport(i Importer, addr string, hangUp func()) *Session {
 // for the peer is sent. Any goroutine may call it.
 func (s *Session) EndImport() {
 	s.kill.Store(true)
-	s.countAs(kindGone)
+	s.countAs(censusGone)
 	s.conn.Kick()
 }
 
 // OpenExport lists among the clients a connection on which this node sends slots to addr.
 // Closing it there calls hangUp. The session runs nothing; the caller ends it with Close.
 func (e *Engine) OpenExport(addr string, hangUp func()) *Session {
-	return e.Open(&exportConn{primaryConn{addr: addr, hangUp: hangUp, created: e.Clock.Now()}})
-}
-
-type exportConn struct{ primaryConn }
-
-func (s *Session) isExport() bool {
-	_, is := s.conn.(*exportConn)
-	return is
+	return e.openForNode(kindExporter, addr, hangUp)
 }
 
 // Linger returns how long the connection of a session that closes by itself waits for the
 // peer to close. The source of an import keeps sending and has to hear why the import
 // ended; other clients send and then wait for a reply.
 func (s *Session) Linger() time.Duration {
-	if s.special&specialImport != 0 {
+	if s.IsImport() {
 		return importLinger
 	}
 	return 0
@@ -95,9 +83,6 @@ const importLinger = time.Second
 // RanAt returns the engine's clock as it was when the session last ran commands. It is for
 // comparing two readings. Any goroutine may call it.
 func (s *Session) RanAt() int64 { return s.shown.active.Load() }
-
-// IsImport reports whether this is an import session. Any goroutine may call it.
-func (s *Session) IsImport() bool { return s.shown.state.Load()>>16&specialImport != 0 }
 
 // afterImport drops the reply of a command of an import session and ends the
 // session if it was an error.

@@ -50,7 +50,7 @@ func flushRun(c *command.Ctx) {
 	}
 	var n int
 	limited := s.e.Store.Heap.Limit() > 0 // other clients would find the memory still in use
-	if async || s.multi.inAtomicUnit || s.IsPrimary() || limited || s.e.Store.QuickToFree(db) {
+	if async || s.multi.inAtomicUnit || !s.rule().original || limited || s.e.Store.QuickToFree(db) {
 		n = s.e.flush(s, db, async)
 	} else { // only this client waits for it
 		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(s, db, true) }))
@@ -58,7 +58,7 @@ func flushRun(c *command.Ctx) {
 	if s.e.Indexer != nil {
 		s.e.Indexer.Flush(c, db)
 	}
-	if db < 0 && s.e.Node != nil && !s.IsPrimary() {
+	if db < 0 && s.e.Node != nil && s.rule().original {
 		s.AfterLocks(s.e.Node.Flushed)
 	}
 	s.e.waiters.signalDB(&s.locks, db, true)
@@ -126,7 +126,7 @@ func (e *Engine) present(db int, key string, now int64) (is, expired bool) {
 
 func swapdbRun(c *command.Ctx) {
 	s := SessionOf(c)
-	if replayed := s.replaysLog(); s.View().Cluster && !replayed {
+	if s.View().Cluster && s.rule().logs {
 		refusal := "ERR SWAPDB is not allowed in cluster mode"
 		if d := s.Dispatcher(); d != nil {
 			refusal = d.RefuseSwap()

@@ -29,3 +29,11 @@ func TestReplicaCannotBecomeAClientAgain(t *testing.T) {
 		t.Errorf("the replica's stream has %q, want a closed connection", got)
 	}
 }
+
+func TestSecondUseOfAConnectionClosesIt(t *testing.T) {
+	c := newKindLab(t).dial()
+	c.send("REPLICA", "IMPORT")
+	if got := c.take(1); got != "" || c.s.IsImport() {
+		t.Errorf("the replica has got %q, and is an import: %v", got, c.s.IsImport())
+	}
+}

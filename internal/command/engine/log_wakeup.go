@@ -14,7 +14,7 @@ type quietLog interface {
 // comes in between. Replicas should work during that.
 func (s *Session) repliesNext() bool {
 	const lasting = command.Blocking | command.OwnLocks | command.Freezes | command.Global | command.Admin
-	return !s.ctx.Retry && !s.deferral.more && s.special&specialPrimary == 0 && s.ctx.Spec != nil && s.ctx.Spec.Flags&lasting == 0 &&
+	return !s.ctx.Retry && !s.deferral.more && s.rule().original && s.ctx.Spec != nil && s.ctx.Spec.Flags&lasting == 0 &&
 		s.e.quiet != nil && s.e.holdAll.Load() == 0
 }
 

@@ -261,7 +261,7 @@ func execRun(c *command.Ctx) {
 		c.DB = s.db()
 		q.plan(c)
 		c.MayBlock, c.Global, c.Program = false, global, q.program
-		c.Expire, c.LogOn = s.expireMode(), e.logOn.Load() && s.special&specialPrimary == 0
+		c.Expire, c.LogOn = s.expireMode(), e.logOn.Load() && s.rule().logs
 		if m.users {
 			s.fixRights() // the transaction's own changes count at once
 		}

@@ -147,7 +147,7 @@ func (e *Engine) notifyFields(by *Session, f uint32, ch *command.Change) {
 func (e *Engine) announce(by *Session, channel, text []byte) {
 	m := pubsub.Message{Channel: channel, Text: text, Event: true}
 	if c := e.PubSub.Cluster; c != nil {
-		m.Repeated = by == nil && e.View().Replica || by != nil && by.special&(specialPrimary|specialImport) != 0
+		m.Repeated = (by == nil && e.View().Replica) || (by != nil && !by.rule().original)
 		if m.Wanted = !m.Repeated && c.Wants(m); m.Wanted && by != nil {
 			by.touched |= command.PubSubFlag
 		}

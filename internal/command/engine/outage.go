@@ -22,7 +22,7 @@ const (
 
 // KeepErrors exempts the connection from hide-cluster-errors. A link is never exempt, since it serves many clients.
 func (s *Session) KeepErrors() {
-	if !s.isLink() {
+	if !s.rule().shared {
 		s.traits.Or(traitKeepsErrors)
 	}
 }
@@ -38,7 +38,7 @@ func (s *Session) hidesErrors(spec *command.Spec) bool {
 	case s.dispatch.Load() != nil:
 		return true
 	}
-	knowsClusters := s.hasTrait(traitClusterAware) || s.login.peer || spec.Flags&command.Peers != 0 || s.special&(specialPrimary|specialReplica) != 0
+	knowsClusters := s.hasTrait(traitClusterAware) || s.login.peer || spec.Flags&command.Peers != 0 || s.rule().node
 	return s.terms.view.OneShard && !knowsClusters
 }
 
@@ -76,7 +76,7 @@ func (s *Session) withhold(spec *command.Spec, action outage.Action, text string
 		s.refusePassing(spec, errReadOnly)
 	case action == outage.Decline:
 		s.declineWith(text)
-	case s.isLink():
+	case s.rule().shared:
 		s.declineWith(outage.CodeHidden.With(text).Text)
 	case action == outage.ReplyLoading:
 		s.replyLoading(spec, text)

@@ -26,7 +26,7 @@ func pinSpec() *command.Spec {
 			db, isDB := command.ParseInt(c.Arg(1))
 			pin, isPin := command.ParseInt(c.Arg(2))
 			switch {
-			case !s.IsPrimary():
+			case s.rule().original:
 				c.Error("ERR PINDB is only allowed between servers. Use skein cluster unshard")
 			case !isDB || !isPin || !s.e.setPin(int(db), int(pin)):
 				c.Error("ERR The database has keys, or the database or the slot is out of range")

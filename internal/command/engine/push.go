@@ -120,7 +120,7 @@ func (s *Session) push(b []byte) {
 // quiet says that replies were off before the command ran; then the buffer holds only its
 // reply.
 func (s *Session) afterSpecial(p *planned, quiet bool) {
-	if s.special&specialImport != 0 {
+	if s.rule().replies == errorEndsImport {
 		s.afterImport()
 		return
 	}

@@ -38,7 +38,7 @@ func (s *Session) gateSession(spec *command.Spec) string {
 	if s.special&specialInternal != 0 {
 		return s.gateInternal(spec)
 	}
-	if s.special&specialReplica != 0 && spec.Flags&(command.ReadOnly|command.Write|command.MayReplicate) != 0 {
+	if s.rule().replies == replyEndsLink && spec.Flags&(command.ReadOnly|command.Write|command.MayReplicate) != 0 {
 		return s.refuseReplica(spec)
 	}
 	return ""
@@ -58,10 +58,10 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 	switch {
 	case s.tellsStuck(g, spec):
 		return a.refuse(errStuck)
-	case s.special&specialImport != 0:
-		return s.gateImport(spec, a)
-	case s.special&specialPrimary != 0:
+	case s.rule().gates == noGates:
 		return admitted
+	case s.rule().gates != clientGates:
+		return s.gateImport(spec, a)
 	case replica && g&gate.Leaving != 0 && !s.Parked() && s.needsPrimary(spec, f):
 		a.outage = outage.Left
 		return a.refuse(errShuttingDown)
@@ -127,7 +127,7 @@ func (s *Session) needsPrimary(spec *command.Spec, f command.Flags) bool {
 // gateImport does the work of checkGates for an import session.
 func (s *Session) gateImport(spec *command.Spec, a *admission) verdict {
 	g := s.terms.gates
-	f, functions := spec.Flags, s.special&specialFunctions != 0 && spec.Flags&command.RestoresFunctions != 0
+	f, functions := spec.Flags, s.rule().gates == pullGates && spec.Flags&command.RestoresFunctions != 0
 	switch {
 	case f&(command.SyncsSlots|command.SelectsDB) != 0:
 		return admitted
@@ -156,7 +156,7 @@ func (s *Session) gateImport(spec *command.Spec, a *admission) verdict {
 func (r *Script) Prepare(write bool) string {
 	s, t := r.s, &r.s.terms
 	g := t.gates
-	if g&^gate.ReadOnly == 0 || s.special&specialPrimary != 0 {
+	if g&^gate.ReadOnly == 0 || s.rule().gates != clientGates {
 		return ""
 	}
 	switch {
@@ -194,7 +194,7 @@ func (r *Script) refusal(spec *command.Spec) string {
 		return errScriptWrite
 	}
 	g := t.gates
-	if g&^gate.ReadOnly == 0 || s.special&specialPrimary != 0 {
+	if g&^gate.ReadOnly == 0 || s.rule().gates != clientGates {
 		return ""
 	}
 	switch {
@@ -225,5 +225,5 @@ const errStuck = "STUCK A lock has been held for longer than stuck-lock-threshol
 // tellsStuck reports whether a command gets errStuck. A slow script has its own reply, BUSY, which
 // says how to end it.
 func (s *Session) tellsStuck(gates gate.Set, spec *command.Spec) bool {
-	return gates&gate.Stuck != 0 && spec.Flags&command.HealthCheck != 0 && s.special&specialPrimary == 0 && !s.e.ScriptBusy()
+	return gates&gate.Stuck != 0 && spec.Flags&command.HealthCheck != 0 && s.rule().gates == clientGates && !s.e.ScriptBusy()
 }

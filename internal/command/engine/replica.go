@@ -59,18 +59,17 @@ func (l *Link) closed() {
 // later ones dropped. Only commands of this session may call it, without locks.
 func (s *Session) BecomeReplica() {
 	s.sendReplies()
-	s.special |= specialReplica
 	s.conn.SetClass(ClassReplica)
-	s.publishState()
+	s.become(kindReplica)
 }
 
 // MarkSnapshotOnly makes CLIENT LIST show that a replica takes only its snapshot here. It is called
 // before BecomeReplica.
 func (s *Session) MarkSnapshotOnly() { s.flags |= flagSnapshotOnly }
 
-// dropReply ends the link of a replica that has asked for an answer. It cannot have one: the
+// refuseReply ends the link of a replica that has asked for an answer. It cannot have one: the
 // feed writes to the connection, and a reply would be read as part of the stream.
-func (s *Session) dropReply() {
+func (s *Session) refuseReply() {
 	if spec := s.shown.lastCmd.Load(); spec != nil && spec.Flags&command.FromReplica == 0 {
 		s.e.Log.Warn("Replica generated a reply to command '" + spec.Full + "', disconnecting it: " + s.conn.RemoteAddr())
 		s.closing = true
@@ -78,16 +77,13 @@ func (s *Session) dropReply() {
 }
 
 // refuseReplica returns the error for a replica that sends a command with keys. The error is never
-// sent: dropReply closes the link.
+// sent: refuseReply closes the link.
 func (s *Session) refuseReplica(spec *command.Spec) string {
 	const text = "Replica can't interact with the keyspace"
 	s.e.Log.Warn("== CRITICAL == This " + s.e.Env.Say("master", "primary") + " is sending an error to its replica: '" + text + "' after processing the command '" + spec.Full + "'")
 	s.shown.lastCmd.Store(spec)
 	return "ERR " + text
 }
-
-// IsReplica reports whether the peer is a replica. Any goroutine may call it.
-func (s *Session) IsReplica() bool { return s.shown.state.Load()>>16&specialReplica != 0 }
 
 // leave ends a replica's feed and a client's subscriptions at once when another client's
 // command closes the connection, instead of when its own goroutine notices. So whoever
@@ -131,19 +127,20 @@ func (s *Session) endsWithRole() *parked {
 	return p
 }
 
-// IsPrimary reports whether this is the link from the primary. Any goroutine may call it.
-func (s *Session) IsPrimary() bool { return s.shown.state.Load()>>16&specialPrimary != 0 }
-
 // OpenPrimary makes the session for a link from the primary at addr. It is listed among the
 // clients, and closing it there calls hangUp. The caller ends it with Close. All other
 // methods belong to one goroutine.
 func (e *Engine) OpenPrimary(addr string, hangUp func()) *Session {
 	e.primaryLinks.Add(1)
+	return e.openForNode(kindPrimary, addr, hangUp)
+}
+
+// openForNode makes a session for a connection that this node has opened, and that its caller owns. It needs no login.
+func (e *Engine) openForNode(k kind, addr string, hangUp func()) *Session {
 	s := e.Open(&primaryConn{addr: addr, hangUp: hangUp, created: e.Clock.Now()})
-	s.special = specialPrimary
-	s.parser.Unauthenticated = false
-	s.parser.MaxBulk = -1
-	s.publishState()
+	s.special &^= specialAuth
+	s.parser.Unauthenticated, s.parser.MaxBulk = false, -1
+	s.become(k)
 	return s
 }
 
@@ -183,7 +180,7 @@ var ErrFailed = errors.New("engine: a command from the primary failed")
 // failed records that the running command, or a command of its transaction, has failed.
 // The first failure counts, unless a later command was not understood.
 func (s *Session) failed(spec *command.Spec, text string, unclear bool) {
-	if !s.replaysLog() {
+	if s.rule().logs {
 		return
 	}
 	s.e.Stats.Unexpected.Add(1)
@@ -332,8 +329,3 @@ func (c *primaryConn) QueryBuffer() (int, int)    { return 0, 0 }
 func (c *primaryConn) OutputPending() int         { return 0 }
 func (c *primaryConn) SetClass(Class)             {}
 func (c *primaryConn) Created() time.Time         { return c.created }
-
-// replaysLog reports whether the session applies a primary's stream or an append-only file.
-func (s *Session) replaysLog() bool {
-	return s.special&(specialPrimary|specialImport) == specialPrimary
-}

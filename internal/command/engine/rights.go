@@ -52,7 +52,7 @@ func (s *Session) fixRights() {
 // limited reports whether s.login.rights restrict the command. While no user is restricted, commands do not
 // call fixRights, and what an earlier one left there has an older version.
 func (s *Session) limited() bool {
-	return s.login.rights != nil && s.login.rightsAt == s.login.rules && s.special&specialPrimary == 0
+	return s.login.rights != nil && s.login.rightsAt == s.login.rules && s.rule().checked
 }
 
 // changesRules reports whether a command may change users or settings.

@@ -191,7 +191,7 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, w
 
 // CountNeedsOneShard implements command.Client.
 func (s *Session) CountNeedsOneShard() {
-	if s.terms.view.Cluster && !s.IsPrimary() && s.e.Store.DB(s.dbIndex).Pin() == store.NoPin {
+	if s.terms.view.Cluster && s.rule().checked && s.e.Store.DB(s.dbIndex).Pin() == store.NoPin {
 		s.lane().perDB[s.dbIndex].crossSlot.Add(1)
 	}
 }

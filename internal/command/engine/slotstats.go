@@ -93,7 +93,7 @@ func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv
 	u.Nanos.Add(nanos)
 	u.In.Add(int64(in))
 	out := int64(0)
-	if s.special&(specialReply|specialPrimary) == 0 { // otherwise nobody gets the reply
+	if s.special&specialReply == 0 && s.rule().original { // otherwise nobody gets the reply
 		out = s.replied() - mark
 	}
 	if effects > 0 && s.e.Node != nil {

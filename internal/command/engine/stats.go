@@ -178,7 +178,7 @@ func histBucket(nanos int64) int { return min(bits.Len64(uint64(nanos)/1000), 31
 // noteSlow reports a finished command to the slow log if it took long.
 func (s *Session) noteSlow(spec *command.Spec, argv [][]byte, d time.Duration) {
 	if thr := s.e.slowMicros(); thr >= 0 && int64(d) >= thr*1000 && spec.Flags&command.SkipSlowlog == 0 {
-		if s.special&specialPrimary != 0 && s.terms.gates&gate.Loading != 0 {
+		if !s.rule().original && s.terms.gates&gate.Loading != 0 {
 			return // it is replayed from the append-only file
 		}
 		addr, name := s.Origin()

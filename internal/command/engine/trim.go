@@ -42,7 +42,7 @@ func (e *Engine) DropSlot(slot uint16) {
 // append-only file logs no DEL, because the command itself is in the log. It cannot fail, so it
 // waits even for a slow script.
 func (s *Session) Trim(slots *SlotSet, ok func(slot uint16) bool) {
-	(&trimmer{e: s.e, locks: &s.locks, log: s.special&specialPrimary == 0, ok: ok, before: s.Link.OnDropSlot}).run(slots)
+	(&trimmer{e: s.e, locks: &s.locks, log: s.rule().original, ok: ok, before: s.Link.OnDropSlot}).run(slots)
 }
 
 const (
