@@ -33,7 +33,7 @@ type blockState struct {
 
 	// Between ParkUntil and the end of the batch, the session is not parked yet. The fields below record
 	// requests to wake or unblock it that arrive meanwhile. own guards them.
-	early  ending
+	early  *ending
 	arming bool
 
 	left      bool // for the session's goroutine only: the last command was parked
@@ -73,9 +73,8 @@ type ending struct {
 }
 
 const (
-	endNot     = iota
-	endCustom  // Wake
-	endTimeout // as after the timeout
+	endCustom  = iota // Wake
+	endTimeout        // as after the timeout
 	endError
 	endGone // the client has gone
 )
@@ -84,7 +83,7 @@ const (
 // While replies to earlier commands are still to be sent it does nothing and returns false,
 // and the command is run again after them.
 func (s *Session) park(b *command.Block) bool {
-	if len(s.out.Buf) > 0 || s.wrote {
+	if s.replies.any() || s.wrote {
 		return false
 	}
 	bs, c := &s.blocked, &s.ctx
@@ -172,7 +171,7 @@ func (s *Session) ParkUntil(deadlineMs int64, reply func(timedOut bool)) Parking
 	defer bs.own.Unlock()
 	bs.cmd = &parked{s: s, planned: planned{spec: s.ctx.Spec}, deadline: s.e.deadline(deadlineMs, s.e.Now()), custom: reply,
 		demotions: s.terms.view.Demotions}
-	bs.arming, bs.early = true, ending{}
+	bs.arming, bs.early = true, nil
 	s.e.waiters.addCustom(bs.cmd)
 	return Parking{bs.cmd}
 }
@@ -205,8 +204,8 @@ func (s *Session) arm() {
 	s.e.countParked(bs.cmd, 1)
 	bs.left = true
 	bs.parked.Store(true)
-	if bs.early.how != endNot {
-		s.endLocked(bs.early)
+	if bs.early != nil {
+		s.endLocked(*bs.early)
 	}
 }
 
@@ -223,9 +222,9 @@ func (s *Session) endIf(p *parked, why ending) bool {
 	case bs.cmd == nil, p != nil && bs.cmd != p:
 		return false
 	case bs.arming:
-		first := bs.early.how == endNot
+		first := bs.early == nil
 		if first || why.closing {
-			bs.early = why
+			bs.early = new(why)
 		}
 		return first
 	}
@@ -241,11 +240,11 @@ func (s *Session) endLocked(why ending) {
 	switch {
 	case why.how == endError:
 		if p.custom != nil { // it must be called once; its reply is dropped
-			mark := len(s.out.Buf)
+			mark := s.replies.mark()
 			p.custom(true)
-			s.out.Buf = s.out.Buf[:mark]
+			s.replies.takeBack(mark)
 		}
-		s.out.Error(why.text)
+		s.replies.Error(why.text)
 		if why.passing {
 			s.Decline(why.text)
 		}
@@ -261,9 +260,9 @@ func (s *Session) endLocked(why ending) {
 	case why.how == endGone:
 		p.refused = true // it does not count
 	case p.nullArray:
-		s.out.NullArray()
+		s.replies.NullArray()
 	default:
-		s.out.Null()
+		s.replies.Null()
 	}
 	s.blocked.thenClose = why.closing
 	s.unpark()
@@ -376,7 +375,7 @@ func (s *Session) retry(p *parked, l *heldLocks, t *terms) bool {
 		s.flags |= flagAsking
 	}
 	st := e.slotStats.on.Load()
-	mark, began := s.replied(), e.nanos()
+	mark, began := s.replies.mark(), e.nanos()
 	s.terms = *t
 	s.terms.fixed = false // the shape depends on the client's port
 	if t.view.Safe {
@@ -406,8 +405,8 @@ func (s *Session) retry(p *parked, l *heldLocks, t *terms) bool {
 		if st != nil {
 			s.countSlot(st, p.spec, p.argv, mark, 0) // unpark counts the time
 		}
-		if big := e.volume.Load(); big != nil && s.replied()-mark >= big.reply {
-			s.noteVolume(&volume{math.MaxInt64, big.reply}, p.spec, p.argv, s.replied()-mark)
+		if big := e.volume.Load(); big != nil && s.replies.since(mark) >= big.reply {
+			s.noteVolume(&volume{math.MaxInt64, big.reply}, p.spec, p.argv, s.replies.since(mark))
 		}
 	}
 	s.foldTally()

@@ -52,7 +52,7 @@ func TestIdleSessionMemory(t *testing.T) {
 	}
 	for _, s := range all {
 		s.Feed(resp.AppendCommandStrings(nil, "EXEC"))
-		if s.closing || s.shown.queued.Load() != -1 || s.shown.lastCmd.Load().Name != "exec" {
+		if s.replies.closing || s.shown.queued.Load() != -1 || s.shown.lastCmd.Load().Name != "exec" {
 			t.Fatal("the transaction did not survive")
 		}
 		s.Close()

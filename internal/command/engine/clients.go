@@ -118,7 +118,7 @@ func (e *Engine) KillAll() {
 func (s *Session) begin() bool {
 	s.busy.Store(true)
 	if s.kill.Load() {
-		s.closing = true
+		s.replies.closeAfterSending()
 		s.rest()
 		return false
 	}
@@ -151,7 +151,6 @@ func (s *Session) awaitStopped(by *Session) {
 // other goroutines may read them.
 func (s *Session) publishState() {
 	s.shown.db.Store(int32(s.dbIndex))
-	s.shown.proto3.Store(s.out.Proto == 3)
 	s.shown.state.Store(s.flags | s.special<<16)
 	s.recount()
 }
@@ -170,7 +169,7 @@ func (s *Session) KillClients(victims []*Session) {
 	caller := s.FindClient(s.ClientID()) // not s, if that is a link
 	for _, v := range victims {
 		if v == s {
-			s.closing = true
+			s.replies.closeAfterSending()
 		} else if v == caller {
 			v.Dismiss()
 		} else {

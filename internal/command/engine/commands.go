@@ -43,7 +43,7 @@ func pingRun(c *command.Ctx) {
 		c.Error(command.WrongArity("ping"))
 		return
 	}
-	if s.subscriber.Any() && s.out.Proto == 2 {
+	if s.subscriber.Any() && !s.replies.RESP3() {
 		c.Array(2)
 		c.BulkString("pong")
 		if len(c.Argv) == 2 {
@@ -101,6 +101,6 @@ func selectRun(c *command.Ctx) {
 }
 
 func quitRun(c *command.Ctx) {
-	SessionOf(c).closing = true
+	SessionOf(c).replies.closeAfterSending()
 	c.OK()
 }

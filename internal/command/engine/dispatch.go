@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"bytes"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clientinfo"
 	"github.com/skeindb/skein/internal/command/outage"
@@ -69,7 +71,7 @@ type DispatchOptions struct {
 func (s *Session) SetDispatcher(d Dispatcher, o DispatchOptions) {
 	s.dispatch.Store(&dispatch{Dispatcher: d, DispatchOptions: o})
 	if s.ctx.NoTouch, s.noBlock = o.NoTouch, o.NoBlock; o.RESP3 {
-		s.out.Proto = 3
+		s.setProtocol(3)
 	}
 	if o.Link {
 		s.become(kindLink)
@@ -111,7 +113,8 @@ func (s *Session) Decline(text string) {
 		return
 	}
 	n := len("-\r\n") + len(text)
-	if s.out.Buf[len(s.out.Buf)-n] = Declined; !s.Parked() {
+	s.replies.markDeclined(n)
+	if !s.Parked() {
 		d.declined = n
 	}
 }
@@ -167,8 +170,10 @@ func (b Batch) Stopped() bool {
 	if s.blocked.left {
 		return true
 	}
-	s.closing = s.closing || s.kill.Load()
-	return s.closing || s.blocked.arming || b.d.suspended
+	if s.kill.Load() {
+		s.replies.closeAfterSending()
+	}
+	return s.replies.closing || s.blocked.arming || b.d.suspended
 }
 
 // Parked reports whether the last command has been parked. It may have ended since.
@@ -185,9 +190,9 @@ func (b Batch) Run(i int) {
 
 // RunSilently is Run for a command with a short reply, which is dropped.
 func (b Batch) RunSilently(i int) {
-	mark := len(b.s.out.Buf)
+	mark := b.s.replies.mark()
 	b.Run(i)
-	b.s.out.Buf = b.s.out.Buf[:min(mark, len(b.s.out.Buf))]
+	b.s.replies.takeBack(mark)
 }
 
 // Try runs the commands from one index up to another on this node, and returns the index of the first that
@@ -202,17 +207,16 @@ func (b Batch) Try(from, to int, asking bool) (next int, why outage.Refusal) {
 	if next = s.runBatch(from, to); d.declined == 0 {
 		return next, outage.Refusal{}
 	}
-	at := len(s.out.Buf) - d.declined
-	why = outage.Parse(string(s.out.Buf[at+1 : len(s.out.Buf)-2]))
-	s.out.Buf, d.declined = s.out.Buf[:at], 0
-	return next, why
+	line := s.replies.cut(s.replies.mark() - replyMark(d.declined))
+	d.declined = 0
+	return next, outage.Parse(string(line[1 : len(line)-2]))
 }
 
 // Replied returns the size of all replies of the session so far.
-func (b Batch) Replied() int64 { return b.s.replied() }
+func (b Batch) Replied() int64 { return int64(b.s.replies.mark()) }
 
 // HasUnsent reports whether some replies have yet to be sent.
-func (b Batch) HasUnsent() bool { return len(b.s.out.Buf) > 0 }
+func (b Batch) HasUnsent() bool { return b.s.replies.any() }
 
 // Discard ends the session's transaction and its watches.
 func (b Batch) Discard() {
@@ -230,15 +234,14 @@ func (b Batch) Valid(i int) bool {
 // the user's rights. If it returns false, the command has its error reply.
 func (b Batch) Admit(i int) bool {
 	s, p := b.s, &b.s.batch[i]
-	mark := len(s.out.Buf)
+	mark := s.replies.mark()
 	if text := s.invalid(p); text != "" {
 		s.refuse(p.spec, text)
 	} else if s.checkRights(p.spec, p.argv) {
 		return true
 	}
-	text := string(s.out.Buf[mark:])
-	s.out.Buf, s.tally.notRun = s.out.Buf[:mark], false
-	s.Answer(p.spec, []byte(text))
+	s.tally.notRun = false
+	s.Answer(p.spec, bytes.Clone(s.replies.cut(mark)))
 	return false
 }
 
@@ -250,7 +253,7 @@ func (s *Session) invalid(p *planned) (errText string) {
 		return s.badCall(spec, p.argv)
 	case s.special == 0:
 		return ""
-	case s.subscriber.Any() && s.out.Proto == 2 && spec.Flags&command.AllowSubscribed == 0:
+	case s.subscriber.Any() && !s.replies.RESP3() && spec.Flags&command.AllowSubscribed == 0:
 		return errSubContext1 + spec.Full + errSubContext2
 	}
 	return s.gateSession(p.spec)
@@ -274,12 +277,12 @@ func (s *Session) Answer(spec *command.Spec, reply []byte) {
 
 	switch {
 	case s.flags&(flagReplyOff|flagReplySkip) != 0 && !due:
-	case len(reply) < KeptReply || s.closing:
-		s.out.Raw(reply)
+	case len(reply) < KeptReply || s.replies.closing:
+		s.replies.Raw(reply)
 	default:
 		s.sendReplies()
-		if !s.closing {
-			s.out.Buf = reply
+		if !s.replies.closing {
+			s.replies.adopt(reply)
 		}
 	}
 	if s.special&specialReply != 0 {
@@ -291,7 +294,8 @@ func (s *Session) Answer(spec *command.Spec, reply []byte) {
 	if spec != nil && spec != s.shown.lastCmd.Load() {
 		s.shown.lastCmd.Store(spec)
 	}
-	if s.began = s.e.nanos(); len(s.out.Buf) >= flushAt {
+	s.began = s.e.nanos()
+	if s.replies.full() {
 		s.endBatch()
 	}
 }
@@ -302,14 +306,11 @@ func (s *Session) RunQueued(spec *command.Spec, argv [][]byte) []byte {
 	d := s.dispatch.Load()
 	d.replyDue = d.replyDue || s.flags&(flagReplyOff|flagReplySkip) == 0
 
-	mark := len(s.out.Buf)
+	mark := s.replies.mark()
 	s.ctx.Reset(spec, argv)
 	spec.Run(&s.ctx)
 	s.measureCall(spec, argv, 0)
-
-	reply := append([]byte(nil), s.out.Buf[mark:]...)
-	s.out.Buf = s.out.Buf[:mark]
-	return reply
+	return append([]byte(nil), s.replies.cut(mark)...)
 }
 
 // Push sends something that is not a reply. Any goroutine may call it.

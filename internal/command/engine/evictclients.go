@@ -21,7 +21,7 @@ func (s *Session) featureBytes() int64 {
 // countHeld publishes the size of the reply buffer, and updates the total that all sessions
 // hold.
 func (s *Session) countHeld() {
-	n := int64(cap(s.out.Buf))
+	n := int64(s.replies.capacity())
 	if n != s.shown.replyBuffer.Load() {
 		s.shown.replyBuffer.Store(n)
 	}

@@ -118,7 +118,7 @@ func authRun(c *command.Ctx) {
 
 func helloRun(c *command.Ctx) {
 	s := SessionOf(c)
-	proto := s.out.Proto
+	proto := s.replies.Proto
 	a := c.ArgsFrom(1)
 	if a.More() {
 		n := a.IntOr(errProtoNumber)
@@ -162,7 +162,7 @@ func helloRun(c *command.Ctx) {
 		}
 		s.SetName(name)
 	}
-	s.out.Proto = proto
+	s.setProtocol(proto)
 	s.publishState()
 	v := s.View()
 	zone, fields := c.Limits().Zone, 7
@@ -210,7 +210,7 @@ func resetRun(c *command.Ctx) {
 	s.special &= specialWatched | specialNode
 	s.ctx.NoTouch, s.ctx.Fieldsets = false, nil
 	s.dbIndex = 0
-	s.out.Proto = 2
+	s.setProtocol(2)
 	s.shown.mu.Lock()
 	s.login.user, s.shown.name = "default", ""
 	if s.e.Auth != nil {
@@ -226,6 +226,12 @@ func resetRun(c *command.Ctx) {
 	}
 	s.publishState()
 	c.Simple("RESET")
+}
+
+// setProtocol chooses RESP2 or RESP3.
+func (s *Session) setProtocol(version int) {
+	s.replies.setProtocol(version)
+	s.shown.proto3.Store(version == 3)
 }
 
 // ValidName reports whether a client name has only printable characters other

@@ -37,7 +37,7 @@ const (
 // command of this session may call it, without locks.
 func (s *Session) BecomeImport(i Importer, reply []byte) {
 	s.Link.Import = i
-	if s.sendReplies(); !s.closing { // otherwise reply would be dropped like the replies after it
+	if s.sendReplies(); !s.replies.closing { // otherwise reply would be dropped like the replies after it
 		s.conn.Write(reply)
 	}
 	s.parser.MaxBulk = -1
@@ -87,10 +87,9 @@ func (s *Session) RanAt() int64 { return s.shown.active.Load() }
 // afterImport drops the reply of a command of an import session and ends the
 // session if it was an error.
 func (s *Session) afterImport() {
-	reply := s.out.Buf
-	s.out.Buf = s.out.Buf[:0]
-	if s.ctx.Failed && !s.closing {
-		s.closing = true
+	reply := s.replies.drop()
+	if s.ctx.Failed && !s.replies.closing {
+		s.replies.closeAfterSending()
 		text, _, _ := bytes.Cut(bytes.TrimPrefix(reply, []byte("-")), []byte("\r\n"))
 		s.Link.Import.ImportFailed(string(text))
 	}

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/skeindb/skein/internal/command"
@@ -87,7 +86,7 @@ func (o *owedInvalidations) take(to *tracking.Client, era uint32) (taken bool) {
 
 // runCaching calls the handler of a caching client's command, which has its locks.
 func (s *Session) runCaching() {
-	c, at := &s.ctx, len(s.out.Buf)
+	c, at := &s.ctx, s.replies.mark()
 	s.pushes.first = 0
 	if c.Spec.Flags&command.Blocking == 0 {
 		s.invalidationsFirst(at)
@@ -97,14 +96,14 @@ func (s *Session) runCaching() {
 
 	c.Spec.Run(c)
 	if c.Blocked == nil && len(c.Keys) > 0 {
-		s.invalidationsFirst(min(at, len(s.out.Buf)))
+		s.invalidationsFirst(min(at, s.replies.mark()))
 	}
 }
 
 // invalidationsFirst inserts the invalidations so far at the start of the running command's reply.
-func (s *Session) invalidationsFirst(at int) {
+func (s *Session) invalidationsFirst(at replyMark) {
 	p, spec := &s.pushes, s.ctx.Spec
-	amongReplies := p.holding && s.Dispatcher() == nil && s.out.Proto == 3 && s.special&specialReply == 0 && s.cache.Status().Redirect == 0
+	amongReplies := p.holding && s.Dispatcher() == nil && s.replies.RESP3() && s.special&specialReply == 0 && s.cache.Status().Redirect == 0
 	if !amongReplies {
 		return
 	}
@@ -118,7 +117,7 @@ func (s *Session) invalidationsFirst(at int) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.out.Buf = slices.Insert(s.out.Buf, at, p.later...)
+	s.replies.insert(at, p.later)
 	p.first = int32(len(p.later))
 	p.reuse()
 }

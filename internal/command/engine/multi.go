@@ -28,7 +28,7 @@ type multiState struct {
 	later        []func()
 
 	kept    *keptMessages // nil unless the commands that ran have published some (messages.go)
-	replyAt int           // where the reply to EXEC begins in the buffer
+	replyAt replyMark     // where the reply to EXEC begins
 
 	gathered
 	file      *gathered   // if not nil, what the append-only file gets instead (log_targets.go)
@@ -252,7 +252,7 @@ func execRun(c *command.Ctx) {
 	}
 	s.special &^= specialMulti
 	m.begin()
-	m.replyAt = len(s.out.Buf)
+	m.replyAt = s.replies.mark()
 	c.Array(len(queue))
 	began, tooLong := s.lap(), false
 	for i := range queue {
@@ -275,7 +275,7 @@ func execRun(c *command.Ctx) {
 			c.Error("ERR An earlier SELECT of the transaction has failed")
 			continue
 		}
-		mark := s.replied()
+		mark := s.replies.mark()
 		s.markTouched(q.spec)
 		if m.noteCommand(c); q.spec.Flags&command.Admin != 0 {
 			s.runAdmin(q.spec)
@@ -290,10 +290,10 @@ func execRun(c *command.Ctx) {
 			s.noteFailure(q.spec)
 		}
 		if big := e.volume.Load(); big != nil {
-			s.noteVolume(big, q.spec, q.argv, s.replied()-mark)
+			s.noteVolume(big, q.spec, q.argv, s.replies.since(mark))
 		}
 		if tooLong = tooLong || c.Overrun(); tooLong { // the other commands run all the same
-			s.out.Buf = s.out.Buf[:min(m.replyAt, len(s.out.Buf))]
+			s.replies.takeBack(m.replyAt)
 		}
 		if s.special&specialTracking != 0 {
 			s.cache.Remember(&s.ctx)

@@ -87,7 +87,7 @@ func (s *Session) withhold(spec *command.Spec, action outage.Action, text string
 		if s.Parked() {
 			s.blocked.thenClose = true
 		} else {
-			s.closing = true
+			s.replies.closeAfterSending()
 		}
 	}
 
@@ -103,7 +103,7 @@ func (s *Session) replyLoading(spec *command.Spec, text string) {
 		return
 	}
 	s.e.NoteHidden(text)
-	s.out.Error(outage.Loading(text))
+	s.replies.Error(outage.Loading(text))
 	if spec == s.e.exec {
 		s.discardMulti()
 	} else if s.InMulti() {
@@ -124,7 +124,7 @@ func (s *Session) noteFailure(spec *command.Spec) {
 
 // takeBackReply handles a command that was admitted, and then refused while it ran: a script at its first write,
 // or a search. Its reply begins at mark. The result is that of withhold. The caller holds no locks.
-func (s *Session) takeBackReply(spec *command.Spec, mark int64) (again bool) {
+func (s *Session) takeBackReply(spec *command.Spec, mark replyMark) (again bool) {
 	kind, text := s.multi.outage, route.ErrClusterDown
 	s.multi.outage = outage.None
 	repeatable := spec.Flags&command.ReadOnly != 0
@@ -140,14 +140,14 @@ func (s *Session) takeBackReply(spec *command.Spec, mark int64) (again bool) {
 	}
 
 	if s.special&specialTracking != 0 {
-		mark += int64(s.pushes.first) // the invalidations stay
+		mark += replyMark(s.pushes.first) // the invalidations stay
 	}
 
 	action, d := s.decide(spec, kind, repeatable), s.dispatch.Load()
-	if action == outage.Reply || mark < s.flushed || mark > s.replied() || (d != nil && d.declined != 0) {
+	if action == outage.Reply || !s.replies.holds(mark) || (d != nil && d.declined != 0) {
 		return false
 	}
-	s.out.Buf = s.out.Buf[:mark-s.flushed]
+	s.replies.takeBack(mark)
 	return s.withhold(spec, action, text)
 }
 

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/skeindb/skein/internal/command"
@@ -54,7 +53,7 @@ func (s *Session) mergePushes() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.later) > 0 {
-		s.out.Buf = append(s.out.Buf, p.later...)
+		s.replies.Raw(p.later)
 		p.reuse()
 	}
 }
@@ -69,9 +68,9 @@ func (s *Session) pushesFirst() {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s.out.Proto == 2 { // in RESP3 a push cannot be mistaken for a reply, and these may concern the transaction's own commands
-		s.out.Buf = slices.Insert(s.out.Buf, s.multi.replyAt, p.later...)
-		s.multi.replyAt += len(p.later)
+	if !s.replies.RESP3() { // in RESP3 a push cannot be mistaken for a reply, and these may concern the transaction's own commands
+		s.replies.insert(s.multi.replyAt, p.later)
+		s.multi.replyAt += replyMark(len(p.later))
 		p.reuse()
 	}
 }
@@ -126,7 +125,7 @@ func (s *Session) afterSpecial(p *planned, quiet bool) {
 	}
 	if s.special&specialReply != 0 {
 		if quiet && s.flags&(flagReplyOff|flagReplySkip) != 0 && !p.hasFlag(command.RepliesByPush) {
-			s.out.Buf = s.out.Buf[:0]
+			s.replies.drop()
 		}
 		s.flags &^= flagReplySkip
 		if s.flags&flagReplySkipNext != 0 {

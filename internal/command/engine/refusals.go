@@ -95,7 +95,7 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 			return a.waitFor(s.e.Gates.WaitForRole())
 		}
 		return a.refusePassing(errReadOnly)
-	case s.subscriber.Any() && s.out.Proto == 2 && spec.Flags&command.AllowSubscribed == 0:
+	case s.subscriber.Any() && !s.replies.RESP3() && spec.Flags&command.AllowSubscribed == 0:
 		return a.refuse(errSubContext1 + spec.Full + errSubContext2)
 	case g&gate.Stale != 0 && f&command.Stale == 0:
 		return a.refusePassing(errMasterDown)

@@ -72,7 +72,7 @@ func (s *Session) MarkSnapshotOnly() { s.flags |= flagSnapshotOnly }
 func (s *Session) refuseReply() {
 	if spec := s.shown.lastCmd.Load(); spec != nil && spec.Flags&command.FromReplica == 0 {
 		s.e.Log.Warn("Replica generated a reply to command '" + spec.Full + "', disconnecting it: " + s.conn.RemoteAddr())
-		s.closing = true
+		s.replies.closeAfterSending()
 	}
 }
 
@@ -270,7 +270,7 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		}
 		s.measure(p, time.Duration(end-t))
 		t = end
-		s.out.Buf = s.out.Buf[:0]
+		s.replies.drop()
 		if s.Link.failure != nil && !s.continueAfterFailure(p.argv) {
 			for _, n := range sizes[i:cmds] {
 				used -= n
@@ -289,8 +289,8 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 	}
 	s.foldTally()
 	s.shown.active.Store(s.e.nanos())
-	if cap(s.out.Buf) > 4*flushAt {
-		s.out.Buf = nil
+	if s.replies.capacity() > keepReplies {
+		s.replies.free()
 	}
 	return used, err
 }

@@ -244,7 +244,7 @@ func (e *Engine) KillAccounts(by *Session, which func(Account) bool) {
 		switch {
 		case acc == nil || !which(acc):
 		case s == by:
-			s.closing = true
+			s.replies.closeAfterSending()
 		default:
 			s.Kill()
 			s.leave()
@@ -267,7 +267,7 @@ func (e *Engine) KillListeners(by *Session, lost func(acc Account, name string, 
 	})
 	for s := range hit {
 		if s == by {
-			s.closing = true
+			s.replies.closeAfterSending()
 		} else {
 			s.Kill()
 			s.leave()

@@ -61,14 +61,11 @@ func (e *Engine) ResetSlotUsage(hit func(slot int) bool) {
 	}
 }
 
-// replied returns how many bytes of replies this session has made so far.
-func (s *Session) replied() int64 { return s.flushed + int64(len(s.out.Buf)) }
-
-// countSlot adds the command that has run to the statistics of its slot. mark is what
-// replied returned before it ran, nanos the time it took. Refused commands do not count.
+// countSlot adds the command that has run to the statistics of its slot. mark is where
+// its reply begins, nanos the time it took. Refused commands do not count.
 // Queued commands have been counted by queueCommand, and blocked ones are counted when they
 // are answered.
-func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv [][]byte, mark, nanos int64) {
+func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv [][]byte, mark replyMark, nanos int64) {
 	c := &s.ctx
 	if s.tally.notRun {
 		return
@@ -94,7 +91,7 @@ func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv
 	u.In.Add(int64(in))
 	out := int64(0)
 	if s.special&specialReply == 0 && s.rule().original { // otherwise nobody gets the reply
-		out = s.replied() - mark
+		out = s.replies.since(mark)
 	}
 	if effects > 0 && s.e.Node != nil {
 		out += int64(effects) * int64(s.e.Node.Replicas())

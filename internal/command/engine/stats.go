@@ -275,7 +275,7 @@ func (s *Session) sampleHot(cmds int) {
 	}
 }
 
-// countCost counts the command that has run for HOTKEYS. mark is what replied returned before it ran.
-func (s *Session) countCost(costs *hotkeys.Costs, argv [][]byte, mark, nanos int64) {
-	costs.Add(s.ctx.Keys, argv, nanos, int64(commandSize(argv))+max(s.replied()-mark, 0))
+// countCost counts the command that has run for HOTKEYS. mark is where its reply begins.
+func (s *Session) countCost(costs *hotkeys.Costs, argv [][]byte, mark replyMark, nanos int64) {
+	costs.Add(s.ctx.Keys, argv, nanos, int64(commandSize(argv))+max(s.replies.since(mark), 0))
 }
