@@ -52,7 +52,7 @@ const systemReadings = `
 	disks: server.Server.beginShortStart server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas shutdown.Coordinator.awaitIndexes shutdown.Coordinator.prepare shutdown.Coordinator.keepRedirecting shutdown.Coordinator.leaveCluster bus.Bus.HandOver
 	the process's memory and log: observe.recent.get memlimit.Limiter.LimitOutput tlsconf.failureLog.add
-	how fast a bus link sends: bus.link.writeQueue engine.Session.awaitReplies bus.Bus.Flush bus.Bus.hasBacklog
+	how fast a bus link sends: bus.link.writeQueue engine.Session.awaitOtherNodes bus.Bus.Flush bus.Bus.hasBacklog
 	how long the process has run, whatever its clock has said: definitions.New definitions.Catalog.startBy
 	DEBUG SLEEP: engine.Engine.debugSleep
 	a time that byslot gives: bus.Bus.TakeSlots

@@ -35,10 +35,11 @@ func (c *Client) wrote(node model.NodeID, runID string) {
 
 // noteLocalWrites reports whether the session itself has written since the last call.
 func (c *Client) noteLocalWrites(b engine.Batch) bool {
-	if b.LogWrites(); c.LogOffset == c.written.offset {
+	b.LogWrites()
+	if c.LogOffset() == c.written.offset {
 		return false
 	}
-	c.written.offset = c.LogOffset
+	c.written.offset = c.LogOffset()
 	c.wrote(c.p.o.View().Myself().ID, c.p.o.RunID)
 	return true
 }

@@ -83,7 +83,7 @@ const (
 // While replies to earlier commands are still to be sent it does nothing and returns false,
 // and the command is run again after them.
 func (s *Session) park(b *command.Block) bool {
-	if s.replies.any() || s.wrote {
+	if s.replies.any() || s.pending.logged {
 		return false
 	}
 	bs, c := &s.blocked, &s.ctx
@@ -248,7 +248,7 @@ func (s *Session) endLocked(why ending) {
 		if why.passing {
 			s.Decline(why.text)
 		}
-		s.era = 0 // the reply shows no data
+		s.pending.waiveConfirmation() // the reply shows no data
 		s.lane().countError(why.text)
 		if st := s.lane().command(p.spec); s.e.Env.Valkey {
 			st.rejected.Add(1)
@@ -379,12 +379,13 @@ func (s *Session) retry(p *parked, l *heldLocks, t *terms) bool {
 	s.terms = *t
 	s.terms.fixed = false // the shape depends on the client's port
 	if t.view.Safe {
-		s.noteEra()
+		s.pending.requireConfirmation(s.terms.generation)
 	}
 	var a admission
 	switch s.judgeParked(p, &a) {
 	case refused, refusedVerbatim:
-		p.refused, s.era = true, 0
+		p.refused = true
+		s.pending.waiveConfirmation()
 		s.turnAway(refused, p.spec, &a)
 		s.tally.notRun = false
 	case paused:

@@ -64,12 +64,10 @@ func (s *Session) after() {
 func (s *Session) Commit() (end int64) {
 	s.after()
 	s.flushDeferred()
-	if s.posting != nil {
-		s.postNotices()
-	}
+	s.pending.postNotices(s.e)
 	c := &s.ctx
 	c.Dirty, c.Changes, c.Effects, c.NEffects = 0, c.Changes[:0], c.Effects[:0], 0
-	return s.LogOffset
+	return s.pending.offset
 }
 
 // ExpireMet deletes the expired key that o is on, for a command that takes slot locks itself
@@ -120,11 +118,10 @@ func (s *Session) logEffects() (deferred bool) {
 func (s *Session) appendLog(db, last int, cmds []byte) {
 	s.flushDeferred()
 	if s.repliesNext() {
-		s.LogOffset = s.e.quiet.AppendQuietly(db, last, cmds)
+		s.pending.noteLogged(s.e.quiet.AppendQuietly(db, last, cmds))
 	} else {
-		s.LogOffset = s.e.log.Append(db, last, cmds)
+		s.pending.noteLogged(s.e.log.Append(db, last, cmds))
 	}
-	s.wrote = true
 }
 
 const (

@@ -17,11 +17,9 @@ func TestCommandsThatShowDataWait(t *testing.T) {
 		{Full: "cluster|slot-stats", Flags: command.ShowsData, Parent: parent},
 		{Full: "cluster|getkeysinslot", Flags: command.ShowsData, Parent: parent},
 	} {
-		var direct, nested Session
-		direct.terms.view = &route.View{Safe: true}
-		direct.markTouched(spec)
-		nested.terms.view = &route.View{Safe: true}
-		nested.markFlags(spec)
+		var direct, nested pending
+		direct.noteCommand(spec, &route.View{Safe: true}, false)
+		nested.noteCommand(spec, &route.View{Safe: true}, true)
 		if !direct.usedData() || !nested.usedData() {
 			t.Errorf("%s waits: without keys %v, with keys or in a script %v", spec.Full, direct.usedData(), nested.usedData())
 		}

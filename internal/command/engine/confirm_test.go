@@ -59,7 +59,7 @@ func (r *replicaSet) awaitWaiters(n int) {
 	}
 }
 
-// Each listener is told of a write only once it is confirmed, and never if the era ends first.
+// Each listener is told of a write only once it is confirmed, and never if the generation ends first.
 // A PING shows that nothing was sent before its reply.
 func TestNoticesWaitForConfirmation(t *testing.T) {
 	tests := []struct {
@@ -100,7 +100,7 @@ func TestNoticesWaitForConfirmation(t *testing.T) {
 					}
 					return
 				}
-				l.EndEra()
+				l.EndGeneration()
 				replicas.stall(false)
 				if got := writer.take(1); got != "" {
 					t.Fatalf("the writer got %q, want a closed connection", got)
@@ -212,7 +212,7 @@ func TestHandOverWaitsForConfirmation(t *testing.T) {
 			replicas.stall(true)
 			c.send("set k v", "become")
 			replicas.awaitWaiters(1)
-			l.EndEra()
+			l.EndGeneration()
 			replicas.stall(false)
 			if got := c.take(1); got != "" {
 				t.Errorf("the writer got %q, want a closed connection", got)

@@ -3,16 +3,15 @@ package engine
 import (
 	"slices"
 
-	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
 )
 
 // Replies wait for their confirmation (confirm.go) however long a busy replica takes. But they wait only for a limited
 // time while the primary lacks replicas or a majority.
 
-func (s *Session) beginHeld() {
+func (s *Session) beginHeld(blocking bool) {
 	traits := uint32(traitHeld)
-	if s.touched&command.Blocking != 0 {
+	if blocking {
 		traits |= traitHeldBlocking
 	}
 	s.shown.active.Store(s.e.nanos())

@@ -13,10 +13,10 @@ import (
 
 // invalidation is one that waits for confirmation.
 type invalidation struct {
-	to   *tracking.Client
-	keys [][]byte
-	era  uint32
-	done bool // it was sent or dropped; under owedInvalidations.mu
+	to         *tracking.Client
+	keys       [][]byte
+	generation uint32
+	done       bool // it was sent or dropped; under owedInvalidations.mu
 }
 
 // owedInvalidations are those in the outbox, by client. Their lock is taken before that of a session's pushes.
@@ -28,13 +28,13 @@ type owedInvalidations struct {
 // invalidation returns the notice for a client. If nobody knows whether the keys have changed, the
 // connection that would have been told is closed, which makes a client drop its cache.
 func (e *Engine) invalidation(to *tracking.Client, keys [][]byte) notice {
-	n := notice{era: e.era.Load(), send: func() { to.Invalidate(keys...) }, drop: to.Disconnect}
+	n := notice{generation: e.generation.Load(), send: func() { to.Invalidate(keys...) }, drop: to.Disconnect}
 	if _, isSession := to.Conn().(trackingConn); !isSession {
 		n.forLink = true
 		return n
 	}
 
-	owed, one, send := &e.outbox.owed, &invalidation{to: to, keys: keys, era: n.era}, n.send
+	owed, one, send := &e.outbox.owed, &invalidation{to: to, keys: keys, generation: n.generation}, n.send
 	n.posted = func() { owed.add(one) }
 	n.send = func() { owed.end(one, send) }
 	n.drop = func() { owed.end(one, to.Disconnect) }
@@ -70,12 +70,12 @@ func (o *owedInvalidations) end(one *invalidation, how func()) {
 	}
 }
 
-// take pushes a client's invalidations of an era, and reports whether there were any.
-func (o *owedInvalidations) take(to *tracking.Client, era uint32) (taken bool) {
+// take pushes a client's invalidations of a generation, and reports whether there were any.
+func (o *owedInvalidations) take(to *tracking.Client, generation uint32) (taken bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, one := range o.to[to] {
-		if !one.done && one.era == era {
+		if !one.done && one.generation == generation {
 			one.done, taken = true, true
 			one.to.Invalidate(one.keys...)
 		}
@@ -108,10 +108,10 @@ func (s *Session) invalidationsFirst(at replyMark) {
 		return
 	}
 
-	if s.era != 0 && (s.usedData() || spec == s.e.exec || spec.Program != nil) {
-		taken := s.e.outbox.owed.take(&s.cache, s.era)
+	if s.pending.needsConfirmation() && (s.pending.usedData() || spec == s.e.exec || spec.Program != nil) {
+		taken := s.e.outbox.owed.take(&s.cache, s.pending.generation)
 		if taken {
-			s.touched |= command.ReadOnly
+			s.pending.noteRead()
 		}
 	}
 

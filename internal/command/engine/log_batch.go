@@ -27,10 +27,11 @@ func plainCommand(spec *command.Spec) bool {
 func (s *Session) deferEntry(db int, cmd []byte) bool {
 	d, e := &s.deferral, s.e
 	if !d.allowed || (!d.more && !d.open) || len(cmd) > store.MaxDeferred || s.locks.kind != heldSlot ||
-		s.era != 0 || e.holdAll.Load() != 0 { // then readers wait for the end of the log without a slot lock
+		s.pending.needsConfirmation() || e.holdAll.Load() != 0 { // then readers wait for the end of the log without a slot lock
 		return false
 	}
-	d.open, s.wrote = true, true
+	d.open = true
+	s.pending.noteDeferred()
 	e.Store.Defer(&s.plans.deferred, s.locks.slot, db, cmd)
 	return true
 }
@@ -59,7 +60,8 @@ func (s *Session) ownDeferred() *store.Deferred {
 // flushDeferred passes the deferred entries to the log.
 func (s *Session) flushDeferred() {
 	if s.deferral.open {
-		s.LogOffset, s.deferral.open = s.plans.deferred.Flush(), false
+		s.deferral.open = false
+		s.pending.setOffset(s.plans.deferred.Flush())
 	}
 }
 

@@ -54,8 +54,8 @@ func TestPipelineEntersTheLogTogether(t *testing.T) {
 		for range lines {
 			c.reply()
 		}
-		if got := fmt.Sprint(log.chunks); got != tt.want || c.s.LogOffset != int64(len(log.chunks)) {
-			t.Errorf("%.50s: the log has %s, want %s; the session's offset is %d", tt.commands, got, tt.want, c.s.LogOffset)
+		if got := fmt.Sprint(log.chunks); got != tt.want || c.s.LogOffset() != int64(len(log.chunks)) {
+			t.Errorf("%.50s: the log has %s, want %s; the session's offset is %d", tt.commands, got, tt.want, c.s.LogOffset())
 		}
 	}
 }

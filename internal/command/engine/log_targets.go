@@ -55,7 +55,7 @@ func (m *multiState) addParted(c *command.Ctx) {
 func (s *Session) logParted() {
 	log := func(g *gathered, who Readers) {
 		if g.neffects > 0 {
-			s.LogOffset, s.wrote = s.e.log.(partedLog).AppendFor(who, g.firstDB, g.lastDB, s.wrapped(g)), true
+			s.pending.noteLogged(s.e.log.(partedLog).AppendFor(who, g.firstDB, g.lastDB, s.wrapped(g)))
 		}
 	}
 	log(&s.multi.gathered, ToReplicas)

@@ -239,7 +239,7 @@ func execRun(c *command.Ctx) {
 		c.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	case s.watcher.Changed() || s.watchedExpired() || s.watchedMoved():
-		s.touched |= command.ReadOnly // the reply says that a key was changed
+		s.pending.noteRead() // the reply says that a key was changed
 		s.discardMulti()
 		c.NullArray()
 		return
@@ -276,7 +276,7 @@ func execRun(c *command.Ctx) {
 			continue
 		}
 		mark := s.replies.mark()
-		s.markTouched(q.spec)
+		s.pending.noteCommand(q.spec, s.terms.view, len(c.Keys) > 0)
 		if m.noteCommand(c); q.spec.Flags&command.Admin != 0 {
 			s.runAdmin(q.spec)
 		} else {

@@ -149,7 +149,7 @@ func (e *Engine) announce(by *Session, channel, text []byte) {
 	if c := e.PubSub.Cluster; c != nil {
 		m.Repeated = (by == nil && e.View().Replica) || (by != nil && !by.rule().original)
 		if m.Wanted = !m.Repeated && c.Wants(m); m.Wanted && by != nil {
-			by.touched |= command.PubSubFlag
+			by.pending.noteMessage()
 		}
 	}
 	switch safe := e.safeFor(by); {

@@ -86,7 +86,7 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.refuse(*s.terms.misconf)
 	case g&(gate.MinReplicas|gate.ReplicasDue) != 0 && !replica && s.needsReplicas(spec, f, a.queue):
 		a.outage = s.replicaOutage()
-		if s.era != 0 {
+		if s.pending.needsConfirmation() {
 			return a.refuse(errNoReplicas + adviceNoReplicas)
 		}
 		return a.refuse(errNoReplicas)

@@ -267,5 +267,5 @@ func (s *Session) crossesDBs(spec *command.Spec) (crosses bool) {
 func (s *Session) slept(began, now int64, lease *int64, ran []planned) bool {
 	*lease = s.e.Lease.Look(now)
 	s.terms.leaseOver = now > *lease
-	return s.terms.leaseOver || s.e.Lease.WokeAfter(began) || s.e.Lease.Past(s.until, now) && s.wrote && s.lostSince(began, ran)
+	return s.terms.leaseOver || s.e.Lease.WokeAfter(began) || s.e.Lease.Past(s.until, now) && s.pending.logged && s.lostSince(began, ran)
 }

@@ -11,7 +11,7 @@ type roundConn interface {
 
 // endsLater reports whether the last batch of a Feed is left to Finish.
 func (s *Session) endsLater() bool {
-	if !s.wrote || !s.e.SharesFileWrites.Load() || s.replies.closing || s.blocked.arming || s.replies.awaited() {
+	if !s.pending.logged || !s.e.SharesFileWrites.Load() || s.replies.closing || s.blocked.arming || s.replies.awaited() {
 		return false
 	}
 

@@ -231,7 +231,7 @@ func (s *Session) foldTally() {
 	}
 	if t.dirty != 0 {
 		s.lane().dirty.Add(t.dirty)
-		s.dirtied = true
+		s.pending.noteChanged()
 	}
 	if t.expired != 0 {
 		st.Expired.Add(int64(t.expired))

@@ -20,12 +20,12 @@ import (
 // Whoever changes the state and must be sure that no command has older terms waits for the running
 // commands (barrier.go). If the cluster has replaced this node without waiting, see lostwrites.go.
 type terms struct {
-	view    *route.View
-	limits  *command.Limits
-	demands *store.Demands // on the databases
-	misconf *string        // the reply to writes, if gates has gate.Misconf
-	gates   gate.Set
-	era     uint32 // see confirm.go
+	view       *route.View
+	limits     *command.Limits
+	demands    *store.Demands // on the databases
+	misconf    *string        // the reply to writes, if gates has gate.Misconf
+	gates      gate.Set
+	generation uint32 // see confirm.go
 
 	leaseOver bool // the node's lease has run out, so no slot is served
 
@@ -40,7 +40,7 @@ type terms struct {
 // readTerms reads the present state into t, all but the lease, which depends on the caller's clock. The
 // caller holds the command's locks.
 func (e *Engine) readTerms(t *terms) {
-	t.era = e.era.Load()
+	t.generation = e.generation.Load()
 	t.view, t.limits, t.demands = e.view.Load(), e.Env.Limits(), e.Store.Demands()
 	t.gates = e.Gates.Load()
 	if t.gates&(gate.Replica|gate.Misconf) != 0 {

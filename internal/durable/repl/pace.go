@@ -96,7 +96,7 @@ func (r *Repl) Pace(s *engine.Session) {
 		if !r.e.Brake.On() {
 			owed = 0
 		}
-		d := max(r.pace.delay(s.LogOffset, now), owed-now.Sub(began))
+		d := max(r.pace.delay(s.LogOffset(), now), owed-now.Sub(began))
 		d = min(d, paceMost-now.Sub(began), tickEvery)
 		if d <= 0 || s.Closing() || r.ctx.Err() != nil {
 			break

@@ -121,7 +121,7 @@ func (w *safeWrites) failWaits() {
 
 // dropUnconfirmed ends all waits of a replica whose unconfirmed writes never will be confirmed.
 func (r *Repl) dropUnconfirmed() {
-	r.e.EndEra()
+	r.e.EndGeneration()
 	r.safe.roleChanged()
 }
 

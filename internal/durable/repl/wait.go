@@ -51,7 +51,7 @@ func (r *Repl) wait(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	w := &wait{s: s, target: r.log.End().At(s.LogOffset), want: int(n)}
+	w := &wait{s: s, target: r.log.End().At(s.LogOffset()), want: int(n)}
 	if got := r.count(w); got >= w.want || !c.MayBlock {
 		c.Int(int64(got))
 		return
@@ -84,7 +84,7 @@ func (r *Repl) waitaof(c *command.Ctx) {
 		c.Error(errWaitAOFLocal)
 		return
 	}
-	w := &wait{s: s, target: r.log.End().At(s.LogOffset), local: int(local), want: int(n), where: onDisk}
+	w := &wait{s: s, target: r.log.End().At(s.LogOffset()), local: int(local), want: int(n), where: onDisk}
 	reply := func(got copies) {
 		c.Array(2)
 		c.Int(int64(got.local))

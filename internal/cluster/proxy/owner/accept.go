@@ -144,7 +144,7 @@ func (p *Node) accept(c *command.Ctx) {
 
 	var d engine.Dispatcher = o
 	if has(link.FlagRelay) {
-		s.LogOffset = p.LogOffset() // WAIT covers the client's earlier writes
+		s.SetLogOffset(p.LogOffset()) // WAIT covers the client's earlier writes
 		d = p.Port.ServeRelay(s, bytes.Clone(h.From))
 	}
 	s.Conn().(interface{ Exempt() }).Exempt() // from maxclients

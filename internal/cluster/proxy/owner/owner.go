@@ -106,7 +106,7 @@ func (o *owner) control(argv [][]byte) bool {
 		n, _ := command.ParseInt(argv[3])
 		o.left, o.asking = int(max(n, 0)), strings.Contains(string(argv[4]), link.FlagAsking)
 		if strings.Contains(string(argv[4]), link.FlagWait) {
-			o.s.LogOffset = o.LogOffset()
+			o.s.SetLogOffset(o.LogOffset())
 		}
 	case string(argv[2]) == "RENEW":
 		lapsed, ok := o.fence.Renew(argv)

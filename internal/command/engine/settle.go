@@ -1,0 +1,130 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/pubsub"
+)
+
+// This file lets replies leave: it waits for what pending has recorded, and then sends them.
+
+const (
+	// guestPending is how many bytes of replies are kept, beyond what the socket takes, for a
+	// client that has not authenticated.
+	guestPending = 64 << 10
+	// roomPoll is how often a publisher asks whether the links of the bus have room again.
+	roomPoll = 5 * time.Millisecond
+)
+
+// sendReplies sends the replies so far, once their writes are as durable and as confirmed as the
+// settings demand. If they never will be, it drops them and closes the session. The caller holds no locks.
+func (s *Session) sendReplies() {
+	s.settle(s.rule().shared)
+	s.flush()
+}
+
+// settle is sendReplies without the sending. repeats says that their reader understands NothingWritten.
+func (s *Session) settle(repeats bool) {
+	s.leavePlace()
+	s.flushDeferred()
+	d := s.dispatch.Load()
+	receipts := d.takeReceipts()
+
+	durable := s.awaitFile()
+	if !durable || (s.pending.needsConfirmation() && !s.awaitReplicas()) {
+		harmless := durable && !s.pending.hadEffects() && receipts == nil && !s.replies.closing
+		s.replies.closeWithoutReplies()
+		if harmless && repeats {
+			s.replies.add(NothingWritten)
+		}
+	}
+
+	if s.pending.busReach != pubsub.ThisNode || s.pending.hasMessages() {
+		s.awaitOtherNodes()
+	}
+	if receipts != nil {
+		receipts.Queued()
+	}
+	s.pending.clear()
+}
+
+// awaitFile waits until the append-only file has what the replies tell of, and passes the session's writes
+// on to the replicas. It returns false if the file never will.
+func (s *Session) awaitFile() (durable bool) {
+	const usesData = command.ReadOnly | command.Write | command.MayReplicate
+	e, p := s.e, &s.pending
+	durable = true
+	if e.Ack != nil && (p.logged || (e.holdAll.Load() != 0 && p.flags&usesData != 0)) {
+		durable = e.Ack.AwaitLocal(s, p.logged)
+	}
+	if p.logged {
+		e.deliver(p.offset)
+	}
+	return durable
+}
+
+// awaitReplicas waits until safe writes allow the replies, and returns false if they never
+// will. The messages that the batch caused are sent first, as they are without safe writes.
+func (s *Session) awaitReplicas() (confirmed bool) {
+	p := &s.pending
+	if !p.logged && !p.usedData() {
+		return true
+	}
+	s.beginHeld(p.flags&command.Blocking != 0)
+	defer s.endHeld()
+
+	invalidations := s.e.outbox.forLinks.Load()
+	// The deletion of an expired key needs no minimum of replicas: any successor would repeat it.
+	confirmed = s.e.Ack.AwaitReplicas(s, p.logged && p.flags&command.Write != 0)
+	if !confirmed {
+		return false
+	}
+
+	if p.flags&(command.Global|command.Write) == command.Global|command.Write {
+		s.Wait(ForOutside, func() { <-s.e.Confirmed() }) // a flush posts its invalidations without a session
+	} else if last := p.lastMail(); last != nil {
+		s.Wait(ForOutside, func() { <-last.sent })
+	}
+	if invalidations != nil && s.forwarded() { // see invalidations.go
+		s.Wait(ForOutside, func() { <-invalidations.sent })
+	}
+	return s.e.generation.Load() == p.generation
+}
+
+// awaitOtherNodes holds the replies of a batch until the other nodes have its messages and subscriptions. At an ordinary
+// port subscriptions wait briefly, so that the proxy ports count them, and messages wait only behind a long queue.
+func (s *Session) awaitOtherNodes() {
+	b, p := &s.e.PubSub, &s.pending
+	for p.busReach != pubsub.ThisNode && b.Full != nil && b.Full(p.busReach) {
+		s.Wait(ForOutside, func() { time.Sleep(roomPoll) })
+	}
+	if b.Cluster == nil || !p.hasMessages() {
+		return
+	}
+
+	proxied, subscribed := s.Dispatcher() != nil, p.flags&command.RepliesByPush != 0
+	if proxied || subscribed || (s.rule().original && b.Cluster.Congested()) {
+		s.Wait(ForOutside, func() { b.Cluster.Await(subscribed && !proxied) })
+	}
+	if proxied && subscribed {
+		s.subscriber.Confirm()
+	}
+}
+
+// flush sends the replies gathered so far.
+func (s *Session) flush() {
+	s.leavePlace()
+	switch {
+	case !s.replies.any():
+	case s.rule().replies == replyEndsLink:
+		s.refuseReply()
+		s.replies.drop()
+	default:
+		sent := s.replies.send(s.conn, &s.e.bigReplies)
+		if sent && s.special&specialAuth != 0 && s.conn.OutputPending() > guestPending {
+			s.e.Log.Warn("closing client that does not read and has not authenticated", "client", s.conn.RemoteAddr())
+			s.Kill()
+		}
+	}
+}
