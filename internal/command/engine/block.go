@@ -98,10 +98,10 @@ func (s *Session) park(b *command.Block) bool {
 	if s.e.monitors.Active() {
 		s.showCommand(c.Spec, c.Argv, false)
 	}
-	p.spent = time.Duration(s.e.nanos() - s.began)
-	s.foldTally()
+	p.spent = time.Duration(s.e.nanos() - s.meter.began)
+	s.publishCounts()
 	s.shown.lastCmd.Store(c.Spec)
-	s.shown.active.Store(s.began)
+	s.shown.active.Store(s.meter.began)
 	s.releasePushes()
 	if s.Dispatcher() != nil { // see ParkedWithCopy
 		c.Argv, s.argv = argv, nil
@@ -249,8 +249,8 @@ func (s *Session) endLocked(why ending) {
 			s.Decline(why.text)
 		}
 		s.pending.waiveConfirmation() // the reply shows no data
-		s.lane().countError(why.text)
-		if st := s.lane().command(p.spec); s.e.Env.Valkey {
+		s.meter.lane().countError(why.text)
+		if st := s.meter.lane().command(p.spec); s.e.Env.Valkey {
 			st.rejected.Add(1)
 		} else {
 			st.failed.Add(1)
@@ -387,7 +387,7 @@ func (s *Session) retry(p *parked, l *heldLocks, t *terms) bool {
 		p.refused = true
 		s.pending.waiveConfirmation()
 		s.turnAway(refused, p.spec, &a)
-		s.tally.notRun = false
+		s.meter.endCommand()
 	case paused:
 		c.Blocked = &command.Block{} // checked again after the pause
 	default:
@@ -410,11 +410,11 @@ func (s *Session) retry(p *parked, l *heldLocks, t *terms) bool {
 			s.noteVolume(&volume{math.MaxInt64, big.reply}, p.spec, p.argv, s.replies.since(mark))
 		}
 	}
-	s.foldTally()
+	s.publishCounts()
 	p.spent += time.Duration(e.nanos() - began)
 	if c.Blocked == nil && c.Failed && a.text == "" { // refuse has counted its own errors
-		s.lane().countError(c.ErrorText)
-		s.lane().command(p.spec).failed.Add(1)
+		s.meter.lane().countError(c.ErrorText)
+		s.meter.lane().command(p.spec).failed.Add(1)
 	}
 	return c.Blocked == nil
 }

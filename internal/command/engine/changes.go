@@ -30,15 +30,9 @@ func (e *Engine) setInterest(bit uint32, on bool) {
 // keys. It runs under the command's slot locks.
 func (s *Session) after() {
 	c, e := &s.ctx, s.e
-	s.tally.dirty += c.Dirty
+	s.meter.countChanges(c)
 	if s.multi.inAtomicUnit && c.Spec.Flags&command.Write != 0 {
 		s.nested.note(c.Keys)
-	}
-	if c.ExpiredKeys|c.ExpiredFields != 0 {
-		s.tally.dirty += c.ExpiredFields
-		s.tally.expired += uint32(c.ExpiredKeys)
-		e.Stats.ExpiredFields.Add(c.ExpiredFields)
-		c.ExpiredKeys, c.ExpiredFields = 0, 0
 	}
 	if c.LogOn && s.logEffects() {
 		s.deferral.marked = true

@@ -240,7 +240,7 @@ func (b Batch) Admit(i int) bool {
 	} else if s.checkRights(p.spec, p.argv) {
 		return true
 	}
-	s.tally.notRun = false
+	s.meter.endCommand()
 	s.Answer(p.spec, bytes.Clone(s.replies.cut(mark)))
 	return false
 }
@@ -294,7 +294,7 @@ func (s *Session) Answer(spec *command.Spec, reply []byte) {
 	if spec != nil && spec != s.shown.lastCmd.Load() {
 		s.shown.lastCmd.Store(spec)
 	}
-	s.began = s.e.nanos()
+	s.meter.begin(s.e.nanos())
 	if s.replies.full() {
 		s.endBatch()
 	}

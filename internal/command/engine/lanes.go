@@ -80,10 +80,8 @@ func (st *Stats) evictedFrom(db int) int64 {
 	return st.sum(func(l *lane) *atomic.Int64 { return &l.perDB[db].evicted })
 }
 
-func (s *Session) lane() *lane { return &s.e.Stats.lanes[s.laneIndex] }
-
 // Lane returns a number below MaxLanes that sessions on other processors probably do not have at the moment.
-func (s *Session) Lane() int { return int(s.laneIndex) }
+func (s *Session) Lane() int { return int(s.meter.laneIndex) }
 
 // command returns the lane's counters of a command.
 func (l *lane) command(spec *command.Spec) *commandCounters {

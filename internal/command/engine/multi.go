@@ -121,7 +121,7 @@ func watchRun(c *command.Ctx) {
 	if s.watcher.Changed() {
 		return // EXEC will fail anyway
 	}
-	now := max(s.lap(), s.began)
+	now := max(s.meter.lap(), s.meter.began)
 	// The slots of the keys are locked, so no change can be missed.
 	for _, k := range c.Keys {
 		o := c.Obj(0)
@@ -254,7 +254,7 @@ func execRun(c *command.Ctx) {
 	m.begin()
 	m.replyAt = s.replies.mark()
 	c.Array(len(queue))
-	began, tooLong := s.lap(), false
+	began, tooLong := s.meter.lap(), false
 	for i := range queue {
 		q := &queue[i]
 		c.Reset(q.spec, q.argv)
@@ -301,7 +301,7 @@ func execRun(c *command.Ctx) {
 		if e.monitors.Active() {
 			s.showCommand(q.spec, q.argv, false)
 		}
-		now := max(s.lap(), began)
+		now := max(s.meter.lap(), began)
 		if costs := e.Costs.Load(); costs != nil {
 			s.countCost(costs, q.argv, mark, now-began)
 		}
@@ -349,7 +349,7 @@ func (s *Session) endTransaction() {
 
 // runLater runs what a command, or those of a transaction, have postponed to its end.
 func (s *Session) runLater() {
-	s.foldTally() // it may save the data set, and then these changes are saved
+	s.publishCounts() // it may save the data set, and then these changes are saved
 	later := s.multi.later
 	s.multi.later = nil
 	for _, f := range later {

@@ -49,7 +49,7 @@ func (s *Session) decide(spec *command.Spec, kind outage.Kind, repeatable bool) 
 		limit = max(limit, minStartWait)
 	}
 
-	r := outage.Request{Hides: s.hidesErrors(spec), Repeatable: repeatable, MayWait: !s.Parked() && s.e.since(s.began) < limit}
+	r := outage.Request{Hides: s.hidesErrors(spec), Repeatable: repeatable, MayWait: !s.Parked() && s.e.since(s.meter.began) < limit}
 	if d := s.dispatch.Load(); d != nil && d.trying {
 		r.Proxied = true
 		r.Resent = s.watcher.Len() == 0 && (!d.Forwarded || d.NoBlock || d.retried)
@@ -70,7 +70,7 @@ func (s *Session) withhold(spec *command.Spec, action outage.Action, text string
 	switch {
 	case action == outage.Wait:
 		due := make(chan struct{})
-		s.e.Nodes.AfterFunc(min(time.Millisecond+s.e.since(s.began)/8, maxRetryDelay), func() { close(due) })
+		s.e.Nodes.AfterFunc(min(time.Millisecond+s.e.since(s.meter.began)/8, maxRetryDelay), func() { close(due) })
 		return s.sitOutPause(gate.Wait{Changed: due, Drops: true, Blocked: true})
 	case action == outage.ReplyReadOnly:
 		s.refusePassing(spec, errReadOnly)
@@ -92,7 +92,7 @@ func (s *Session) withhold(spec *command.Spec, action outage.Action, text string
 	}
 
 	s.endAsking()
-	s.tally.notRun = true
+	s.meter.skip()
 	return false
 }
 

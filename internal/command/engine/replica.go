@@ -257,14 +257,14 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		s.evict()
 	}
 	err = nil // the next call finds the error again
-	t := s.nanos()
+	t := s.meter.now()
 	began := t
 	s.ctx.Now = s.e.Now()
 	slots := s.e.slotStats.on.Load()
 	for i := range s.batch[:cmds] {
 		p := &s.batch[i]
 		s.runOne(p)
-		end := max(s.lap(), t)
+		end := max(s.meter.lap(), t)
 		if slots != nil && p.spec != nil {
 			s.countSlot(slots, p.spec, p.argv, 0, end-t)
 		}
@@ -287,7 +287,7 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 			break
 		}
 	}
-	s.foldTally()
+	s.publishCounts()
 	s.shown.active.Store(s.e.nanos())
 	if s.replies.capacity() > keepReplies {
 		s.replies.free()

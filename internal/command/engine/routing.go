@@ -192,7 +192,7 @@ func (s *Session) route(spec *command.Spec, keys []command.Key) (reply string, w
 // CountNeedsOneShard implements command.Client.
 func (s *Session) CountNeedsOneShard() {
 	if s.terms.view.Cluster && s.rule().checked && s.e.Store.DB(s.dbIndex).Pin() == store.NoPin {
-		s.lane().perDB[s.dbIndex].crossSlot.Add(1)
+		s.meter.lane().perDB[s.dbIndex].crossSlot.Add(1)
 	}
 }
 
@@ -267,5 +267,5 @@ func (s *Session) crossesDBs(spec *command.Spec) (crosses bool) {
 func (s *Session) slept(began, now int64, lease *int64, ran []planned) bool {
 	*lease = s.e.Lease.Look(now)
 	s.terms.leaseOver = now > *lease
-	return s.terms.leaseOver || s.e.Lease.WokeAfter(began) || s.e.Lease.Past(s.until, now) && s.pending.logged && s.lostSince(began, ran)
+	return s.terms.leaseOver || s.e.Lease.WokeAfter(began) || s.e.Lease.Past(s.leaseEnd, now) && s.pending.logged && s.lostSince(began, ran)
 }

@@ -16,13 +16,13 @@ func (r *Script) startClock() {
 	s, c := r.s, &r.s.ctx
 	r.pinned = s.locks.undeclared && s.locks.kind != heldGlobal && !r.nested
 	if !r.pinned {
-		r.last = s.lap()
+		r.last = s.meter.lap()
 		return
 	}
 	// The clock is read after scriptTime is stored, so a command that did not see scriptTime has an
 	// earlier time than the script.
 	s.e.scriptTime.Store(c.Now)
-	r.last = s.lap()
+	r.last = s.meter.lap()
 	if now := s.e.nowAt(r.last); now > c.Now {
 		c.Now = now
 		s.e.scriptTime.Store(now)

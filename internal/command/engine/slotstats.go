@@ -67,7 +67,7 @@ func (e *Engine) ResetSlotUsage(hit func(slot int) bool) {
 // are answered.
 func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv [][]byte, mark replyMark, nanos int64) {
 	c := &s.ctx
-	if s.tally.notRun {
+	if s.meter.skipped {
 		return
 	}
 	slot, in, effects := -1, commandSize(argv), 0

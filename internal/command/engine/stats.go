@@ -3,20 +3,15 @@ package engine
 import (
 	"math"
 	"math/bits"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/gate"
-	"github.com/skeindb/skein/internal/command/hotkeys"
-	"github.com/skeindb/skein/internal/command/monitor"
 	"github.com/skeindb/skein/internal/command/outage"
 )
 
-// Stats are the counters of one server. Sessions count for themselves (tally) and add their
+// Stats are the counters of one server. Sessions count for themselves (meter) and add their
 // counts once for each batch.
 type Stats struct {
 	specs []*command.Spec
@@ -109,173 +104,12 @@ func (st *Stats) Reset() {
 	st.mu.Unlock()
 }
 
-// tally is what a session has counted since it last added its counts to Stats.
-type tally struct {
-	callTally
-	commands, dirty int64
-	ownNanos        int64 // for CommandNanos
-	expired         uint32
-	notRun          bool // the command was refused, or queued: it did not run
-}
-
-// callTally holds the counts for one command.
-type callTally struct {
-	spec          *command.Spec // nil: nothing is counted
-	calls, failed int32
-	nanos         int64
-	hist          [32]uint16
-	used          uint32 // which entries of hist are not 0
-}
-
-// measure records a call of a command and how long it took, unless the command did not run.
-func (s *Session) measure(p *planned, d time.Duration) {
-	if s.tally.notRun {
-		s.tally.notRun = false
-		return
-	}
-	s.measureCall(p.spec, p.argv, d)
-}
-
-// measureCall records a call and its duration for a command that has certainly run, such as one in a
-// transaction.
-func (s *Session) measureCall(spec *command.Spec, argv [][]byte, d time.Duration) {
-	s.countCall(&s.tally.callTally, spec, argv, d)
-}
-
-// countCall records a call in the given tally. If the tally holds the counts of another command, it
-// first adds those to the server's.
-func (s *Session) countCall(t *callTally, spec *command.Spec, argv [][]byte, d time.Duration) {
-	s.tally.commands++
-	if t.spec != spec || t.calls == math.MaxUint16 { // the most that hist can count
-		s.fold(t)
-		t.spec = spec
-	}
-	t.calls++
-	if s.ctx.Failed {
-		t.failed++
-		if !s.ctx.ErrorCounted {
-			s.lane().countError(s.ctx.ErrorText)
-		}
-		s.failed(spec, s.ctx.ErrorText, s.ctx.Cause != command.CauseData)
-	}
-	t.nanos += int64(d)
-	b := histBucket(int64(d))
-	t.hist[b]++
-	t.used |= 1 << b
-	s.noteSlow(spec, argv, d)
-}
-
-// countParked counts a call that was blocked and has now ended. Its error, if there was one,
-// is counted already.
-func (s *Session) countParked(p *parked) {
-	s.lane().countCall(p.spec, int64(p.spent))
-	s.shown.ran.Add(1)
-}
-
 // histBucket returns the index of a duration in CommandStats.Hist.
 func histBucket(nanos int64) int { return min(bits.Len64(uint64(nanos)/1000), 31) }
-
-// noteSlow reports a finished command to the slow log if it took long.
-func (s *Session) noteSlow(spec *command.Spec, argv [][]byte, d time.Duration) {
-	if thr := s.e.slowMicros(); thr >= 0 && int64(d) >= thr*1000 && spec.Flags&command.SkipSlowlog == 0 {
-		if !s.rule().original && s.terms.gates&gate.Loading != 0 {
-			return // it is replayed from the append-only file
-		}
-		addr, name := s.Origin()
-		s.e.slowlog.Add(s.ctx.Now, int64(d)/1000, monitor.Redact(spec, argv), addr, name)
-	}
-}
-
-func (e *Engine) slowMicros() int64 {
-	if e.slowlog == nil {
-		return -1
-	}
-	return e.slowlog.ThresholdMicros()
-}
-
-// fold adds the counts of a command to the server's.
-func (s *Session) fold(t *callTally) {
-	if t.spec == nil {
-		return
-	}
-	c := s.lane().command(t.spec)
-	c.nanos.Add(t.nanos)
-	s.tally.ownNanos += ownTime(t.spec, t.nanos)
-	if t.failed != 0 {
-		c.failed.Add(int64(t.failed))
-	}
-	for ; t.used != 0; t.used &= t.used - 1 {
-		i := bits.TrailingZeros32(t.used)
-		c.hist[i].Add(int64(t.hist[i]))
-		t.hist[i] = 0
-	}
-	t.spec, t.calls, t.failed, t.nanos = nil, 0, 0, 0
-}
-
-// foldTally adds the session's counts to the server's.
-func (s *Session) foldTally() {
-	if spec := s.tally.spec; spec != nil {
-		s.shown.lastCmd.Store(spec)
-	}
-	t, st, c := &s.tally, s.e.Stats, &s.ctx
-	s.fold(&t.callTally)
-	if s.script != nil {
-		s.script.foldCalls()
-	}
-	if t.commands != 0 {
-		s.lane().commands.Add(t.commands)
-		s.lane().nanos.Add(t.ownNanos)
-		t.ownNanos = 0
-		raise(&st.LargestBatch, t.commands)
-		s.shown.ran.Store(s.shown.ran.Load() + t.commands) // no other goroutine writes it
-	}
-	if t.dirty != 0 {
-		s.lane().dirty.Add(t.dirty)
-		s.pending.noteChanged()
-	}
-	if t.expired != 0 {
-		st.Expired.Add(int64(t.expired))
-	}
-	if c.Hits != 0 {
-		s.lane().hits.Add(int64(c.Hits))
-	}
-	if c.Misses != 0 {
-		s.lane().misses.Add(int64(c.Misses))
-	}
-	t.commands, t.dirty, t.expired, c.Hits, c.Misses = 0, 0, 0, 0, 0
-}
 
 // raise makes most at least n.
 func raise(most *atomic.Int64, n int64) {
 	for was := most.Load(); n > was && !most.CompareAndSwap(was, n); {
 		was = most.Load()
 	}
-}
-
-// sampleHot samples the planned commands for hot keys. s.unsampled is negative, and says how many
-// commands at the end of the batch are past the sampling point. A session never skips more than
-// hotkeys.MaxStep commands, so that it adapts soon when the load drops; for lower rates it discards
-// samples at random. Subcommands are left out, so that a tool which runs MEMORY USAGE or OBJECT FREQ
-// on many keys does not displace the keys that applications use.
-func (s *Session) sampleHot(cmds int) {
-	if s.ctx.NoTouch { // Origin is too slow to ask of every client
-		if _, name := s.Origin(); name == resp.DashboardName {
-			s.unsampled = 0
-			return
-		}
-	}
-	h := &s.e.Hot
-	every := h.Every()
-	step := min(every, hotkeys.MaxStep)
-	for s.unsampled < 0 {
-		if p := &s.batch[cmds+int(s.unsampled)]; p.has && p.spec.Parent == nil && p.key.Arg < len(p.argv) && (every == step || rand.IntN(every) < step) {
-			h.Add(p.key.Hash, p.key.Slot, p.argv[p.key.Arg], uint64(every))
-		}
-		s.unsampled += int32(step)
-	}
-}
-
-// countCost counts the command that has run for HOTKEYS. mark is where its reply begins.
-func (s *Session) countCost(costs *hotkeys.Costs, argv [][]byte, mark replyMark, nanos int64) {
-	costs.Add(s.ctx.Keys, argv, nanos, int64(commandSize(argv))+max(s.replies.since(mark), 0))
 }

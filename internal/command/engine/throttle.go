@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"math"
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
@@ -9,32 +8,17 @@ import (
 	"github.com/skeindb/skein/internal/command/upkeep"
 )
 
-// bill is what a session owes for the work that follows its writes. Package upkeep sets the prices.
-type bill struct {
-	ran  shortTime // of its writes since the last batch that set a TTL
-	cost shortTime // that Engine.Brake has yet to charge
-}
+// Writers pay for the work that follows their writes: they help with expiry, and wait if they outrun the replicas.
+// Package upkeep sets the amounts, by the run time that the meter has measured.
 
-// shortTime is a duration in nanoseconds that stops at about four seconds, which keeps sessions small.
-type shortTime uint32
-
-func (t *shortTime) add(d time.Duration) { *t = shortTime(min(time.Duration(*t)+d, math.MaxUint32)) }
-
-// billWrite records the run time of a command that has changed data, and has ended at the given time. It reports
-// whether the batch must end, so that the session pays.
-func (s *Session) billWrite(end int64) (due bool) {
-	ran := time.Duration(max(end-s.billedFrom, 0))
-	s.bill.ran.add(ran)
-	return s.e.Brake.On() && s.billSlowedWrite(ran)
-}
-
-func (s *Session) billSlowedWrite(ran time.Duration) (due bool) {
-	if s.ctx.Spec.Flags&command.ReadOnly != 0 { // it has only deleted expired fields
+// throttleWrite records the run time of a command that has changed data, and has ended at the given time. It reports
+// whether the batch must end, so that the session waits for Engine.Brake.
+func (s *Session) throttleWrite(end int64) (due bool) {
+	ran := s.meter.countWrite(end)
+	if !s.e.Brake.On() || s.ctx.Spec.Flags&command.ReadOnly != 0 { // a read has only deleted expired fields
 		return false
 	}
-
-	s.bill.cost.add(s.share().Cost(ran))
-	return time.Duration(s.bill.cost) >= upkeep.Installment
+	return s.meter.owe(s.share().Cost(ran)) >= upkeep.Installment
 }
 
 // share returns the limit that applies to the planned command.
@@ -47,22 +31,19 @@ func (s *Session) share() upkeep.Share {
 
 // ChargeWrites returns how long the session must wait for its writes so far.
 func (s *Session) ChargeWrites() time.Duration {
-	if s.bill.cost == 0 {
+	cost := s.meter.takeOwed()
+	if cost == 0 || !s.e.Brake.On() {
 		return 0
 	}
 
-	cost, now := time.Duration(s.bill.cost), time.Duration(s.e.nanos())
-	s.bill.cost = 0
-	if !s.e.Brake.On() {
-		return 0
-	}
+	now := time.Duration(s.e.nanos())
 	if d := s.dispatch.Load(); d != nil && d.Diverts { // see declineSlowed
 		s.e.Brake.Count(cost, now)
 		return 0
 	}
 
 	wait, unpaid := s.e.Brake.Charge(cost, now)
-	s.bill.cost = shortTime(unpaid)
+	s.meter.owe(unpaid)
 	return wait
 }
 
@@ -79,14 +60,15 @@ func (s *Session) declineSlowed(spec *command.Spec) bool {
 		return false
 	}
 	s.declineWith(outage.CodeSlow.With("").Text)
-	s.tally.notRun = true
+	s.meter.skip()
 	return true
 }
 
-// payForTTLs lets a batch that has set TTLs help with expiry. The caller holds no locks.
-func (s *Session) payForTTLs() {
+// helpWithExpiry lets a batch that has set TTLs help with expiry. The caller holds no locks.
+func (s *Session) helpWithExpiry() {
+	ran := s.meter.takeTTLTime()
 	if s.e.Expirer != nil {
-		s.e.Expirer.Help(s.ctx.TTLs, time.Duration(s.bill.ran))
+		s.e.Expirer.Help(s.ctx.TTLs, ran)
 	}
-	s.ctx.TTLs, s.bill.ran = command.TTLCount{}, 0
+	s.ctx.TTLs = command.TTLCount{}
 }
