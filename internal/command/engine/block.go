@@ -3,14 +3,12 @@ package engine
 import (
 	"math"
 	"sync"
-	"sync/atomic"
 	"time"
 	"unsafe"
 
-	"github.com/skeindb/skein/internal/command/route"
-
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/outage"
+	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -38,8 +36,6 @@ type blockState struct {
 
 	left      bool // for the session's goroutine only: the last command was parked
 	thenClose bool // close after the reply
-
-	parked atomic.Bool // changes under own
 }
 
 // parked is a blocked command.
@@ -112,7 +108,7 @@ func (s *Session) park(b *command.Block) bool {
 	s.e.countParked(p, 1)
 	bs.own.Lock()
 	bs.cmd = p
-	bs.parked.Store(true)
+	s.parked.Store(true)
 	bs.own.Unlock()
 	return true
 }
@@ -203,7 +199,7 @@ func (s *Session) arm() {
 	bs.arming = false
 	s.e.countParked(bs.cmd, 1)
 	bs.left = true
-	bs.parked.Store(true)
+	s.parked.Store(true)
 	if bs.early != nil {
 		s.endLocked(*bs.early)
 	}
@@ -285,7 +281,7 @@ func (s *Session) unpark() {
 	}
 	s.e.countParked(p, -1)
 	bs.cmd = nil
-	bs.parked.Store(false)
+	s.parked.Store(false)
 	s.conn.Kick()
 }
 

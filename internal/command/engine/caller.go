@@ -12,16 +12,16 @@ type Caller struct {
 }
 
 // SetCaller names the client of the session's next command.
-func (s *Session) SetCaller(c Caller) {
+func (cl *Client) SetCaller(c Caller) {
 	c.Argv = copyArgs(c.Argv)
-	s.login.internal.caller = &c
+	cl.login.internal.caller = &c
 }
 
-func (s *Session) caller() *Caller {
-	if !s.IsInternal() {
+func (cl *Client) caller() *Caller {
+	if !cl.IsInternal() {
 		return nil
 	}
-	return s.login.internal.caller
+	return cl.login.internal.caller
 }
 
 // AsCaller calls run as if the caller's own command were running here, or returns why that is refused. Older
@@ -64,4 +64,4 @@ func (s *Session) Origin() (addr, name string) {
 }
 
 // Account returns the session's user. Only the session's goroutine calls it.
-func (s *Session) Account() Account { return s.login.account }
+func (cl *Client) Account() Account { return cl.login.account }

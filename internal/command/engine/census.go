@@ -24,23 +24,23 @@ func (e *Engine) Census() Census {
 }
 
 // recount follows a change of the session's published state.
-func (s *Session) recount() {
+func (cl *Client) recount() {
 	switch {
-	case s.IsReplica():
-		s.countAs(censusReplica)
-	case s.Subscribed():
-		s.countAs(censusSubscriber)
+	case cl.IsReplica():
+		cl.countAs(censusReplica)
+	case cl.Subscribed():
+		cl.countAs(censusSubscriber)
 	default:
-		s.countAs(censusOrdinary)
+		cl.countAs(censusOrdinary)
 	}
 }
 
 // countAs moves the session to another group. Any goroutine may call it.
-func (s *Session) countAs(group uint32) {
-	for was := s.census.Load(); was != group && was != censusGone; was = s.census.Load() {
-		if s.census.CompareAndSwap(was, group) {
-			s.e.clients.byGroup[group].Add(1)
-			s.e.clients.byGroup[was].Add(-1)
+func (cl *Client) countAs(group uint32) {
+	for was := cl.census.Load(); was != group && was != censusGone; was = cl.census.Load() {
+		if cl.census.CompareAndSwap(was, group) {
+			cl.e.clients.byGroup[group].Add(1)
+			cl.e.clients.byGroup[was].Add(-1)
 		}
 	}
 }

@@ -149,7 +149,7 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 			e.waiters.signal(l, ch)
 		}
 		if in&interestTracking != 0 {
-			e.Tracking.TellReaders(by.Cache(), ch.Key)
+			e.Tracking.TellReaders(cacheOf(by), ch.Key)
 			if e.Tracking.Broadcasts() {
 				changed = append(changed, ch.Key)
 			}
@@ -165,7 +165,7 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 			by.changed = append(by.changed, bytes.Clone(key))
 		}
 	default:
-		e.Tracking.Broadcast(by.Cache(), changed)
+		e.Tracking.Broadcast(cacheOf(by), changed)
 	}
 }
 

@@ -30,45 +30,45 @@ type shown struct {
 
 // typeName returns the client's type as CLIENT LIST TYPE and KILL TYPE name it. Any
 // goroutine.
-func (s *Session) typeName() string {
-	switch name := s.rule().listType; {
+func (cl *Client) typeName() string {
+	switch name := cl.rule().listType; {
 	case name != "":
 		return name
-	case s.Subscribed():
+	case cl.Subscribed():
 		return "pubsub"
 	}
 	return "normal"
 }
 
 // Subscribed reports whether the client has subscriptions. Any goroutine may call it.
-func (s *Session) Subscribed() bool { return s.shown.state.Load()>>16&specialSub != 0 }
+func (cl *Client) Subscribed() bool { return cl.shown.state.Load()>>16&specialSub != 0 }
 
 // RESP3 reports whether the client uses that protocol. Any goroutine may call it.
-func (s *Session) RESP3() bool { return s.shown.proto3.Load() }
+func (cl *Client) RESP3() bool { return cl.shown.proto3.Load() }
 
 // appendFlags appends the letters of the flags field.
-func (s *Session) appendFlags(dst []byte) []byte {
+func (cl *Client) appendFlags(dst []byte) []byte {
 	n := len(dst)
-	st := s.shown.state.Load()
-	special, rule := st>>16, s.rule()
-	track := s.cache.Status()
+	st := cl.shown.state.Load()
+	special, rule := st>>16, cl.rule()
+	track := cl.cache.Status()
 	for _, f := range []struct {
 		on     bool
 		letter byte
 	}{
 		{rule.lists('S'), 'S'},
-		{st&flagSnapshotOnly != 0 && !s.e.Env.Valkey, 'C'},
+		{st&flagSnapshotOnly != 0 && !cl.e.Env.Valkey, 'C'},
 		{st&flagMonitor != 0, 'O'},
 		{rule.lists('M'), 'M'},
 		{special&specialSub != 0, 'P'},
-		{s.shown.queued.Load() >= 0, 'x'},
-		{s.Parked(), 'b'},
+		{cl.shown.queued.Load() >= 0, 'x'},
+		{cl.Parked(), 'b'},
 		{track.On, 't'},
 		{track.Broken, 'R'},
 		{track.Broadcast, 'B'},
-		{s.watcher.Changed(), 'd'},
-		{s.kill.Load(), 'A'},
-		{s.conn.Unix(), 'U'},
+		{cl.watcher.Changed(), 'd'},
+		{cl.kill.Load(), 'A'},
+		{cl.conn.Unix(), 'U'},
 		{st&FlagReadOnly != 0, 'r'},
 		{st&FlagNoEvict != 0, 'e'},
 		{st&FlagNoTouch != 0, 'T'},
@@ -87,84 +87,95 @@ func (s *Session) appendFlags(dst []byte) []byte {
 }
 
 // Idle returns the time since the client's last command. Any goroutine may call it.
-func (s *Session) Idle() time.Duration {
-	return time.Duration(max(0, s.e.nanos()-s.shown.active.Load()))
+func (cl *Client) Idle() time.Duration {
+	return time.Duration(max(0, cl.e.nanos()-cl.shown.active.Load()))
 }
 
 // FollowsRedirects reports whether the client has sent CLIENT CAPA redirect.
-func (s *Session) FollowsRedirects() bool { return s.shown.state.Load()&FlagRedirect != 0 }
+func (cl *Client) FollowsRedirects() bool { return cl.shown.state.Load()&FlagRedirect != 0 }
 
 // Access returns the client's user and database. Any goroutine may call it.
-func (s *Session) Access() (user string, db int) {
-	s.shown.mu.Lock()
-	defer s.shown.mu.Unlock()
-	return s.login.user, int(s.shown.db.Load())
+func (cl *Client) Access() (user string, db int) {
+	cl.shown.mu.Lock()
+	defer cl.shown.mu.Unlock()
+	return cl.login.user, int(cl.shown.db.Load())
 }
 
 // Info describes the connection. me is the session that asks, on whose goroutine this runs, or nil.
 func (s *Session) Info(me *Session) clientinfo.Info {
 	if s == me {
-		s.showQueue()
+		return s.describeSelf()
 	}
-	e, track := s.e, s.cache.Status()
+	return s.describe(nil, me != nil && me.Dispatcher() != nil)
+}
+
+// describeSelf is Info for the session's own command.
+func (s *Session) describeSelf() clientinfo.Info {
+	s.showQueue()
+	return s.describe(&s.ctx, s.Dispatcher() != nil)
+}
+
+// describe does the work of Info. own is the command that asks, if that is the client's own, and otherwise nil.
+func (cl *Client) describe(own *command.Ctx, atProxyPort bool) clientinfo.Info {
+	e, track := cl.e, cl.cache.Status()
 	i := clientinfo.Info{
-		Valkey: e.Env.Valkey, ID: s.ID, Type: s.typeName(),
-		Addr: s.conn.RemoteAddr(), LocalAddr: s.conn.LocalAddr(), UnixSocket: s.conn.Unix(), FD: s.conn.FD(),
-		Age: max(0, e.Clock.Since(s.conn.Created())), Idle: s.Idle(),
-		Flags: string(s.appendFlags(nil)), DB: int(s.shown.db.Load()), Protocol: 2, Command: "NULL", Commands: s.shown.ran.Load(),
-		Queued: int(s.shown.queued.Load()), Watched: s.watcher.Len(), Redirect: track.Redirect,
-		QueuedBytes: s.shown.queuedSize.Load(), ReplyBuffer: s.shown.replyBuffer.Load(), Unsent: int64(s.conn.OutputPending()),
+		Valkey: e.Env.Valkey, ID: cl.ID, Type: cl.typeName(),
+		Addr: cl.conn.RemoteAddr(), LocalAddr: cl.conn.LocalAddr(), UnixSocket: cl.conn.Unix(), FD: cl.conn.FD(),
+		Age: max(0, e.Clock.Since(cl.conn.Created())), Idle: cl.Idle(),
+		Flags: string(cl.appendFlags(nil)), DB: int(cl.shown.db.Load()), Protocol: 2, Command: "NULL", Commands: cl.shown.ran.Load(),
+		Queued: int(cl.shown.queued.Load()), Watched: cl.watcher.Len(), Redirect: track.Redirect,
+		QueuedBytes: cl.shown.queuedSize.Load(), ReplyBuffer: cl.shown.replyBuffer.Load(), Unsent: int64(cl.conn.OutputPending()),
 	}
-	i.Channels, i.Patterns, i.ShardChannels = s.subscriber.Counts()
-	s.shown.mu.Lock()
-	i.Name, i.Library, i.LibraryVersion, i.User = s.shown.name, s.shown.libName, s.shown.libVer, s.login.user
-	s.shown.mu.Unlock()
-	if !s.rule().checked {
+	i.Channels, i.Patterns, i.ShardChannels = cl.subscriber.Counts()
+	cl.shown.mu.Lock()
+	i.Name, i.Library, i.LibraryVersion, i.User = cl.shown.name, cl.shown.libName, cl.shown.libVer, cl.login.user
+	cl.shown.mu.Unlock()
+	if !cl.rule().checked {
 		i.User = "(superuser)"
 	}
-	if s.RESP3() {
+	if cl.RESP3() {
 		i.Protocol = 3
 	}
-	if s.FollowsRedirects() {
+	if cl.FollowsRedirects() {
 		i.Capabilities = "r"
 	}
-	if spec := s.shown.lastCmd.Load(); spec != nil {
+	if spec := cl.shown.lastCmd.Load(); spec != nil {
 		i.Command = spec.Full
 	}
-	used, capacity := s.conn.QueryBuffer()
-	used = max(used-int(s.shown.header.Load()), 0)
-	if s == me {
-		i.Command, i.Idle = s.ctx.Spec.Full, 0
-		for _, a := range s.ctx.Argv {
+	used, capacity := cl.conn.QueryBuffer()
+	used = max(used-int(cl.shown.header.Load()), 0)
+	if own != nil {
+		i.Command, i.Idle = own.Spec.Full, 0
+		for _, a := range own.Argv {
 			i.Arguments += int64(len(a))
 		}
 		if !i.Valkey { // which counts only what has yet to run
-			used += wireSize(s.ctx.Argv)
+			used += wireSize(own.Argv)
 		}
 	}
 	i.Query, i.QueryFree = int64(used), int64(max(0, capacity-used))
-	i.Total = s.MemUsed() + i.Arguments
+	i.Total = cl.MemUsed() + i.Arguments
 	if i.Valkey { // Valkey leaves the table of prefixes out of a client's total, though maxmemory-clients counts it
 		i.Total = max(0, i.Total-track.Bytes+int64(track.Prefixes)*int64(unsafe.Sizeof("")))
 	}
-	if t, ok := s.conn.(interface{ Traffic() (in, out int64) }); ok {
+	if t, ok := cl.conn.(interface{ Traffic() (in, out int64) }); ok {
 		i.HasTraffic = true
 		i.NetIn, i.NetOut = t.Traffic()
 	}
-	if d := s.Dispatcher(); d != nil {
-		d.Describe(&i, me != nil && me.Dispatcher() != nil)
+	if d := cl.Dispatcher(); d != nil {
+		d.Describe(&i, atProxyPort)
 	}
 	return i
 }
 
 // SetLibrary records the name of the client's library (CLIENT SETINFO).
-func (s *Session) SetLibrary(name string) { s.shown.setText(&s.shown.libName, name) }
+func (cl *Client) SetLibrary(name string) { cl.shown.setText(&cl.shown.libName, name) }
 
 // SetLibraryVersion records the version of the client's library.
-func (s *Session) SetLibraryVersion(version string) { s.shown.setText(&s.shown.libVer, version) }
+func (cl *Client) SetLibraryVersion(version string) { cl.shown.setText(&cl.shown.libVer, version) }
 
 // SetName names the connection. The name must pass ValidName.
-func (s *Session) SetName(name []byte) { s.shown.setText(&s.shown.name, string(name)) }
+func (cl *Client) SetName(name []byte) { cl.shown.setText(&cl.shown.name, string(name)) }
 
 func (v *shown) setText(field *string, text string) {
 	v.mu.Lock()

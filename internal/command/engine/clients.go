@@ -63,39 +63,39 @@ func (e *Engine) ClientCount() int {
 }
 
 // Name returns the name set with CLIENT SETNAME. Any goroutine may call it.
-func (s *Session) Name() string {
-	s.shown.mu.Lock()
-	defer s.shown.mu.Unlock()
-	return s.shown.name
+func (cl *Client) Name() string {
+	cl.shown.mu.Lock()
+	defer cl.shown.mu.Unlock()
+	return cl.shown.name
 }
 
 // User returns the name under which the client has logged in. Only its own goroutine may
 // call it.
-func (s *Session) User() string { return s.login.user }
+func (cl *Client) User() string { return cl.login.user }
 
 // Local reports whether the client is on this machine: on a unix socket or on
 // the loopback interface.
-func (s *Session) Local() bool {
-	if s.forwarded() {
+func (cl *Client) Local() bool {
+	if cl.forwarded() {
 		return false
 	}
-	if s.conn.Unix() {
+	if cl.conn.Unix() {
 		return true
 	}
-	host, _, err := net.SplitHostPort(s.conn.RemoteAddr())
+	host, _, err := net.SplitHostPort(cl.conn.RemoteAddr())
 	return err == nil && (host == "127.0.0.1" || host == "::1")
 }
 
 // Killed reports whether Kill was called.
-func (s *Session) Killed() bool { return s.kill.Load() }
+func (cl *Client) Killed() bool { return cl.kill.Load() }
 
 // Kill closes the connection at once, from any goroutine. A running command may still go
 // on: see awaitStopped.
-func (s *Session) Kill() {
-	s.kill.Store(true)
-	s.countAs(censusGone)
-	s.e.clients.wake()
-	s.conn.Close()
+func (cl *Client) Kill() {
+	cl.kill.Store(true)
+	cl.countAs(censusGone)
+	cl.e.clients.wake()
+	cl.conn.Close()
 }
 
 func (c *clients) wake() {
@@ -125,10 +125,10 @@ func (s *Session) begin() bool {
 	return true
 }
 
-func (s *Session) rest() {
-	s.busy.Store(false)
-	if s.kill.Load() {
-		s.e.clients.wake()
+func (cl *Client) rest() {
+	cl.busy.Store(false)
+	if cl.kill.Load() {
+		cl.e.clients.wake()
 	}
 }
 
@@ -147,19 +147,11 @@ func (s *Session) awaitStopped(by *Session) {
 	s.blocked.own.Unlock()
 }
 
-// publishState copies the parts of the session's own state that CLIENT LIST shows to where
-// other goroutines may read them.
-func (s *Session) publishState() {
-	s.shown.db.Store(int32(s.dbIndex))
-	s.shown.state.Store(s.flags | s.special<<16)
-	s.recount()
-}
-
 // Library returns the client library's name as set with CLIENT SETINFO. Any goroutine may call it.
-func (s *Session) Library() string {
-	s.shown.mu.Lock()
-	defer s.shown.mu.Unlock()
-	return s.shown.libName
+func (cl *Client) Library() string {
+	cl.shown.mu.Lock()
+	defer cl.shown.mu.Unlock()
+	return cl.shown.libName
 }
 
 // KillClients closes connections for a command of s. If s is among them, it closes after the reply.

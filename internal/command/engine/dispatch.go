@@ -80,20 +80,20 @@ func (s *Session) SetDispatcher(d Dispatcher, o DispatchOptions) {
 }
 
 // Dispatcher returns the session's Dispatcher, or nil. Any goroutine may call it.
-func (s *Session) Dispatcher() Dispatcher {
-	if d := s.dispatch.Load(); d != nil {
+func (cl *Client) Dispatcher() Dispatcher {
+	if d := cl.dispatch.Load(); d != nil {
 		return d.Dispatcher
 	}
 	return nil
 }
 
-func (s *Session) forwarded() bool {
-	d := s.dispatch.Load()
+func (cl *Client) forwarded() bool {
+	d := cl.dispatch.Load()
 	return d != nil && d.Forwarded
 }
 
 // Subscriber returns the session's subscriptions.
-func (s *Session) Subscriber() *pubsub.Subscriber { return &s.subscriber }
+func (cl *Client) Subscriber() *pubsub.Subscriber { return &cl.subscriber }
 
 // Permits reports whether the session's user may run a command now. A refusal is not recorded.
 func (s *Session) Permits(spec *command.Spec, argv [][]byte) bool {
@@ -314,7 +314,7 @@ func (s *Session) RunQueued(spec *command.Spec, argv [][]byte) []byte {
 }
 
 // Push sends something that is not a reply. Any goroutine may call it.
-func (s *Session) Push(b []byte) { s.push(b) }
+func (cl *Client) Push(b []byte) { cl.push(b) }
 
 // HoldPushes makes pushes wait for the replies of the present batch.
-func (s *Session) HoldPushes() { s.holdPushesNow() }
+func (cl *Client) HoldPushes() { cl.holdPushesNow() }

@@ -6,16 +6,18 @@ import (
 	"unsafe"
 )
 
+const sessionSize = int64(unsafe.Sizeof(Session{}))
+
 // MemUsed returns the bytes that a connection takes: its session, buffers, queued
 // transaction, blocked command and subscriptions. Any goroutine may call it.
-func (s *Session) MemUsed() int64 {
-	_, in := s.conn.QueryBuffer()
-	return int64(unsafe.Sizeof(*s)) + int64(in) + int64(s.conn.OutputPending()) + s.shown.queuedSize.Load() + s.shown.replyBuffer.Load() + s.featureBytes()
+func (cl *Client) MemUsed() int64 {
+	_, in := cl.conn.QueryBuffer()
+	return sessionSize + int64(in) + int64(cl.conn.OutputPending()) + cl.shown.queuedSize.Load() + cl.shown.replyBuffer.Load() + cl.featureBytes()
 }
 
 // featureBytes returns the bytes of a blocked command, watched keys, subscriptions and prefixes.
-func (s *Session) featureBytes() int64 {
-	return s.shown.blockedSize.Load() + s.watcher.MemUsed() + s.subscriber.MemUsed() + s.cache.MemUsed()
+func (cl *Client) featureBytes() int64 {
+	return cl.shown.blockedSize.Load() + cl.watcher.MemUsed() + cl.subscriber.MemUsed() + cl.cache.MemUsed()
 }
 
 // countHeld publishes the size of the reply buffer, and updates the total that all sessions

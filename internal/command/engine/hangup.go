@@ -16,7 +16,7 @@ func (e *Engine) Announce(channel string, text func(localIP string, tls bool) st
 }
 
 // SetClusterAware notes that the client has asked about the cluster, and so finds a new primary by itself.
-func (s *Session) SetClusterAware() { s.traits.Or(traitClusterAware) }
+func (cl *Client) SetClusterAware() { cl.traits.Or(traitClusterAware) }
 
 // KillPlainClients closes the connections of the clients that take this node for a standalone server.
 // Subscribers of the channel spared stay connected, and so do the clients of the proxy port.
@@ -25,7 +25,7 @@ func (e *Engine) KillPlainClients(spared string) {
 }
 
 // SetTool notes that the client manages or monitors the cluster, or is another node.
-func (s *Session) SetTool() { s.traits.Or(traitTool) }
+func (cl *Client) SetTool() { cl.traits.Or(traitTool) }
 
 // KillApplications closes the connections at the ordinary port, except those of nodes and tools, and those with a
 // subscription that is spared.
@@ -34,14 +34,14 @@ func (e *Engine) KillApplications(spared func(kind pubsub.Kind, name string) boo
 }
 
 func (e *Engine) killDirectClients(sparedTraits uint32, spared func(pubsub.Kind, string) bool) {
-	listens := map[*Session]bool{}
+	listens := map[*Client]bool{}
 	e.PubSub.Each(func(c pubsub.Conn, kind pubsub.Kind, name string) {
 		if spared(kind, name) {
-			listens[c.(subscriberConn).Session] = true
+			listens[&c.(subscriberConn).Client] = true
 		}
 	})
 	for _, s := range e.Clients() {
-		if !s.belongsToNode() && !s.hasTrait(sparedTraits) && !listens[s] && s.dispatch.Load() == nil {
+		if !s.belongsToNode() && !s.hasTrait(sparedTraits) && !listens[&s.Client] && s.dispatch.Load() == nil {
 			s.sever()
 		}
 	}
@@ -71,14 +71,14 @@ func (e *Engine) KillRunningClients() {
 }
 
 // belongsToNode reports whether the peer is another node, by its kind or by its login. Any goroutine may call it.
-func (s *Session) belongsToNode() bool {
-	return s.rule().node || s.shown.state.Load()>>16&specialInternal != 0
+func (cl *Client) belongsToNode() bool {
+	return cl.rule().node || cl.shown.state.Load()>>16&specialInternal != 0
 }
 
 // sever is Kill, but the client does not have to wait for the end of its running command to notice.
-func (s *Session) sever() {
-	s.Kill()
-	if c, ok := s.conn.(interface{ Sever() }); ok {
+func (cl *Client) sever() {
+	cl.Kill()
+	if c, ok := cl.conn.(interface{ Sever() }); ok {
 		c.Sever()
 	}
 }

@@ -9,20 +9,20 @@ import (
 // Replies wait for their confirmation (confirm.go) however long a busy replica takes. But they wait only for a limited
 // time while the primary lacks replicas or a majority.
 
-func (s *Session) beginHeld(blocking bool) {
+func (cl *Client) beginHeld(blocking bool) {
 	traits := uint32(traitHeld)
 	if blocking {
 		traits |= traitHeldBlocking
 	}
-	s.shown.active.Store(s.e.nanos())
-	s.traits.Or(traits)
+	cl.shown.active.Store(cl.e.nanos())
+	cl.traits.Or(traits)
 }
 
-func (s *Session) endHeld() { s.traits.And(^uint32(traitHeld | traitHeldBlocking)) }
+func (cl *Client) endHeld() { cl.traits.And(^uint32(traitHeld | traitHeldBlocking)) }
 
 // NeedsOutcome reports whether it is still worth waiting for the confirmation of the session's writes. The proxy
 // port waits even without its client, to put back what that has popped.
-func (s *Session) NeedsOutcome() bool { return !s.Killed() || s.hasTrait(traitUndoes) }
+func (cl *Client) NeedsOutcome() bool { return !cl.Killed() || cl.hasTrait(traitUndoes) }
 
 // OwesReplies reports whether a client's replies are held although only a confirmation is missing, which may have come.
 func (e *Engine) OwesReplies() bool {

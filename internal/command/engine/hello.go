@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientinfo"
 )
 
 const (
@@ -45,10 +46,10 @@ func (s *Session) authenticate(user string, pass []byte) bool {
 }
 
 // Proved reports whether the client has shown who it is. One whose user needs no password may not have.
-func (s *Session) Proved() bool { return s.login.proved }
+func (cl *Client) Proved() bool { return cl.login.proved }
 
 // ForgetProof makes Proved false until the next login.
-func (s *Session) ForgetProof() { s.login.proved = false }
+func (cl *Client) ForgetProof() { cl.login.proved = false }
 
 // LogIn logs the session in as a user who needs no password or has given it.
 func (s *Session) LogIn(acc Account) { s.setLogin(acc.Name(), acc, 0) }
@@ -63,14 +64,13 @@ func (s *Session) setLogin(user string, acc Account, internal uint32) {
 	s.shown.mu.Unlock()
 	s.fixRights()
 	s.special = s.special&^(specialAuth|specialInternal) | internal
-	s.parser.Unauthenticated = false
 	s.publishState()
 }
 
 // Intercept makes Hooks.Interceptor see the session's commands. Call it before the first.
-func (s *Session) Intercept() {
-	s.special |= specialWatched
-	s.publishState()
+func (cl *Client) Intercept() {
+	cl.special |= specialWatched
+	cl.publishState()
 }
 
 // RefuseCertificate records that the client of a new session has shown a certificate that
@@ -82,12 +82,13 @@ func (s *Session) RefuseCertificate(name string) {
 
 // denied reports a refusal to the Authenticator, which keeps the list.
 func (s *Session) denied(reason, object, user string) {
-	me := s
-	if s.ctx.Spec == nil { // the client has not sent a command yet
-		me = nil
-	}
 	if s.e.Auth != nil {
-		info := s.Info(me)
+		var info clientinfo.Info
+		if s.ctx.Spec == nil { // the client has not sent a command yet
+			info = s.describe(nil, false)
+		} else {
+			info = s.describeSelf()
+		}
 		info.Addr, info.Name = s.Origin()
 		s.e.Auth.Denied(Denial{reason, object, command.Clean([]byte(user), 128), s.special&specialMulti != 0 || s.multi.inAtomicUnit, string(info.Append(nil)), s.ctx.Scripted})
 	}
@@ -222,7 +223,6 @@ func resetRun(c *command.Ctx) {
 	s.fixRights()
 	if s.loginRequired() {
 		s.special |= specialAuth
-		s.parser.Unauthenticated = true
 	}
 	s.publishState()
 	c.Simple("RESET")

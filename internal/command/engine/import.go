@@ -56,10 +56,10 @@ func (e *Engine) OpenImport(i Importer, addr string, hangUp func()) *Session {
 
 // EndImport makes an import session stop before its next command, and close once everything
 // for the peer is sent. Any goroutine may call it.
-func (s *Session) EndImport() {
-	s.kill.Store(true)
-	s.countAs(censusGone)
-	s.conn.Kick()
+func (cl *Client) EndImport() {
+	cl.kill.Store(true)
+	cl.countAs(censusGone)
+	cl.conn.Kick()
 }
 
 // OpenExport lists among the clients a connection on which this node sends slots to addr.
@@ -71,8 +71,8 @@ func (e *Engine) OpenExport(addr string, hangUp func()) *Session {
 // Linger returns how long the connection of a session that closes by itself waits for the
 // peer to close. The source of an import keeps sending and has to hear why the import
 // ended; other clients send and then wait for a reply.
-func (s *Session) Linger() time.Duration {
-	if s.IsImport() {
+func (cl *Client) Linger() time.Duration {
+	if cl.IsImport() {
 		return importLinger
 	}
 	return 0
@@ -82,7 +82,7 @@ const importLinger = time.Second
 
 // RanAt returns the engine's clock as it was when the session last ran commands. It is for
 // comparing two readings. Any goroutine may call it.
-func (s *Session) RanAt() int64 { return s.shown.active.Load() }
+func (cl *Client) RanAt() int64 { return cl.shown.active.Load() }
 
 // afterImport drops the reply of a command of an import session and ends the
 // session if it was an error.

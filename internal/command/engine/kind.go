@@ -79,35 +79,35 @@ var kindRules = [endOfKinds]kindRule{
 }
 
 // rule returns the row of the session's kind. Any goroutine may call it.
-func (s *Session) rule() *kindRule { return &kindRules[s.kind.Load()] }
+func (cl *Client) rule() *kindRule { return &kindRules[cl.kind.Load()] }
 
 func (r *kindRule) lists(flag byte) bool { return strings.IndexByte(r.listFlags, flag) >= 0 }
 
 // become changes the session's kind. The peer chooses the commands that lead here, so a change that the table lacks
 // closes the connection.
-func (s *Session) become(k kind) {
-	if !slices.Contains(s.rule().next, k) {
-		s.e.Log.Warn("A connection is closed, because it already serves replication, a slot move or a proxy port, and has asked for another use", "client", s.conn.RemoteAddr())
-		s.Kill()
+func (cl *Client) become(k kind) {
+	if !slices.Contains(cl.rule().next, k) {
+		cl.e.Log.Warn("A connection is closed, because it already serves replication, a slot move or a proxy port, and has asked for another use", "client", cl.conn.RemoteAddr())
+		cl.Kill()
 		return
 	}
 
-	s.kind.Store(uint32(k))
-	if s.rule().node {
-		s.special |= specialNode
+	cl.kind.Store(uint32(k))
+	if cl.rule().node {
+		cl.special |= specialNode
 	}
-	s.publishState()
+	cl.publishState()
 }
 
 // IsReplica reports whether the peer is a replica. Any goroutine may call it.
-func (s *Session) IsReplica() bool { return kind(s.kind.Load()) == kindReplica }
+func (cl *Client) IsReplica() bool { return kind(cl.kind.Load()) == kindReplica }
 
 // IsPrimary reports whether the session repeats the commands of a primary: its own, that of a slot import, or those of
 // an append-only file. Any goroutine may call it.
-func (s *Session) IsPrimary() bool { return !s.rule().original }
+func (cl *Client) IsPrimary() bool { return !cl.rule().original }
 
 // IsImport reports whether the session brings slots from another node. Any goroutine may call it.
-func (s *Session) IsImport() bool {
-	k := kind(s.kind.Load())
+func (cl *Client) IsImport() bool {
+	k := kind(cl.kind.Load())
 	return k == kindImporter || k == kindPuller
 }

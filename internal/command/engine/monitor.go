@@ -53,4 +53,4 @@ func monitorRun(c *command.Ctx) {
 }
 
 // Listens reports whether the client is a monitor or a proxy, which the idle timeout spares. Any goroutine may call it.
-func (s *Session) Listens() bool { return s.shown.state.Load()&flagMonitor != 0 || s.forwarded() }
+func (cl *Client) Listens() bool { return cl.shown.state.Load()&flagMonitor != 0 || cl.forwarded() }

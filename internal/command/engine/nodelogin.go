@@ -70,10 +70,10 @@ func (s *Session) RefuseLogin(user string) {
 }
 
 // IsInternal reports whether the session is an internal connection. Only the session's goroutine calls it.
-func (s *Session) IsInternal() bool { return s.special&specialInternal != 0 }
+func (cl *Client) IsInternal() bool { return cl.special&specialInternal != 0 }
 
 // NeverLoggedIn reports whether the client must log in and has never done so. Any goroutine may call it.
-func (s *Session) NeverLoggedIn() bool { return s.login.awaited.Load() }
+func (cl *Client) NeverLoggedIn() bool { return cl.login.awaited.Load() }
 
 // gateInternal returns the error for a command that an internal connection may not run, or "".
 func (s *Session) gateInternal(spec *command.Spec) string {

@@ -21,14 +21,14 @@ const (
 )
 
 // KeepErrors exempts the connection from hide-cluster-errors. A link is never exempt, since it serves many clients.
-func (s *Session) KeepErrors() {
-	if !s.rule().shared {
-		s.traits.Or(traitKeepsErrors)
+func (cl *Client) KeepErrors() {
+	if !cl.rule().shared {
+		cl.traits.Or(traitKeepsErrors)
 	}
 }
 
 // KeepsErrors reports whether the connection is exempt. Any goroutine may call it.
-func (s *Session) KeepsErrors() bool { return s.hasTrait(traitKeepsErrors) }
+func (cl *Client) KeepsErrors() bool { return cl.hasTrait(traitKeepsErrors) }
 
 // hidesErrors reports whether hide-cluster-errors covers a command of this session.
 func (s *Session) hidesErrors(spec *command.Spec) bool {

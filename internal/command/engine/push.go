@@ -29,14 +29,14 @@ type pushState struct {
 const maxHeld = 32 << 20
 
 // holdPushes makes pushes wait for releasePushes. Only the session's owner calls it.
-func (s *Session) holdPushes() {
-	if s.special&(specialSub|specialTracking|specialMonitor) != 0 {
-		s.holdPushesNow()
+func (cl *Client) holdPushes() {
+	if cl.special&(specialSub|specialTracking|specialMonitor) != 0 {
+		cl.holdPushesNow()
 	}
 }
 
-func (s *Session) holdPushesNow() {
-	p := &s.pushes
+func (cl *Client) holdPushesNow() {
+	p := &cl.pushes
 	if p.holding {
 		return
 	}
@@ -84,8 +84,8 @@ func (p *pushState) reuse() {
 }
 
 // releasePushes sends what was held back. The replies must have been sent.
-func (s *Session) releasePushes() {
-	p := &s.pushes
+func (cl *Client) releasePushes() {
+	p := &cl.pushes
 	if !p.holding {
 		return
 	}
@@ -94,21 +94,21 @@ func (s *Session) releasePushes() {
 	defer p.mu.Unlock()
 	p.held = false
 	if len(p.later) > 0 {
-		s.conn.Push(p.later)
+		cl.conn.Push(p.later)
 	}
 	p.reuse()
 }
 
 // push sends b to the client outside of the order of replies, and does not keep b. Any
 // goroutine may call it, holding any locks but this one; it never blocks.
-func (s *Session) push(b []byte) {
-	p := &s.pushes
+func (cl *Client) push(b []byte) {
+	p := &cl.pushes
 	p.mu.Lock()
 	switch {
 	case !p.held:
-		s.conn.Push(b)
+		cl.conn.Push(b)
 	case len(p.later)+len(b) > maxHeld:
-		s.Kill()
+		cl.Kill()
 	default:
 		p.later = append(p.later, b...)
 	}
@@ -154,16 +154,16 @@ const (
 )
 
 // SetReplyMode sets whether the client gets replies.
-func (s *Session) SetReplyMode(mode ReplyMode) {
+func (cl *Client) SetReplyMode(mode ReplyMode) {
 	switch {
 	case mode == ReplyOn:
-		s.flags &^= flagReplyOff | flagReplySkip | flagReplySkipNext
-		s.special &^= specialReply
+		cl.flags &^= flagReplyOff | flagReplySkip | flagReplySkipNext
+		cl.special &^= specialReply
 	case mode == ReplyOff:
-		s.flags |= flagReplyOff
-		s.special |= specialReply
-	case s.flags&flagReplyOff == 0:
-		s.flags |= flagReplySkipNext
-		s.special |= specialReply
+		cl.flags |= flagReplyOff
+		cl.special |= specialReply
+	case cl.flags&flagReplyOff == 0:
+		cl.flags |= flagReplySkipNext
+		cl.special |= specialReply
 	}
 }

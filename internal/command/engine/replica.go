@@ -65,7 +65,7 @@ func (s *Session) BecomeReplica() {
 
 // MarkSnapshotOnly makes CLIENT LIST show that a replica takes only its snapshot here. It is called
 // before BecomeReplica.
-func (s *Session) MarkSnapshotOnly() { s.flags |= flagSnapshotOnly }
+func (cl *Client) MarkSnapshotOnly() { cl.flags |= flagSnapshotOnly }
 
 // refuseReply ends the link of a replica that has asked for an answer. It cannot have one: the
 // feed writes to the connection, and a reply would be read as part of the stream.
@@ -88,10 +88,10 @@ func (s *Session) refuseReplica(spec *command.Spec) string {
 // leave ends a replica's feed and a client's subscriptions at once when another client's
 // command closes the connection, instead of when its own goroutine notices. So whoever
 // reads the reply to that command finds the session gone. Any goroutine may call it.
-func (s *Session) leave() {
-	s.subscriber.Mute()
-	if s.IsReplica() && s.Link.Replica != nil {
-		s.Link.Replica.Closed()
+func (cl *Client) leave() {
+	cl.subscriber.Mute()
+	if cl.IsReplica() && cl.Link.Replica != nil {
+		cl.Link.Replica.Closed()
 	}
 }
 
@@ -139,7 +139,7 @@ func (e *Engine) OpenPrimary(addr string, hangUp func()) *Session {
 func (e *Engine) openForNode(k kind, addr string, hangUp func()) *Session {
 	s := e.Open(&primaryConn{addr: addr, hangUp: hangUp, created: e.Clock.Now()})
 	s.special &^= specialAuth
-	s.parser.Unauthenticated, s.parser.MaxBulk = false, -1
+	s.parser.MaxBulk = -1
 	s.become(k)
 	return s
 }
@@ -150,10 +150,10 @@ func (e *Engine) PrimaryLinks() int64 { return e.primaryLinks.Load() }
 
 // DBIndex returns the selected database and SelectDB chooses one. Only the session's
 // goroutine calls them.
-func (s *Session) DBIndex() int { return s.dbIndex }
-func (s *Session) SelectDB(n int) {
-	s.dbIndex = n
-	s.publishState()
+func (cl *Client) DBIndex() int { return cl.dbIndex }
+func (cl *Client) SelectDB(n int) {
+	cl.dbIndex = n
+	cl.publishState()
 }
 
 // SetRevision gives the revision of the commands that Replay gets next from a file.
@@ -161,7 +161,7 @@ func (s *Session) SetRevision(r command.Revision) { s.ctx.Revision = r }
 
 // InMulti reports whether a transaction is being queued. Only the session's goroutine calls
 // it.
-func (s *Session) InMulti() bool { return s.special&specialMulti != 0 }
+func (cl *Client) InMulti() bool { return cl.special&specialMulti != 0 }
 
 // Failure is a command of a primary's stream, or of a log, that could not be carried out.
 // Its sender did carry it out, so the data here are not what they should be.

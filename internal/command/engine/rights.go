@@ -42,17 +42,17 @@ func (e *Engine) SetLimited(on bool) {
 
 // fixRights records the user's current rights for the command that runs or is being admitted. They
 // apply until it ends.
-func (s *Session) fixRights() {
-	s.login.rights, s.login.rightsAt = nil, s.login.rules
-	if s.login.account != nil {
-		s.login.rights = s.login.account.Rights()
+func (cl *Client) fixRights() {
+	cl.login.rights, cl.login.rightsAt = nil, cl.login.rules
+	if cl.login.account != nil {
+		cl.login.rights = cl.login.account.Rights()
 	}
 }
 
 // limited reports whether s.login.rights restrict the command. While no user is restricted, commands do not
 // call fixRights, and what an earlier one left there has an older version.
-func (s *Session) limited() bool {
-	return s.login.rights != nil && s.login.rightsAt == s.login.rules && s.rule().checked
+func (cl *Client) limited() bool {
+	return cl.login.rights != nil && cl.login.rightsAt == cl.login.rules && cl.rule().checked
 }
 
 // changesRules reports whether a command may change users or settings.
@@ -255,9 +255,9 @@ func (e *Engine) KillAccounts(by *Session, which func(Account) bool) {
 // KillListeners disconnects clients that listen to a channel or pattern for which lost
 // returns true.
 func (e *Engine) KillListeners(by *Session, lost func(acc Account, name string, pattern bool) bool) {
-	hit := map[*Session]bool{}
+	hit := map[*Client]bool{}
 	e.PubSub.Each(func(c pubsub.Conn, kind pubsub.Kind, name string) {
-		s := c.(subscriberConn).Session
+		s := &c.(subscriberConn).Client
 		s.shown.mu.Lock()
 		acc := s.login.account
 		s.shown.mu.Unlock()
@@ -266,8 +266,8 @@ func (e *Engine) KillListeners(by *Session, lost func(acc Account, name string, 
 		}
 	})
 	for s := range hit {
-		if s == by {
-			s.replies.closeAfterSending()
+		if by != nil && s == &by.Client {
+			by.replies.closeAfterSending()
 		} else {
 			s.Kill()
 			s.leave()
