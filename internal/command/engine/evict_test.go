@@ -251,7 +251,8 @@ func TestSamplesAreBounded(t *testing.T) {
 	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings {
 		return evict.Settings{Limit: 1, Order: evict.LRU, Samples: 2_000_000_000}
 	}}
-	if v.Run(nil); e.Stats.Evicted() != 1 {
+	v.Run(nil)
+	if e.Stats.Evicted() != 1 {
 		t.Errorf("%d keys were evicted", e.Stats.Evicted())
 	}
 }

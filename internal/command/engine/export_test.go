@@ -20,3 +20,6 @@ func (s *Session) Billed() time.Duration { return time.Duration(s.meter.owed) }
 
 // WaitKinds is the number of kinds of wait.
 const WaitKinds = endOfWaits
+
+// WatchesForHangups reports whether some claim comes into force as soon as its client closes.
+func (e *Engine) WatchesForHangups() bool { return e.order.Watching() }

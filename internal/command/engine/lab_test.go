@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -87,6 +88,7 @@ type memConn struct {
 	closed bool
 	class  engine.Class
 	addr   string
+	socket atomic.Int32 // the end of a real connection that is only ever closed, or 0
 	gaveUp atomic.Bool
 	silent atomic.Bool  // although the client has not given up
 	polls  atomic.Int32 // calls of GaveUp that have delayed some command
@@ -98,6 +100,8 @@ func (c *memConn) GaveUp() bool {
 	}
 	return c.gaveUp.Load()
 }
+
+func (c *memConn) FD() int { return int(cmp.Or(c.socket.Load(), -1)) }
 
 func (c *memConn) Silent() (unread int, silent bool) {
 	c.mu.Lock()

@@ -22,10 +22,13 @@ type hangups struct {
 // NoticeHangups brings the claims of all clients into force that have hung up before the call. Call it between
 // reading a batch and running it, without locks. It costs one load while there are no claims, and else one system call.
 func (t *Table) NoticeHangups() {
-	if t.hangups.count.Load() != 0 {
+	if t.Watching() {
 		t.noticeHangups()
 	}
 }
+
+// Watching reports whether some claim waits for the close of its client.
+func (t *Table) Watching() bool { return t.hangups.count.Load() != 0 }
 
 func (t *Table) noticeHangups() {
 	for p, socket := t.hangups.next(); p != nil; p, socket = t.hangups.next() {

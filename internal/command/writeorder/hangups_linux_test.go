@@ -41,13 +41,15 @@ func (c *connected) timeOut() {
 	syscall.Shutdown(c.ends[1], syscall.SHUT_WR)
 }
 
-// keepMoving lets claims of another key come and go.
-func keepMoving(table *Table) (stop func()) {
+// keepMoving lets claims of another key come and go, which are older than those of the test.
+func keepMoving(table *Table) (stop func()) { return churn(table, 1) }
+
+func churn(table *Table, rank int64) (stop func()) {
 	var stopped atomic.Bool
 	var running sync.WaitGroup
 	running.Go(func() {
 		for p := new(Place); !stopped.Load(); p.Leave(table) {
-			p.Wait(table, keys{99}, 1)
+			p.Wait(table, keys{99}, rank)
 			time.Sleep((claimAtLook + 1) * lookEvery)
 		}
 	})
@@ -139,7 +141,7 @@ func TestClaimComesIntoForceAsSoonAsItsClientHangsUp(t *testing.T) {
 	}
 }
 
-// The close may be delayed by the network, or by a proxy in between.
+// The close may be delayed by a full socket, or by a proxy in between. Younger batches of other keys go on meanwhile.
 func TestClaimsOfConnectedClientsComeIntoForceInAStandstill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var table Table
@@ -148,10 +150,12 @@ func TestClaimsOfConnectedClientsComeIntoForceInAStandstill(t *testing.T) {
 		p.Wait(&table, connect(t), 10)
 		time.Sleep(time.Second)
 		stop()
-		time.Sleep((standstillLooks + 1) * lookEvery)
+		stop = churn(&table, 15)
+		time.Sleep((standstillLooks + 2) * lookEvery)
 		if table.Ahead(20, 1) == nil || table.Ahead(20, 2) == nil {
 			t.Error("a later write does not wait")
 		}
+		stop()
 		p.Leave(&table)
 		time.Sleep(2 * lookEvery)
 	})

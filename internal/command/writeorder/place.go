@@ -10,7 +10,7 @@ const (
 	lookEvery = 25 * time.Millisecond
 	// claimAtLook is the look at one batch that makes its claim, after two whole periods.
 	claimAtLook = 3
-	// standstillLooks is how many looks at a batch, without the end of any claim, bring its claim into force.
+	// standstillLooks is how many looks at a batch, without the end of an older claim, bring its claim into force.
 	standstillLooks = 8
 )
 
@@ -35,25 +35,31 @@ type Place struct {
 	waiting bool // the batch is between Wait and Resume
 	watched bool // it is in Table.watched
 	looks   int  // at this batch
+	still int // looks since its queue has moved, by the end of an older claim
+	lenient bool // the present wait comes from WaitLeniently
 
 	claim  *claim
 	socket int // that Table.hangups watches for the claim, or noSocket; valid while there is a claim
 }
 
 // Wait says that the batch is about to wait. since ranks it, by any clock that does not go back, unless it has waited before.
-func (p *Place) Wait(t *Table, b Batch, since int64) { p.wait(t, b, since, false) }
+func (p *Place) Wait(t *Table, b Batch, since int64) { p.wait(t, b, since, false, false) }
+
+// WaitLeniently is Wait for something that a later write may bring about, such as free memory. During it, the claim
+// comes into force only if the client is seen to hang up.
+func (p *Place) WaitLeniently(t *Table, b Batch, since int64) { p.wait(t, b, since, false, true) }
 
 // WaitForLink is Wait for a batch whose command runs in another session of this node. Only the input of a
 // client that gives up should be claimed.
-func (p *Place) WaitForLink(t *Table, b Batch, since int64) { p.wait(t, b, since, true) }
+func (p *Place) WaitForLink(t *Table, b Batch, since int64) { p.wait(t, b, since, true, false) }
 
-func (p *Place) wait(t *Table, b Batch, since int64, forLink bool) {
+func (p *Place) wait(t *Table, b Batch, since int64, forLink, lenient bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.batch == nil {
-		p.batch, p.since, p.looks, p.forLink = b, since, 0, forLink
+		p.batch, p.since, p.looks, p.still, p.forLink = b, since, 0, 0, forLink
 	}
-	p.waiting = true
+	p.waiting, p.lenient = true, lenient
 	if !p.watched {
 		p.watched = true
 		t.watch(p)
@@ -62,6 +68,13 @@ func (p *Place) wait(t *Table, b Batch, since int64, forLink bool) {
 
 // Since returns the rank of the batch that has called Wait.
 func (p *Place) Since() int64 { return p.since }
+
+// InForce reports whether later writes wait for the batch.
+func (p *Place) InForce() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.claim != nil && p.claim.ended != nil
+}
 
 // Resume says that the batch runs again. It keeps its place.
 func (p *Place) Resume() {
@@ -81,6 +94,18 @@ func (p *Place) Leave(t *Table) {
 	p.batch, p.claim, p.waiting = nil, nil, false
 }
 
+// endedClaims describes the claims that have ended between two looks, whether or not they were in force.
+type endedClaims struct {
+	any    bool
+	oldest int64 // the lowest of their ranks
+}
+
+func (e *endedClaims) add(c *claim) {
+	if !e.any || c.since < e.oldest {
+		*e = endedClaims{true, c.since}
+	}
+}
+
 // watch has the timer look at a place until that is unused.
 func (t *Table) watch(p *Place) {
 	t.mu.Lock()
@@ -94,12 +119,11 @@ func (t *Table) watch(p *Place) {
 
 func (t *Table) look() {
 	t.mu.Lock()
-	t.stillLooks++
-	places, stillLooks := t.watched, t.stillLooks
-	t.watched = nil
+	places, ended := t.watched, t.ended
+	t.watched, t.ended = nil, endedClaims{}
 	t.mu.Unlock()
 
-	places = slices.DeleteFunc(places, func(p *Place) bool { return !p.look(t, stillLooks) })
+	places = slices.DeleteFunc(places, func(p *Place) bool { return !p.look(t, ended) })
 	t.NoticeHangups()
 
 	t.mu.Lock()
@@ -112,10 +136,15 @@ func (t *Table) look() {
 }
 
 // look makes the claim if that is due, and reports whether the place needs further looks.
-func (p *Place) look(t *Table, stillLooks int) (again bool) {
+func (p *Place) look(t *Table, ended endedClaims) (again bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.looks++
+	p.still++
+	if ended.any && ended.oldest <= p.since {
+		p.still = 0
+	}
+
 	if p.waiting && p.claim == nil && p.looks >= claimAtLook {
 		keys, all := p.batch.Writes()
 		p.claim = &claim{since: p.since, keys: keys, all: all, link: p.forLink}
@@ -124,7 +153,7 @@ func (p *Place) look(t *Table, stillLooks int) (again bool) {
 
 	if p.claim != nil {
 		mayHaveHungUp := p.socket == noSocket
-		if mayHaveHungUp || min(p.looks, stillLooks) >= standstillLooks {
+		if !p.lenient && (mayHaveHungUp || p.still >= standstillLooks) {
 			t.enforce(p.claim)
 		}
 		p.claimUnread(t, mayHaveHungUp)

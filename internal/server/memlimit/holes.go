@@ -139,16 +139,17 @@ func (h *Holes) await(writer *engine.Session, replaying bool) (room int64, ok bo
 	if room > 0 || replaying && h.inVain.Load() {
 		return max(room, 0), ok
 	}
-	writer.Wait(engine.ForMemory, func() { room, ok = h.outwait() })
+	patience := ceilingPatience - writer.PatienceUsed()
+	writer.Wait(engine.ForMemory, func() { room, ok = h.outwait(patience) })
 	return room, ok
 }
 
-func (h *Holes) outwait() (room int64, ok bool) {
+func (h *Holes) outwait(patience time.Duration) (room int64, ok bool) {
 	began := time.Now()
 	for {
 		time.Sleep(time.Millisecond)
 		room, ok = h.writable()
-		if waited := time.Since(began); room > 0 || waited > ceilingPatience || ok && waited > pacingPatience {
+		if waited := time.Since(began); room > 0 || waited > patience || (ok && waited > pacingPatience) {
 			h.delayed.Add(int64(waited))
 			h.inVain.Store(!ok)
 			return max(room, 0), ok

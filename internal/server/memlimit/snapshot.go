@@ -30,20 +30,25 @@ func (l *Limiter) awaitSnapshot(writer *engine.Session) (ok bool) {
 	if !l.snapshotBehind() {
 		return true
 	}
-	writer.Wait(engine.ForMemory, func() { ok = l.outwaitSnapshot() })
+	patience := ceilingPatience - writer.PatienceUsed()
+	writer.Wait(engine.ForMemory, func() { ok = l.outwaitSnapshot(patience) })
 	return ok
 }
 
 // outwaitSnapshot is that wait. A snapshot whose output takes nothing in all that time is aborted; its owner starts it again.
-func (l *Limiter) outwaitSnapshot() bool {
+func (l *Limiter) outwaitSnapshot(patience time.Duration) bool {
 	st, began := l.engine.Store, time.Now()
 	defer func() { l.snapshotWait.Add(int64(time.Since(began))) }()
 	_, before := st.SnapshotBuffer()
-	for time.Since(began) < ceilingPatience {
+	for time.Since(began) < patience {
 		if time.Sleep(time.Millisecond); !l.snapshotBehind() {
 			return true
 		}
 	}
+	if patience < ceilingPatience { // too short to judge the snapshot
+		return false
+	}
+
 	st.LockGlobal()
 	defer st.UnlockGlobal()
 	if _, progress := st.SnapshotBuffer(); progress == before && l.snapshotBehind() {

@@ -1,0 +1,111 @@
+package engine_test
+
+import (
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
+)
+
+// shortage is an engine.Evictor that holds writers back until it is over.
+type shortage struct {
+	over  chan struct{}
+	begun atomic.Bool
+	used  chan time.Duration // of each writer that waits
+}
+
+func (s *shortage) Trim(*engine.Session) bool { return s.begun.Load() }
+
+func (s *shortage) Run(writer *engine.Session) (room int64) {
+	if s.begun.Load() {
+		s.used <- writer.PatienceUsed()
+		writer.Wait(engine.ForMemory, func() { <-s.over })
+	}
+	return 0
+}
+
+func newShortLab(t *testing.T, change ...func(*engine.Options)) (*lab, *shortage) {
+	l, short := newLab(t, change...), &shortage{over: make(chan struct{}), used: make(chan time.Duration, 10)}
+	l.Evictor = short
+	l.Gates.Set(gate.CheckOOM, true)
+	c := l.dial()
+	c.is("MSET other 1 spare 1", "+OK")
+	c.hangUp()
+	short.begun.Store(true)
+	t.Cleanup(func() { short.begun.Store(false) })
+	return l, short
+}
+
+// dialSocket is dial for a client whose close the engine can see.
+func (l *lab) dialSocket() (c *client, timeOut func()) {
+	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.t.Cleanup(func() {
+		syscall.Close(ends[0])
+		syscall.Close(ends[1])
+	})
+	c = l.dial()
+	c.conn.socket.Store(int32(ends[0]))
+	return c, func() { syscall.Shutdown(ends[1], syscall.SHUT_WR) }
+}
+
+// A write that adds no data waits for memory only after an earlier write of its connection. The retry follows the close at once.
+func TestTimedOutWriteThatWaitsForMemoryRunsBeforeItsRetry(t *testing.T) {
+	for _, tt := range []struct{ before, earlier string }{{"PING", "SET k old"}, {"DEL other", "SET k old"}, {"DEL other", "RENAME spare k"}} {
+		l, short := newShortLab(t)
+		later := l.dial()
+		earlier, timeOut := l.dialSocket()
+		earlier.do(tt.before)
+		earlier.send(tt.earlier)
+		l.until("the write has a claim", l.WatchesForHangups)
+
+		timeOut()
+		later.send("DEL k")
+		l.until("the claim is in force", func() bool { return l.Claimed("k") })
+		close(short.over)
+
+		earlier.want("+OK")
+		later.want(":1")
+		later.is("EXISTS k", ":0")
+	}
+}
+
+func TestWriteThatFreesMemoryPassesAConnectedClientThatWaitsForIt(t *testing.T) {
+	l, short := newShortLab(t)
+	earlier, _ := l.dialSocket()
+	earlier.send("SET other new")
+	l.until("the write has a claim", l.WatchesForHangups)
+	time.Sleep(300 * time.Millisecond) // a standstill
+
+	l.dial().is("DEL other", ":1")
+	l.dial().is("FLUSHALL", "+OK")
+	close(short.over)
+	earlier.want("+OK")
+}
+
+func TestWaitsForMemoryDoNotAddUpBehindAClaim(t *testing.T) {
+	for _, timesOut := range []bool{false, true} {
+		clk := new(clock.Clock)
+		l, short := newShortLab(t, func(o *engine.Options) { o.Clock = clk })
+		c, timeOut := l.dialSocket()
+		c.send("SET a 1", "SET b 1")
+		l.until("the write has a claim", l.WatchesForHangups)
+		if timesOut {
+			timeOut()
+			l.until("the claim is in force", l.HasClaims)
+		}
+
+		clk.Move(time.Hour)
+		close(short.over)
+		c.want("+OK +OK")
+		if first, second := <-short.used, <-short.used; first != 0 || (second >= time.Hour) != timesOut {
+			t.Errorf("timed out %v: the writes have used %v and %v of their patience", timesOut, first, second)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/command/gate"
+)
+
+// This file is a session's part in keeping memory under its limit. Hooks.Evictor does the work.
+
+// evict makes room, except while writes are paused. The caller holds no locks.
+func (s *Session) evict() {
+	e := s.e
+	s.heapCeiling = 0
+	if e.Evictor != nil && !e.Gates.Load().LogPaused() {
+		// Only a part of the free memory counts, because buffers and fragmentation grow too.
+		before, room := e.Store.Heap.Booked(), e.Evictor.Run(s)
+		if room > 0 {
+			s.heapCeiling = min(before, e.Store.Heap.Booked()) + min(room, max(room/64, 64<<10))
+		}
+	}
+	s.flags &^= flagShortOfMemory
+}
+
+// PatienceUsed returns how much of its time limit for a wait for memory the running write has used already. While later
+// writes wait for its batch, that whole batch has one limit, so that such waits do not add up. A write that adds no
+// data only makes up for the wait after the last batch. s may be nil.
+func (s *Session) PatienceUsed() time.Duration {
+	switch {
+	case s == nil || !s.rule().waitsInTurn:
+		return 0
+	case s.placed && s.place.InForce():
+		return s.e.since(s.place.Since())
+	case s.flags&flagShortOfMemory != 0 && !s.mayGrow(s.ctx.Spec):
+		return s.Idle()
+	}
+	return 0
+}
+
+// trimMemory frees what a batch has used beyond maxmemory. It does not wait for memory, because the client's next write
+// would then be unread, and could not keep its place. That write waits instead.
+func (s *Session) trimMemory() {
+	if s.e.Evictor == nil || s.e.Gates.Load().LogPaused() {
+		return
+	}
+	if short := s.e.Evictor.Trim(s); short {
+		s.flags |= flagShortOfMemory
+	}
+}
+
+// hasRoom reports whether an earlier check in this batch still shows that memory is under its limit.
+func (s *Session) hasRoom(gates gate.Set) bool {
+	return gates&gate.OOM == 0 && s.e.Store.Heap.Booked() < s.heapCeiling
+}
+
+// EvictLater evicts keys, if necessary, before the running command's reply is sent. It is for commands
+// that may have changed maxmemory or the eviction policy.
+func (s *Session) EvictLater() {
+	if !s.e.Gates.Closed(gate.Loading | gate.Replica) {
+		s.multi.later = append(s.multi.later, s.evict)
+	}
+}
