@@ -108,7 +108,7 @@ func Run(r *rig.Rig) {
 		}
 	}
 	if missed > 0 {
-		rig.Check(fmt.Errorf("in %d rows, Skein has errors or serves less than %v of its earlier rate", missed, target))
+		rig.Check(fmt.Errorf("in %d rows, Skein has errors, or serves less than %v of the load or of its earlier rate", missed, target))
 	}
 }
 
@@ -128,9 +128,12 @@ func measure(r *rig.Rig, p rig.Program, w row) (recovered bool) {
 	after := c.observe(pause(time.Second))
 
 	share, errors := after.rate/before.rate, c.errors.Load()
-	recovered = share >= target && errors == 0
+	fitted := before.rate >= target*float64(w.load.rate)
+	recovered = fitted && share >= target && errors == 0
 	ratio := fmt.Sprintf("%.2f", share)
-	if !recovered {
+	if !fitted {
+		ratio = "the load does not fit"
+	} else if !recovered {
 		ratio = "**" + ratio + "**"
 	}
 	cells := rig.Numbers(before.rate, during.rate, after.rate, before.cpuMicros, after.cpuMicros)
