@@ -416,15 +416,15 @@ func TestNewEntryDoesNotVisitAllBlockedConsumers(t *testing.T) {
 		block(fmt.Sprintf("XREADGROUP GROUP %c c%d BLOCK 0 STREAMS s >", "ab"[i%2], i))
 	}
 
-	producer.is("XADD s 1-1 f v", "$3 1-1")
-	if n := visits.Load(); n != 4 {
-		t.Errorf("an entry for two groups has visited %d of %d consumers", n, consumers)
+	for _, id := range []string{"1-1", "2-1"} {
+		block("XREAD BLOCK 0 STREAMS s $") // behind all idle consumers
+		producer.is("XADD s "+id+" f v", "$3 "+id)
+		if n := visits.Swap(0); n != 4 {
+			t.Errorf("an entry for two groups has visited %d of %d consumers", n, consumers)
+		}
 	}
-
-	block("XREAD BLOCK 0 STREAMS s $") // behind all idle consumers
-	producer.is("XADD s 2-1 f v", "$3 2-1")
 	for i, c := range waiting {
-		if served := !c.s.Parked(); served != (i < 4 || i == consumers) {
+		if served := !c.s.Parked(); served != (i < 4 || i >= consumers) {
 			t.Errorf("client %d is served: %v", i, served)
 		}
 	}

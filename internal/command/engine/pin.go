@@ -97,7 +97,7 @@ func (w *waiters) takeDatabase(db int) (all []*parked) {
 			continue
 		}
 		delete(w.lists, id)
-		for at := list.first; at != nil; at = at.next {
+		for at := list.first(); at != nil; at = at.following() {
 			all = append(all, at.p)
 		}
 	}
