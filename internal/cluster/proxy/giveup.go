@@ -21,9 +21,9 @@ type input struct {
 	// for another; otherwise -1.
 	localFirst int
 
-	waiting   position // the command that runs over links, or zero
-	keptPlace bool     // the client has given up during inPlace
-	lostPlace bool     // it has given up during another wait of such a command, so its later writes may have run here
+	waiting        position // the command that runs over links, or zero
+	orderKept      bool     // the client has given up during inPlace
+	mayBeOvertaken bool     // it has given up during another wait of such a command, so its later writes may have run here
 
 	overtaken bool // a later write has run before the one that is being settled
 }
@@ -67,8 +67,8 @@ func (c *Client) overLinks(b engine.Batch, i int, run func()) {
 	c.input.waiting = position{b, i}
 	run()
 	c.input.waiting = position{}
-	if patient && c.withdrawal.Begun() && !c.input.keptPlace {
-		c.input.lostPlace = true
+	if patient && c.withdrawal.Begun() && !c.input.orderKept {
+		c.input.mayBeOvertaken = true
 	}
 }
 
@@ -90,7 +90,7 @@ func (c *Client) inPlace(own bool, wait func()) {
 	wait()
 	at.batch.LeavePlace()
 	if patient && c.withdrawal.Begun() {
-		c.input.keptPlace = true
+		c.input.orderKept = true
 	}
 }
 

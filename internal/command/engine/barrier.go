@@ -101,19 +101,19 @@ func (e *Engine) ScriptBusy() bool { return e.Watchdog != nil && e.Watchdog.Slow
 // Scripts that use such keys do. So do commands that must not start while such a script is
 // halfway: one that pauses its slots, one that subscribes or sets the role, and a transaction that takes the global
 // lock, since it may contain CLIENT PAUSE.
-func (s *Session) excludesScripts(spec *command.Spec) bool {
+func (x *executor) excludesScripts(spec *command.Spec) bool {
 	if spec.Program != nil {
-		return s.ctx.Program != nil && s.ctx.Program.Undeclared
+		return x.ctx.Program != nil && x.ctx.Program.Undeclared
 	}
-	return spec.Flags&(command.Freezes|command.Subscribes|command.SetsRole) != 0 || spec == s.e.exec && (s.multi.global || s.multi.flags&command.Subscribes != 0)
+	return spec.Flags&(command.Freezes|command.Subscribes|command.SetsRole) != 0 || (spec == x.e.exec && (x.multi.global || x.multi.flags&command.Subscribes != 0))
 }
 
 // staysInSlot reports whether the planned script needs only the lock of its declared keys' slot.
 // On a node that has all slots, scripts may use any key.
-func (s *Session) staysInSlot(spec *command.Spec) bool {
-	v, p := s.e.view.Load(), s.ctx.Program
-	return v.Cluster && v.Held != nil && s.locks.kind == heldSlot && s.rule().checked &&
-		spec.Program != nil && !p.AnySlot && (p.OneSlot || s.e.Env.Limits().ScriptsOneSlot) &&
+func (x *executor) staysInSlot(spec *command.Spec) bool {
+	v, p := x.e.view.Load(), x.ctx.Program
+	return v.Cluster && v.Held != nil && x.locks.kind == heldSlot && x.rule().checked &&
+		spec.Program != nil && !p.AnySlot && (p.OneSlot || x.e.Env.Limits().ScriptsOneSlot) &&
 		slices.ContainsFunc(v.Held[:], func(word uint64) bool { return word != ^uint64(0) })
 }
 

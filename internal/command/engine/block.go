@@ -387,7 +387,8 @@ func (s *Session) retry(p *parked, l *heldLocks, t *terms) bool {
 	case paused:
 		c.Blocked = &command.Block{} // checked again after the pause
 	default:
-		if s.carryOut(); c.TooLong {
+		s.invoke(byClient)
+		if c.TooLong {
 			s.dropTooLong()
 			s.blocked.thenClose = true
 		}

@@ -26,41 +26,42 @@ func (cl *Client) caller() *Caller {
 
 // AsCaller calls run as if the caller's own command were running here, or returns why that is refused. Older
 // nodes name no caller, and have checked its rights themselves.
-func (s *Session) AsCaller(run func() (errText string)) (errText string) {
-	who, c := s.caller(), &s.ctx
+func (x *executor) AsCaller(run func() (errText string)) (errText string) {
+	who, c := x.caller(), &x.ctx
 	if who == nil || who.Vouched {
 		return run()
 	}
-	spec := s.e.Table.Written(who.Argv)
+	spec := x.e.Table.Written(who.Argv)
 	if who.Account == nil || spec == nil {
 		return errNoAuth
 	}
 	become := func(user string, account Account, db int, spec *command.Spec, argv [][]byte) {
-		s.shown.mu.Lock()
-		s.login.user, s.login.account = user, account
-		s.shown.mu.Unlock()
-		s.dbIndex, c.Spec, c.Argv = db, spec, argv
-		s.fixRights()
+		x.shown.mu.Lock()
+		x.login.user, x.login.account = user, account
+		x.shown.mu.Unlock()
+		x.dbIndex, c.Spec, c.Argv = db, spec, argv
+		x.fixRights()
 	}
-	defer become(s.login.user, s.login.account, s.dbIndex, c.Spec, c.Argv)
+	defer become(x.login.user, x.login.account, x.dbIndex, c.Spec, c.Argv)
 	become(who.Account.Name(), who.Account, who.DB, spec, who.Argv)
-	if errText = s.lacks(spec, who.Argv); errText != "" {
+	errText = x.lacks(spec, who.Argv)
+	if errText != "" {
 		return errText
 	}
 	return run()
 }
 
 // Origin returns the address and the name of the application whose command is running.
-func (s *Session) Origin() (addr, name string) {
-	if who := s.caller(); who != nil && s.ctx.Spec != nil && s.ctx.Spec.Flags&command.OwnLocks != 0 {
+func (x *executor) Origin() (addr, name string) {
+	if who := x.caller(); who != nil && x.ctx.Spec != nil && x.ctx.Spec.Flags&command.OwnLocks != 0 {
 		return who.Addr, who.Name
 	}
-	if s.forwarded() {
-		if id, addr, name := s.Dispatcher().Origin(); id != 0 {
+	if x.forwarded() {
+		if id, addr, name := x.Dispatcher().Origin(); id != 0 {
 			return addr, name
 		}
 	}
-	return s.conn.RemoteAddr(), s.Name()
+	return x.conn.RemoteAddr(), x.Name()
 }
 
 // Account returns the session's user. Only the session's goroutine calls it.

@@ -26,60 +26,60 @@ func (e *Engine) setInterest(bit uint32, on bool) {
 	}
 }
 
-// after passes the changes of the command in s.ctx to the change log and to the features that observe
+// passOnChanges passes the changes of the command in x.ctx to the change log and to the features that observe
 // keys. It runs under the command's slot locks.
-func (s *Session) after() {
-	c, e := &s.ctx, s.e
-	s.meter.countChanges(c)
-	if s.multi.inAtomicUnit && c.Spec.Flags&command.Write != 0 {
-		s.nested.note(c.Keys)
+func (x *executor) passOnChanges() {
+	c, e := &x.ctx, x.e
+	x.meter.countChanges(c)
+	if x.multi.inAtomicUnit && c.Spec.Flags&command.Write != 0 {
+		x.nested.note(c.Keys)
 	}
-	if c.LogOn && s.logEffects() {
-		s.deferral.marked = true
+	if c.LogOn && x.logEffects() {
+		x.deferral.marked = true
 	}
-	if len(c.Changes) != 0 && c.Expire == command.ExpireDelete && s.terms.gates&gate.Replica != 0 {
+	if len(c.Changes) != 0 && c.Expire == command.ExpireDelete && x.terms.gates&gate.Replica != 0 {
 		e.LocalKeys.add(c.Changes)
 	}
 	if in := e.interest.Load(); in != 0 && len(c.Changes) != 0 {
 		if in&interestIndex != 0 {
-			s.index()
+			x.index()
 		}
-		if !s.IsImport() { // clients cannot see imported keys yet
-			if in&(interestNotify|interestTracking) != 0 && !s.multi.inAtomicUnit {
-				s.locks.publish(e.Store)
+		if !x.IsImport() { // clients cannot see imported keys yet
+			if in&(interestNotify|interestTracking) != 0 && !x.multi.inAtomicUnit {
+				x.locks.publish(e.Store)
 			}
-			e.carry(in, s, c.Changes)
+			e.carry(in, x, c.Changes)
 		}
 	}
 }
 
 // Commit logs and announces the running command's changes now instead of at its end. It returns the
 // log offset after them. The caller holds the command's slot locks, and is not in a transaction.
-func (s *Session) Commit() (end int64) {
-	s.after()
-	s.flushDeferred()
-	s.pending.postNotices(s.e)
-	c := &s.ctx
+func (x *executor) Commit() (end int64) {
+	x.passOnChanges()
+	x.flushDeferred()
+	x.pending.postNotices(x.e)
+	c := &x.ctx
 	c.Dirty, c.Changes, c.Effects, c.NEffects = 0, c.Changes[:0], c.Effects[:0], 0
-	return s.pending.offset
+	return x.pending.offset
 }
 
 // ExpireMet deletes the expired key that o is on, for a command that takes slot locks itself
 // and holds the key's. Such a command may have begun before the node became a replica.
-func (s *Session) ExpireMet(o *store.Obj) {
-	if s.e.View().Replica || s.e.Gates.Load().KeepsKeys() || !o.Expired(s.e.ExpiryTime(s.ctx.Now)) {
+func (x *executor) ExpireMet(o *store.Obj) {
+	if x.e.View().Replica || x.e.Gates.Load().KeepsKeys() || !o.Expired(x.e.ExpiryTime(x.ctx.Now)) {
 		return
 	}
 	slot := o.Slot()
-	s.ctx.ExpireObj(o)
-	s.e.Store.Publish(slot)
-	s.Commit()
+	x.ctx.ExpireObj(o)
+	x.e.Store.Publish(slot)
+	x.Commit()
 }
 
 // logEffects appends the command's effects to the log or, inside EXEC, to those of the
 // transaction.
-func (s *Session) logEffects() (deferred bool) {
-	c := &s.ctx
+func (x *executor) logEffects() (deferred bool) {
+	c := &x.ctx
 	if !c.NoVerbatim && c.Dirty != 0 && (c.Spec.Flags&command.Write != 0 || c.Spec.Flags&command.MayReplicate != 0) {
 		c.Effects = resp.AppendCommand(c.Effects, c.Argv...)
 		c.NEffects++
@@ -87,34 +87,34 @@ func (s *Session) logEffects() (deferred bool) {
 	if c.NEffects == 0 {
 		return false
 	}
-	if s.multi.inAtomicUnit {
-		if s.multi.file != nil {
-			s.multi.addParted(c)
+	if x.multi.inAtomicUnit {
+		if x.multi.file != nil {
+			x.multi.addParted(c)
 		} else {
-			s.multi.addEffects(c.DB.Index(), c.Effects, c.NEffects)
+			x.multi.addEffects(c.DB.Index(), c.Effects, c.NEffects)
 		}
 		return false
 	}
 	db, cmds := c.DB.Index(), c.Effects
-	if c.NEffects == 1 && s.deferEntry(db, cmds) {
+	if c.NEffects == 1 && x.deferEntry(db, cmds) {
 		return true
 	}
 	if c.NEffects > 1 {
-		s.scratch = append(s.scratch[:0], multiCommand...)
-		s.scratch = append(s.scratch, cmds...)
-		s.scratch = append(s.scratch, execCommand...)
-		cmds = s.scratch
+		x.scratch = append(x.scratch[:0], multiCommand...)
+		x.scratch = append(x.scratch, cmds...)
+		x.scratch = append(x.scratch, execCommand...)
+		cmds = x.scratch
 	}
-	s.appendLog(db, db, cmds)
+	x.appendLog(db, db, cmds)
 	return false
 }
 
-func (s *Session) appendLog(db, last int, cmds []byte) {
-	s.flushDeferred()
-	if s.repliesNext() {
-		s.pending.noteLogged(s.e.quiet.AppendQuietly(db, last, cmds))
+func (x *executor) appendLog(db, last int, cmds []byte) {
+	x.flushDeferred()
+	if x.repliesNext() {
+		x.pending.noteLogged(x.e.quiet.AppendQuietly(db, last, cmds))
 	} else {
-		s.pending.noteLogged(s.e.log.Append(db, last, cmds))
+		x.pending.noteLogged(x.e.log.Append(db, last, cmds))
 	}
 }
 
@@ -125,7 +125,7 @@ const (
 
 // carry tells WATCH, blocked clients, subscribers to keyspace events and client-side caches
 // about changes. by is the session that made the changes, or nil.
-func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
+func (e *Engine) carry(in uint32, by *executor, changes []command.Change) {
 	var changed [][]byte // for broadcasting clients
 	for i := range changes {
 		ch := &changes[i]

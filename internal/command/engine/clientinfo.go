@@ -21,7 +21,7 @@ type shown struct {
 	queuedSize  atomic.Int64  // bytes of the commands in the transaction
 	replyBuffer atomic.Int64  // capacity of the buffer for replies
 	blockedSize atomic.Int64  // bytes of a blocked command
-	header      atomic.Int64  // see showHeader
+	header      atomic.Int64  // bytes of the query buffer before an unfinished big argument
 	state       atomic.Uint32 // flags | special<<16
 	db          atomic.Int32
 	queued      atomic.Int32 // commands in the transaction, -1 outside of one
@@ -110,9 +110,9 @@ func (s *Session) Info(me *Session) clientinfo.Info {
 }
 
 // describeSelf is Info for the session's own command.
-func (s *Session) describeSelf() clientinfo.Info {
-	s.showQueue()
-	return s.describe(&s.ctx, s.Dispatcher() != nil)
+func (x *executor) describeSelf() clientinfo.Info {
+	x.showQueue()
+	return x.describe(&x.ctx, x.Dispatcher() != nil)
 }
 
 // describe does the work of Info. own is the command that asks, if that is the client's own, and otherwise nil.

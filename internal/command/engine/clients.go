@@ -115,11 +115,11 @@ func (e *Engine) KillAll() {
 
 // begin marks the session as running commands, and reports whether it may run them. rest removes the
 // mark when they have finished or start to wait. Only the session's goroutine calls them.
-func (s *Session) begin() bool {
-	s.busy.Store(true)
-	if s.kill.Load() {
-		s.replies.closeAfterSending()
-		s.rest()
+func (x *executor) begin() bool {
+	x.busy.Store(true)
+	if x.kill.Load() {
+		x.replies.closeAfterSending()
+		x.rest()
 		return false
 	}
 	return true

@@ -25,17 +25,17 @@ func (e *Engine) SetVolumes(request, reply int64) {
 
 // noteVolume logs a command that has run if it is large enough. out is the size of its
 // reply.
-func (s *Session) noteVolume(v *volume, spec *command.Spec, argv [][]byte, out int64) {
+func (x *executor) noteVolume(v *volume, spec *command.Spec, argv [][]byte, out int64) {
 	if spec.Flags&command.SkipSlowlog != 0 {
 		return
 	}
 	if in := int64(wireSize(argv)); in >= v.request {
-		addr, name := s.Origin()
-		s.e.slowlog.AddLarge(false, s.ctx.Now, in, monitor.Redact(spec, argv), addr, name)
+		addr, name := x.Origin()
+		x.e.slowlog.AddLarge(false, x.ctx.Now, in, monitor.Redact(spec, argv), addr, name)
 	}
 	if out >= v.reply {
-		addr, name := s.Origin()
-		s.e.slowlog.AddLarge(true, s.ctx.Now, out, monitor.Redact(spec, argv), addr, name)
+		addr, name := x.Origin()
+		x.e.slowlog.AddLarge(true, x.ctx.Now, out, monitor.Redact(spec, argv), addr, name)
 	}
 }
 

@@ -62,18 +62,18 @@ func pingRun(c *command.Ctx) {
 
 // UsableDBs returns how many databases the client may name. A cluster node adds them on demand for its
 // primary, which may have more, for the proxy port, and for all clients while it behaves like a standalone server.
-func (s *Session) UsableDBs() int {
-	st := s.e.Store
-	if st.DBs() < st.MaxDBs() && (!s.rule().checked || s.Standalone() || s.Dispatcher() != nil || s.View().ReportsStandalone()) {
+func (x *executor) UsableDBs() int {
+	st := x.e.Store
+	if st.DBs() < st.MaxDBs() && (!x.rule().checked || x.Standalone() || x.Dispatcher() != nil || x.View().ReportsStandalone()) {
 		return st.MaxDBs()
 	}
 	return st.DBs()
 }
 
 // ReachDB implements command.Client.
-func (s *Session) ReachDB(n int64) {
-	if n > 0 && n < int64(s.UsableDBs()) {
-		s.e.Store.Reach(int(n))
+func (x *executor) ReachDB(n int64) {
+	if n > 0 && n < int64(x.UsableDBs()) {
+		x.e.Store.Reach(int(n))
 	}
 }
 

@@ -137,7 +137,7 @@ func TestPausedCommandsWaitWithoutALease(t *testing.T) {
 		l.BeginPause(gate.Failover, l.Now()+600_000, true)
 		l.Lease.Drop()
 		c.send(command)
-		l.awaitCall("(*Session).await(")
+		l.awaitCall("(*executor).await(")
 		l.Lease.Renew(l.Lease.In(600_000))
 		l.Gates.Resume(gate.Failover)
 		c.want(want)

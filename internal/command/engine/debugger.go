@@ -22,11 +22,11 @@ func (cl *Client) SetDebugger(d Debugger) {
 	cl.debugger = d
 }
 
-// divert gives the commands of the batch to the debugger, if it listens.
-func (s *Session) divert(cmds int) {
-	if spec := s.debugger.Listener(); spec != nil {
-		for i := range s.batch[:cmds] {
-			s.batch[i] = planned{spec: spec, argv: s.batch[i].argv}
+// divert gives the commands of the batch to a debugger, if it listens.
+func (b *plans) divert(d Debugger, cmds int) {
+	if spec := d.Listener(); spec != nil {
+		for i := range b.batch[:cmds] {
+			b.batch[i] = planned{spec: spec, argv: b.batch[i].argv}
 		}
 	}
 }

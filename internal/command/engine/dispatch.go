@@ -68,15 +68,16 @@ type DispatchOptions struct {
 }
 
 // SetDispatcher makes d dispatch the session's commands, from the next batch on. Call it at most once.
-func (s *Session) SetDispatcher(d Dispatcher, o DispatchOptions) {
-	s.dispatch.Store(&dispatch{Dispatcher: d, DispatchOptions: o})
-	if s.ctx.NoTouch, s.noBlock = o.NoTouch, o.NoBlock; o.RESP3 {
-		s.setProtocol(3)
+func (x *executor) SetDispatcher(d Dispatcher, o DispatchOptions) {
+	x.dispatch.Store(&dispatch{Dispatcher: d, DispatchOptions: o})
+	x.ctx.NoTouch, x.noBlock = o.NoTouch, o.NoBlock
+	if o.RESP3 {
+		x.setProtocol(3)
 	}
 	if o.Link {
-		s.become(kindLink)
+		x.become(kindLink)
 	}
-	s.publishState()
+	x.publishState()
 }
 
 // Dispatcher returns the session's Dispatcher, or nil. Any goroutine may call it.
@@ -96,25 +97,25 @@ func (cl *Client) forwarded() bool {
 func (cl *Client) Subscriber() *pubsub.Subscriber { return &cl.subscriber }
 
 // Permits reports whether the session's user may run a command now. A refusal is not recorded.
-func (s *Session) Permits(spec *command.Spec, argv [][]byte) bool {
-	if !s.e.limited.Load() {
+func (x *executor) Permits(spec *command.Spec, argv [][]byte) bool {
+	if !x.e.limited.Load() {
 		return true
 	}
-	s.fixRights()
-	lack, _ := s.missing(spec, argv)
+	x.fixRights()
+	lack, _ := x.missing(spec, argv)
 	return lack == LackNothing
 }
 
 // Decline says that the command has had no effect, and may succeed later or on another node. It has just got text
 // as its error reply.
-func (s *Session) Decline(text string) {
-	d := s.dispatch.Load()
-	if d == nil || !d.trying || s.multi.inAtomicUnit {
+func (x *executor) Decline(text string) {
+	d := x.dispatch.Load()
+	if d == nil || !d.trying || x.multi.inAtomicUnit {
 		return
 	}
 	n := len("-\r\n") + len(text)
-	s.replies.markDeclined(n)
-	if !s.Parked() {
+	x.replies.markDeclined(n)
+	if !x.Parked() {
 		d.declined = n
 	}
 }
@@ -122,7 +123,7 @@ func (s *Session) Decline(text string) {
 // runDispatched is runBatch for a session that may have a Dispatcher.
 func (s *Session) runDispatched(cmds int) (ran int, suspended bool) {
 	if cmds > 1 {
-		s.touch(cmds)
+		s.touch(s.db(), cmds)
 	}
 	d := s.dispatch.Load()
 	if d == nil {
@@ -245,18 +246,18 @@ func (b Batch) Admit(i int) bool {
 	return false
 }
 
-func (s *Session) invalid(p *planned) (errText string) {
+func (x *executor) invalid(p *planned) (errText string) {
 	switch spec := p.spec; {
 	case spec == nil:
 		return command.UnknownCommand(p.argv)
 	case spec.Run == nil || !spec.ArityOK(len(p.argv)) || len(spec.Subs) > 0 && len(p.argv) > 1:
-		return s.badCall(spec, p.argv)
-	case s.special == 0:
+		return x.badCall(spec, p.argv)
+	case x.special == 0:
 		return ""
-	case s.subscriber.Any() && !s.replies.RESP3() && spec.Flags&command.AllowSubscribed == 0:
+	case x.subscriber.Any() && !x.replies.RESP3() && spec.Flags&command.AllowSubscribed == 0:
 		return errSubContext1 + spec.Full + errSubContext2
 	}
-	return s.gateSession(p.spec)
+	return x.gateSession(p.spec)
 }
 
 // Flush sends the replies so far, once the writes of their commands are durable and confirmed.
@@ -302,15 +303,15 @@ func (s *Session) Answer(spec *command.Spec, reply []byte) {
 
 // RunQueued runs a command about the connection, whose transaction has run on another node, and returns its reply.
 // Even if it turns replies off, the next Answer, which is that to EXEC, is sent.
-func (s *Session) RunQueued(spec *command.Spec, argv [][]byte) []byte {
-	d := s.dispatch.Load()
-	d.replyDue = d.replyDue || s.flags&(flagReplyOff|flagReplySkip) == 0
+func (x *executor) RunQueued(spec *command.Spec, argv [][]byte) []byte {
+	d := x.dispatch.Load()
+	d.replyDue = d.replyDue || x.flags&(flagReplyOff|flagReplySkip) == 0
 
-	mark := s.replies.mark()
-	s.ctx.Reset(spec, argv)
-	spec.Run(&s.ctx)
-	s.measureCall(spec, argv, 0)
-	return append([]byte(nil), s.replies.cut(mark)...)
+	mark := x.replies.mark()
+	x.ctx.Reset(spec, argv)
+	spec.Run(&x.ctx)
+	x.measureCall(spec, argv, 0)
+	return append([]byte(nil), x.replies.cut(mark)...)
 }
 
 // Push sends something that is not a reply. Any goroutine may call it.

@@ -22,14 +22,15 @@ func (cl *Client) featureBytes() int64 {
 
 // countHeld publishes the size of the reply buffer, and updates the total that all sessions
 // hold.
-func (s *Session) countHeld() {
-	n := int64(s.replies.capacity())
-	if n != s.shown.replyBuffer.Load() {
-		s.shown.replyBuffer.Store(n)
+func (x *executor) countHeld() {
+	n := int64(x.replies.capacity())
+	if n != x.shown.replyBuffer.Load() {
+		x.shown.replyBuffer.Store(n)
 	}
-	if n += s.shown.queuedSize.Load() + s.featureBytes() + s.keptEffects(); n != s.counted {
-		s.e.sessionBytes.Add(n - s.counted)
-		s.counted = n
+	n += x.shown.queuedSize.Load() + x.featureBytes() + x.keptEffects()
+	if n != x.counted {
+		x.e.sessionBytes.Add(n - x.counted)
+		x.counted = n
 	}
 }
 
@@ -38,10 +39,10 @@ func (s *Session) countHeld() {
 const keepEffects = 1 << 20
 
 // keptEffects returns the size of these buffers, after it has released them if they are too big.
-func (s *Session) keptEffects() int64 {
-	n := cap(s.multi.effects) + cap(s.scratch)
-	if n > keepEffects && !s.multi.inAtomicUnit {
-		s.multi.effects, s.scratch = nil, nil
+func (x *executor) keptEffects() int64 {
+	n := cap(x.multi.effects) + cap(x.scratch)
+	if n > keepEffects && !x.multi.inAtomicUnit {
+		x.multi.effects, x.scratch = nil, nil
 		return 0
 	}
 	return int64(n)
@@ -63,6 +64,13 @@ func (e *Engine) LimitClients(limit int64) {
 	e.clientLimit.Store(limit)
 	if limit > 0 {
 		e.evictLargest(limit, clientSize, nil)
+	}
+}
+
+// limitClients enforces maxmemory-clients, if that is set. spared is as for enforceClientMemory.
+func (e *Engine) limitClients(spared *Session) {
+	if e.clientLimit.Load() != 0 {
+		e.enforceClientMemory(spared)
 	}
 }
 

@@ -75,22 +75,22 @@ func (cl *Client) Intercept() {
 
 // RefuseCertificate records that the client of a new session has shown a certificate that
 // names no user who may log in. The session's user does not change.
-func (s *Session) RefuseCertificate(name string) {
-	s.e.Stats.DeniedCertificate.Add(1)
-	s.denied("tls-cert", "", name)
+func (x *executor) RefuseCertificate(name string) {
+	x.e.Stats.DeniedCertificate.Add(1)
+	x.denied("tls-cert", "", name)
 }
 
 // denied reports a refusal to the Authenticator, which keeps the list.
-func (s *Session) denied(reason, object, user string) {
-	if s.e.Auth != nil {
+func (x *executor) denied(reason, object, user string) {
+	if x.e.Auth != nil {
 		var info clientinfo.Info
-		if s.ctx.Spec == nil { // the client has not sent a command yet
-			info = s.describe(nil, false)
+		if x.ctx.Spec == nil { // the client has not sent a command yet
+			info = x.describe(nil, false)
 		} else {
-			info = s.describeSelf()
+			info = x.describeSelf()
 		}
-		info.Addr, info.Name = s.Origin()
-		s.e.Auth.Denied(Denial{reason, object, command.Clean([]byte(user), 128), s.special&specialMulti != 0 || s.multi.inAtomicUnit, string(info.Append(nil)), s.ctx.Scripted})
+		info.Addr, info.Name = x.Origin()
+		x.e.Auth.Denied(Denial{reason, object, command.Clean([]byte(user), 128), x.special&specialMulti != 0 || x.multi.inAtomicUnit, string(info.Append(nil)), x.ctx.Scripted})
 	}
 }
 
@@ -229,9 +229,9 @@ func resetRun(c *command.Ctx) {
 }
 
 // setProtocol chooses RESP2 or RESP3.
-func (s *Session) setProtocol(version int) {
-	s.replies.setProtocol(version)
-	s.shown.proto3.Store(version == 3)
+func (x *executor) setProtocol(version int) {
+	x.replies.setProtocol(version)
+	x.shown.proto3.Store(version == 3)
 }
 
 // ValidName reports whether a client name has only printable characters other

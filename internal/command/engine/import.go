@@ -37,7 +37,8 @@ const (
 // command of this session may call it, without locks.
 func (s *Session) BecomeImport(i Importer, reply []byte) {
 	s.Link.Import = i
-	if s.sendReplies(); !s.replies.closing { // otherwise reply would be dropped like the replies after it
+	s.sendReplies()
+	if !s.replies.closing { // otherwise reply would be dropped like the replies after it
 		s.conn.Write(reply)
 	}
 	s.parser.MaxBulk = -1
@@ -86,12 +87,12 @@ func (cl *Client) RanAt() int64 { return cl.shown.active.Load() }
 
 // afterImport drops the reply of a command of an import session and ends the
 // session if it was an error.
-func (s *Session) afterImport() {
-	reply := s.replies.drop()
-	if s.ctx.Failed && !s.replies.closing {
-		s.replies.closeAfterSending()
+func (x *executor) afterImport() {
+	reply := x.replies.drop()
+	if x.ctx.Failed && !x.replies.closing {
+		x.replies.closeAfterSending()
 		text, _, _ := bytes.Cut(bytes.TrimPrefix(reply, []byte("-")), []byte("\r\n"))
-		s.Link.Import.ImportFailed(string(text))
+		x.Link.Import.ImportFailed(string(text))
 	}
 }
 

@@ -34,19 +34,19 @@ func (e *Engine) SetIndexed(on bool) { e.setInterest(interestIndex, on) }
 func (e *Engine) indexed() bool { return e.interest.Load()&interestIndex != 0 }
 
 // index passes the changes of the running command to the Indexer.
-func (s *Session) index() {
-	if s.multi.inAtomicUnit {
-		s.e.Indexer.Postpone(s.ctx.Changes)
+func (x *executor) index() {
+	if x.multi.inAtomicUnit {
+		x.e.Indexer.Postpone(x.ctx.Changes)
 	} else {
-		s.e.Indexer.Update(s.ctx.Changes)
+		x.e.Indexer.Update(x.ctx.Changes)
 	}
 }
 
 // indexTransaction commits the changes that index has postponed.
-func (s *Session) indexTransaction() {
-	locks := s.locks.stripes()
-	if s.locks.kind == heldGlobal {
+func (x *executor) indexTransaction() {
+	locks := x.locks.stripes()
+	if x.locks.kind == heldGlobal {
 		locks.AddAll()
 	}
-	s.e.Indexer.Commit(locks)
+	x.e.Indexer.Commit(locks)
 }

@@ -85,39 +85,39 @@ func (o *owedInvalidations) take(to *tracking.Client, generation uint32) (taken 
 }
 
 // runCaching calls the handler of a caching client's command, which has its locks.
-func (s *Session) runCaching() {
-	c, at := &s.ctx, s.replies.mark()
-	s.pushes.first = 0
+func (x *executor) runCaching() {
+	c, at := &x.ctx, x.replies.mark()
+	x.pushes.first = 0
 	if c.Spec.Flags&command.Blocking == 0 {
-		s.invalidationsFirst(at)
+		x.invalidationsFirst(at)
 		c.Spec.Run(c)
 		return
 	}
 
 	c.Spec.Run(c)
 	if c.Blocked == nil && len(c.Keys) > 0 {
-		s.invalidationsFirst(min(at, s.replies.mark()))
+		x.invalidationsFirst(min(at, x.replies.mark()))
 	}
 }
 
 // invalidationsFirst inserts the invalidations so far at the start of the running command's reply.
-func (s *Session) invalidationsFirst(at replyMark) {
-	p, spec := &s.pushes, s.ctx.Spec
-	amongReplies := p.holding && s.Dispatcher() == nil && s.replies.RESP3() && s.special&specialReply == 0 && s.cache.Status().Redirect == 0
+func (x *executor) invalidationsFirst(at replyMark) {
+	p, spec := &x.pushes, x.ctx.Spec
+	amongReplies := p.holding && x.Dispatcher() == nil && x.replies.RESP3() && x.special&specialReply == 0 && x.cache.Status().Redirect == 0
 	if !amongReplies {
 		return
 	}
 
-	if s.pending.needsConfirmation() && (s.pending.usedData() || spec == s.e.exec || spec.Program != nil) {
-		taken := s.e.outbox.owed.take(&s.cache, s.pending.generation)
+	if x.pending.needsConfirmation() && (x.pending.usedData() || spec == x.e.exec || spec.Program != nil) {
+		taken := x.e.outbox.owed.take(&x.cache, x.pending.generation)
 		if taken {
-			s.pending.noteRead()
+			x.pending.noteRead()
 		}
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.replies.insert(at, p.later)
+	x.replies.insert(at, p.later)
 	p.first = int32(len(p.later))
 	p.reuse()
 }

@@ -51,9 +51,9 @@ func flushRun(c *command.Ctx) {
 	var n int
 	limited := s.e.Store.Heap.Limit() > 0 // other clients would find the memory still in use
 	if async || s.multi.inAtomicUnit || !s.rule().original || limited || s.e.Store.QuickToFree(db) {
-		n = s.e.flush(s, db, async)
+		n = s.e.flush(&s.executor, db, async)
 	} else { // only this client waits for it
-		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(s, db, true) }))
+		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(&s.executor, db, true) }))
 	}
 	if s.e.Indexer != nil {
 		s.e.Indexer.Flush(c, db)
@@ -96,7 +96,7 @@ func (e *Engine) FlushLocked(db int, async bool) int {
 }
 
 // flush implements FlushLocked. by is the session whose command asked for it, or nil.
-func (e *Engine) flush(by *Session, db int, async bool) int {
+func (e *Engine) flush(by *executor, db int, async bool) int {
 	e.Watches.TouchDB(db, func(db int, key string) (was, alive, expired bool) {
 		was, _ = e.present(db, key, 0)
 		return was, false, false
@@ -173,7 +173,7 @@ func swapdbRun(c *command.Ctx) {
 		c.DB = e.Store.DB(s.dbIndex)
 		e.waiters.signalDB(&s.locks, int(i), false)
 		e.waiters.signalDB(&s.locks, int(j), false)
-		e.flushCaches(s)
+		e.flushCaches(&s.executor)
 	}
 	c.Dirty++
 	c.OK()

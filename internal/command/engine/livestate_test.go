@@ -2,10 +2,7 @@ package engine
 
 import (
 	"go/ast"
-	"go/parser"
-	"go/token"
 	"go/types"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,8 +13,8 @@ var liveRead = regexp.MustCompile(`\.(view\.Load|Gates\.(Load|Closed|Paused|Misc
 
 // liveReaders are the functions of a session or a command that may make such a call, by the reason.
 var liveReaders = map[string]string{
-	"before admission, or between commands": `lockAndReadTerms runBatch runSpecial staysInSlot getsBusyError requestTooBig evict trimMemory endBatch pauseBatch
-		followPause slept Replay recheck endsWithRole`,
+	"before admission, or between commands": `lockAndReadTerms runSpecial staysInSlot getsBusyError requestTooBig evict trimMemory endBatch pauseBatch
+		followPause start renewLease Replay recheck endsWithRole`,
 	"outside a transaction or script only":   `View LeaseOver relock`,
 	"to learn whether the node was replaced": `waiterTerms replaced servesAgain abandoned`,
 	"to see the command's own changes":       `runAdmin`,
@@ -33,16 +30,7 @@ func TestLiveStateIsReadOnce(t *testing.T) {
 			unused[name] = true
 		}
 	}
-	own, _ := filepath.Glob("*.go")
-	scripts, _ := filepath.Glob("../function/*.go")
-	for _, path := range append(own, scripts...) {
-		if strings.HasSuffix(path, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+	eachSource(t, func(path string, file *ast.File) {
 		for _, decl := range file.Decls {
 			f, ok := decl.(*ast.FuncDecl)
 			if !ok || !runsForSession(f) {
@@ -58,7 +46,7 @@ func TestLiveStateIsReadOnce(t *testing.T) {
 				return true
 			})
 		}
-	}
+	}, "../function")
 	for name, is := range unused {
 		if is {
 			t.Errorf("%s no longer reads the live state; remove it from liveReaders", name)
@@ -72,7 +60,7 @@ func runsForSession(f *ast.FuncDecl) bool {
 		switch types.ExprString(f.Recv.List[0].Type) {
 		case "*Engine":
 			return false
-		case "*Session", "*Script", "*runner", "subscriberConn":
+		case "*Session", "*Client", "*executor", "*batchRun", "*meter", "*pending", "*replies", "*Script", "*runner", "subscriberConn":
 			return true
 		}
 	}

@@ -24,44 +24,44 @@ func plainCommand(spec *command.Spec) bool {
 }
 
 // deferEntry defers the log entry of the running command, and reports whether it has.
-func (s *Session) deferEntry(db int, cmd []byte) bool {
-	d, e := &s.deferral, s.e
-	if !d.allowed || (!d.more && !d.open) || len(cmd) > store.MaxDeferred || s.locks.kind != heldSlot ||
-		s.pending.needsConfirmation() || e.holdAll.Load() != 0 { // then readers wait for the end of the log without a slot lock
+func (x *executor) deferEntry(db int, cmd []byte) bool {
+	d, e := &x.deferral, x.e
+	if !d.allowed || (!d.more && !d.open) || len(cmd) > store.MaxDeferred || x.locks.kind != heldSlot ||
+		x.pending.needsConfirmation() || e.holdAll.Load() != 0 { // then readers wait for the end of the log without a slot lock
 		return false
 	}
 	d.open = true
-	s.pending.noteDeferred()
-	e.Store.Defer(&s.plans.deferred, s.locks.slot, db, cmd)
+	x.pending.noteDeferred()
+	e.Store.Defer(&x.plans.deferred, x.locks.slot, db, cmd)
 	return true
 }
 
 // endDeferring is called before a command releases its locks.
-func (s *Session) endDeferring() {
-	d := &s.deferral
+func (x *executor) endDeferring() {
+	d := &x.deferral
 	switch {
 	case !d.open:
-	case s.locks.kind != heldSlot || len(s.locks.ready) != 0: // blocked clients are served under this lock
-		s.flushDeferred()
+	case x.locks.kind != heldSlot || len(x.locks.ready) != 0: // blocked clients are served under this lock
+		x.flushDeferred()
 	case !d.marked:
-		s.e.Store.Defer(&s.plans.deferred, s.locks.slot, 0, nil)
+		x.e.Store.Defer(&x.plans.deferred, x.locks.slot, 0, nil)
 	}
 	d.allowed, d.marked = false, false
 }
 
 // ownDeferred returns the session's deferred entries, or nil.
-func (s *Session) ownDeferred() *store.Deferred {
-	if !s.deferral.open {
+func (x *executor) ownDeferred() *store.Deferred {
+	if !x.deferral.open {
 		return nil
 	}
-	return &s.plans.deferred
+	return &x.plans.deferred
 }
 
 // flushDeferred passes the deferred entries to the log.
-func (s *Session) flushDeferred() {
-	if s.deferral.open {
-		s.deferral.open = false
-		s.pending.setOffset(s.plans.deferred.Flush())
+func (x *executor) flushDeferred() {
+	if x.deferral.open {
+		x.deferral.open = false
+		x.pending.setOffset(x.plans.deferred.Flush())
 	}
 }
 

@@ -49,8 +49,8 @@ func (s *Session) trimMemory() {
 }
 
 // hasRoom reports whether an earlier check in this batch still shows that memory is under its limit.
-func (s *Session) hasRoom(gates gate.Set) bool {
-	return gates&gate.OOM == 0 && s.e.Store.Heap.Booked() < s.heapCeiling
+func (x *executor) hasRoom(gates gate.Set) bool {
+	return gates&gate.OOM == 0 && x.e.Store.Heap.Booked() < x.heapCeiling
 }
 
 // EvictLater evicts keys, if necessary, before the running command's reply is sent. It is for commands

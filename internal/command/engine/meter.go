@@ -61,6 +61,11 @@ type shortTime uint32
 
 func (t *shortTime) add(d time.Duration) { *t = shortTime(min(time.Duration(*t)+d, math.MaxUint32)) }
 
+func (m *meter) init(e *Engine) {
+	m.e = e
+	m.begin(e.nanos())
+}
+
 // now reads the clock before the session runs commands.
 func (m *meter) now() int64 {
 	now := m.e.nanos()

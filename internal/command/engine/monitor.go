@@ -7,35 +7,35 @@ import (
 )
 
 // showCommand sends a command to MONITOR clients, unless it is an administrative command.
-func (s *Session) showCommand(spec *command.Spec, argv [][]byte, fromScript bool) {
+func (x *executor) showCommand(spec *command.Spec, argv [][]byte, fromScript bool) {
 	if spec != nil && spec.Flags&(command.SkipMonitor|command.Admin) == 0 && !logsInNode(spec, argv) {
-		s.showAny(spec, argv, fromScript)
+		x.showAny(spec, argv, fromScript)
 	}
 }
 
 // MonitorScript shows MONITOR the command that calls a script, before the script's own
 // calls. The session's goroutine calls it.
-func (s *Session) MonitorScript(c *command.Ctx) {
-	if s.e.monitors.Active() {
-		s.showAny(c.Spec, c.Argv, false)
+func (x *executor) MonitorScript(c *command.Ctx) {
+	if x.e.monitors.Active() {
+		x.showAny(c.Spec, c.Argv, false)
 	}
 }
 
 // MonitorCall shows MONITOR a command that a script calls.
-func (s *Session) MonitorCall(spec *command.Spec, argv [][]byte) {
-	if s.e.monitors.Active() {
-		s.showCommand(spec, argv, true)
+func (x *executor) MonitorCall(spec *command.Spec, argv [][]byte) {
+	if x.e.monitors.Active() {
+		x.showCommand(spec, argv, true)
 	}
 }
 
-func (s *Session) showAny(spec *command.Spec, argv [][]byte, fromScript bool) {
-	origin, _ := s.Origin()
+func (x *executor) showAny(spec *command.Spec, argv [][]byte, fromScript bool) {
+	origin, _ := x.Origin()
 	if fromScript {
 		origin = "lua"
-	} else if s.conn.Unix() {
+	} else if x.conn.Unix() {
 		origin = "unix:" + strings.TrimSuffix(origin, ":0")
 	}
-	s.e.monitors.Show(subscriberConn{s}, s.e.Clock.Now().UnixMicro(), s.dbIndex, origin, spec, argv)
+	x.e.monitors.Show(subscriberConn{x}, x.e.Clock.Now().UnixMicro(), x.dbIndex, origin, spec, argv)
 }
 
 func monitorRun(c *command.Ctx) {
@@ -47,7 +47,7 @@ func monitorRun(c *command.Ctx) {
 	s.holdPushesNow()
 	s.special |= specialMonitor
 	s.flags |= flagMonitor
-	s.e.monitors.Add(subscriberConn{s})
+	s.e.monitors.Add(subscriberConn{&s.executor})
 	s.publishState()
 	c.OK()
 }

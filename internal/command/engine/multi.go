@@ -72,21 +72,21 @@ type dbKey struct {
 }
 
 // refuseInMulti refuses a command that cannot be part of a transaction, which fails with it.
-func (s *Session) refuseInMulti(spec *command.Spec) {
-	s.refuse(spec, s.e.Env.Say(errNoMultiCmd, "ERR Command '"+spec.Full+"' not allowed inside a transaction"))
+func (x *executor) refuseInMulti(spec *command.Spec) {
+	x.refuse(spec, x.e.Env.Say(errNoMultiCmd, "ERR Command '"+spec.Full+"' not allowed inside a transaction"))
 }
 
 // discardMulti drops the transaction and the watches.
-func (s *Session) discardMulti() {
-	s.special &^= specialMulti
-	m := &s.multi
+func (x *executor) discardMulti() {
+	x.special &^= specialMulti
+	m := &x.multi
 	m.emptyQueue()
 	m.flags, m.lacking, m.writes, m.dirty = 0, 0, false, false
-	s.shown.queued.Store(-1)
-	if s.shown.queuedSize.Load() != 0 {
-		s.shown.queuedSize.Store(0)
+	x.shown.queued.Store(-1)
+	if x.shown.queuedSize.Load() != 0 {
+		x.shown.queuedSize.Store(0)
 	}
-	s.e.Watches.Remove(&s.watcher)
+	x.e.Watches.Remove(&x.watcher)
 }
 
 func multiCommandRun(c *command.Ctx) {
@@ -138,13 +138,13 @@ func unwatchRun(c *command.Ctx) {
 
 // planExec plans EXEC as one command with the keys of all queued commands. It notes the
 // locks that EXEC needs, which include those of watched keys.
-func (s *Session) planExec() {
-	c, m := &s.ctx, &s.multi
+func (x *executor) planExec() {
+	c, m := &x.ctx, &x.multi
 	c.Keys = c.Keys[:0]
-	s.borrowQueue()
+	x.borrowQueue()
 	m.locks, m.own = store.StripeSet{}, command.OwnScripts{}
 	m.global, m.scripts, m.users = false, false, false
-	if s.special&specialMulti == 0 || m.dirty {
+	if x.special&specialMulti == 0 || m.dirty {
 		return
 	}
 	if m.earlier != nil {
@@ -155,7 +155,7 @@ func (s *Session) planExec() {
 	m.global = m.flags&(command.Global|command.OwnLocks) != 0 || m.own.Missing // it may load that script itself
 	for i := range m.queue {
 		q := &m.queue[i]
-		c.DB = s.e.Store.DB(q.db)
+		c.DB = x.e.Store.DB(q.db)
 		q.plan(c)
 		if q.spec.Program != nil {
 			m.scripts = true
@@ -172,8 +172,8 @@ func (s *Session) planExec() {
 		}
 		argv = append(argv, q.argv...)
 	}
-	for _, w := range s.watcher.Keys() {
-		m.locks.Add(command.KeyIn(s.e.Store.DB(w.DB), 0, []byte(w.Name)).Slot)
+	for _, w := range x.watcher.Keys() {
+		m.locks.Add(command.KeyIn(x.e.Store.DB(w.DB), 0, []byte(w.Name)).Slot)
 	}
 	m.allArgs, m.allKeys = argv, c.Keys
 	c.Spec, c.Argv, c.Keys = exec, argv, all
@@ -195,11 +195,11 @@ func (m *multiState) findPrograms() {
 }
 
 // OwnScripts returns what the running transaction has done to the script cache, or nil if none is running.
-func (s *Session) OwnScripts() *command.OwnScripts {
-	if !s.multi.inAtomicUnit || s.ctx.Scripted {
+func (x *executor) OwnScripts() *command.OwnScripts {
+	if !x.multi.inAtomicUnit || x.ctx.Scripted {
 		return nil
 	}
-	return &s.multi.own
+	return &x.multi.own
 }
 
 // onlyChannels reports whether all names in the transaction are of shard channels, which
@@ -261,7 +261,6 @@ func execRun(c *command.Ctx) {
 		c.DB = s.db()
 		q.plan(c)
 		c.MayBlock, c.Global, c.Program = false, global, q.program
-		c.Expire, c.LogOn = s.expireMode(), e.logOn.Load() && s.rule().logs
 		if m.users {
 			s.fixRights() // the transaction's own changes count at once
 		}
@@ -276,16 +275,7 @@ func execRun(c *command.Ctx) {
 			continue
 		}
 		mark := s.replies.mark()
-		s.pending.noteCommand(q.spec, s.terms.view, len(c.Keys) > 0)
-		if m.noteCommand(c); q.spec.Flags&command.Admin != 0 {
-			s.runAdmin(q.spec)
-		} else {
-			if e.indexed() {
-				e.Indexer.Before(c)
-			}
-			q.spec.Run(c)
-		}
-		s.after()
+		s.invoke(byExec)
 		if c.Failed {
 			s.noteFailure(q.spec)
 		}
@@ -294,9 +284,6 @@ func execRun(c *command.Ctx) {
 		}
 		if tooLong = tooLong || c.Overrun(); tooLong { // the other commands run all the same
 			s.replies.takeBack(m.replyAt)
-		}
-		if s.special&specialTracking != 0 {
-			s.cache.Remember(&s.ctx)
 		}
 		if e.monitors.Active() {
 			s.showCommand(q.spec, q.argv, false)
@@ -316,42 +303,42 @@ func execRun(c *command.Ctx) {
 }
 
 // endTransaction passes on what a transaction or a script has done, while it still has its locks.
-func (s *Session) endTransaction() {
-	m := &s.multi
-	m.inAtomicUnit, s.ctx.Waited = false, 0
-	if s.writesDiscarded() {
-		s.dropMessages()
-		s.discarded = true
+func (x *executor) endTransaction() {
+	m := &x.multi
+	m.inAtomicUnit, x.ctx.Waited = false, 0
+	if x.writesDiscarded() {
+		x.dropMessages()
+		x.discarded = true
 	}
 	sends := m.kept != nil
 	m.published = m.published || sends
 	if sends {
-		s.e.PubSub.Publishing.Lock()
+		x.e.PubSub.Publishing.Lock()
 	}
 	if m.neffects > 0 || m.file != nil {
-		s.logTransaction()
+		x.logTransaction()
 	}
-	if s.e.indexed() {
-		s.indexTransaction()
+	if x.e.indexed() {
+		x.indexTransaction()
 	}
 	if sends {
-		s.locks.publish(s.e.Store)
-		s.sendMessages()
-		s.e.PubSub.Publishing.Unlock()
+		x.locks.publish(x.e.Store)
+		x.sendMessages()
+		x.e.PubSub.Publishing.Unlock()
 	}
-	if len(s.changed) > 0 {
-		s.locks.publish(s.e.Store)
-		changed := s.changed
-		s.changed = nil
-		s.e.Tracking.Broadcast(&s.cache, changed)
+	if len(x.changed) > 0 {
+		x.locks.publish(x.e.Store)
+		changed := x.changed
+		x.changed = nil
+		x.e.Tracking.Broadcast(&x.cache, changed)
 	}
 }
 
 // runLater runs what a command, or those of a transaction, have postponed to its end.
-func (s *Session) runLater() {
-	s.publishCounts() // it may save the data set, and then these changes are saved
-	later := s.multi.later
-	s.multi.later = nil
+func (x *executor) runLater() {
+	x.publishCounts() // it may save the data set, and then these changes are saved
+	later := x.multi.later
+	x.multi.later = nil
 	for _, f := range later {
 		f()
 	}
@@ -360,39 +347,39 @@ func (s *Session) runLater() {
 // Later runs f when the running command holds no locks, and before its reply is sent: at once or, in a
 // transaction or a command with SetsRole, at the end. It is for administrative commands that wait for other clients'
 // commands to end.
-func (s *Session) Later(f func()) {
-	if s.multi.inAtomicUnit || s.locks.stream {
-		s.multi.later = append(s.multi.later, f)
+func (x *executor) Later(f func()) {
+	if x.multi.inAtomicUnit || x.locks.stream {
+		x.multi.later = append(x.multi.later, f)
 		return
 	}
 	f()
 }
 
 // AfterLocks runs f when the running command or its transaction has released its locks, before the reply is sent.
-func (s *Session) AfterLocks(f func()) { s.multi.later = append(s.multi.later, f) }
+func (x *executor) AfterLocks(f func()) { x.multi.later = append(x.multi.later, f) }
 
 // InTransaction reports whether EXEC is carrying out the present command.
-func (s *Session) InTransaction() bool { return s.multi.inAtomicUnit }
+func (x *executor) InTransaction() bool { return x.multi.inAtomicUnit }
 
 // watchedMoved reports whether this node has lost the slot of a watched key since WATCH. Even if the slot
 // is back, the key may have changed on another node. It is known only for clients of the proxy port.
-func (s *Session) watchedMoved() bool {
-	if s.dispatch.Load() == nil || s.watcher.Len() == 0 {
+func (x *executor) watchedMoved() bool {
+	if x.dispatch.Load() == nil || x.watcher.Len() == 0 {
 		return false
 	}
-	lost, since := &s.e.lost, s.e.Watches.Began(&s.watcher)
-	return lost.After(since) && slices.ContainsFunc(s.watcher.Keys(), func(w watch.Key) bool {
-		return lost.Since(s.e.Store.DB(w.DB).SlotOf([]byte(w.Name)), since)
+	lost, since := &x.e.lost, x.e.Watches.Began(&x.watcher)
+	return lost.After(since) && slices.ContainsFunc(x.watcher.Keys(), func(w watch.Key) bool {
+		return lost.Since(x.e.Store.DB(w.DB).SlotOf([]byte(w.Name)), since)
 	})
 }
 
 // watchedExpired reports whether a watched key has expired since WATCH.
-func (s *Session) watchedExpired() bool {
-	o := s.ctx.Obj(0)
-	for _, w := range s.watcher.Keys() {
+func (x *executor) watchedExpired() bool {
+	o := x.ctx.Obj(0)
+	for _, w := range x.watcher.Keys() {
 		key := []byte(w.Name)
-		k := command.KeyIn(s.e.Store.DB(w.DB), 0, key)
-		if s.e.Store.DB(w.DB).Find(k.Slot, k.Hash, key, o) && o.Expired(s.ctx.Now) && !s.e.Watches.WasExpired(&s.watcher, w) {
+		k := command.KeyIn(x.e.Store.DB(w.DB), 0, key)
+		if x.e.Store.DB(w.DB).Find(k.Slot, k.Hash, key, o) && o.Expired(x.ctx.Now) && !x.e.Watches.WasExpired(&x.watcher, w) {
 			return true
 		}
 	}
@@ -412,29 +399,29 @@ func (m *gathered) addEffects(db int, cmds []byte, n int) {
 
 // LogEarlierWrites appends what the running transaction has written so far to the log. It comes before a
 // command of the transaction ends the node's history.
-func (s *Session) LogEarlierWrites() {
-	if m := &s.multi; m.inAtomicUnit && (m.neffects > 0 || m.file != nil) {
-		s.logTransaction()
+func (x *executor) LogEarlierWrites() {
+	if m := &x.multi; m.inAtomicUnit && (m.neffects > 0 || m.file != nil) {
+		x.logTransaction()
 		m.effects, m.neffects = m.effects[:0], 0
 	}
 }
 
-func (s *Session) logTransaction() {
-	m := &s.multi
+func (x *executor) logTransaction() {
+	m := &x.multi
 	if m.file != nil {
-		s.logParted()
+		x.logParted()
 		return
 	}
-	s.appendLog(m.firstDB, m.lastDB, s.wrapped(&m.gathered))
+	x.appendLog(m.firstDB, m.lastDB, x.wrapped(&m.gathered))
 }
 
 // wrapped returns effects as they enter the log: between MULTI and EXEC if there are several.
-func (s *Session) wrapped(g *gathered) []byte {
+func (x *executor) wrapped(g *gathered) []byte {
 	if g.neffects == 1 {
 		return g.effects
 	}
-	s.scratch = append(s.scratch[:0], multiCommand...)
-	s.scratch = append(s.scratch, g.effects...)
-	s.scratch = append(s.scratch, execCommand...)
-	return s.scratch
+	x.scratch = append(x.scratch[:0], multiCommand...)
+	x.scratch = append(x.scratch, g.effects...)
+	x.scratch = append(x.scratch, execCommand...)
+	return x.scratch
 }

@@ -21,24 +21,24 @@ const (
 const errInternalStandalone = "ERR Cannot authenticate as an internal connection on non-cluster instances"
 
 // logInPeer runs AUTH for a reserved name.
-func (s *Session) logInPeer(c *command.Ctx) {
+func (x *executor) logInPeer(c *command.Ctx) {
 	switch {
-	case s.e.Peers == nil && string(c.Arg(1)) == NodeUser:
+	case x.e.Peers == nil && string(c.Arg(1)) == NodeUser:
 		c.Error(errWrongPass)
 		return
-	case s.e.Peers == nil:
+	case x.e.Peers == nil:
 		c.Error(errInternalStandalone)
 		return
-	case s.multi.inAtomicUnit: // the rest of the transaction was admitted with a user's rights
+	case x.multi.inAtomicUnit: // the rest of the transaction was admitted with a user's rights
 		c.Error(errNoMultiCmd)
 		return
 	case string(c.Arg(1)) == NodeUser:
-		s.e.Peers.LogInNode(c, c.Arg(2))
+		x.e.Peers.LogInNode(c, c.Arg(2))
 	default:
-		s.e.Peers.LogInInternal(c, c.Arg(2))
+		x.e.Peers.LogInInternal(c, c.Arg(2))
 	}
-	s.login.peer = true
-	s.SetTool()
+	x.login.peer = true
+	x.SetTool()
 }
 
 // logOutPeer tells Hooks.Peers that what it knows about the session's login is over.
@@ -64,9 +64,9 @@ func (s *Session) LogInInternal(allows func(*command.Spec) bool) {
 }
 
 // RefuseLogin counts a failed login of another node, and records it in ACL LOG.
-func (s *Session) RefuseLogin(user string) {
-	s.e.Stats.DeniedAuth.Add(1)
-	s.denied("auth", "AUTH", user)
+func (x *executor) RefuseLogin(user string) {
+	x.e.Stats.DeniedAuth.Add(1)
+	x.denied("auth", "AUTH", user)
 }
 
 // IsInternal reports whether the session is an internal connection. Only the session's goroutine calls it.
@@ -76,11 +76,11 @@ func (cl *Client) IsInternal() bool { return cl.special&specialInternal != 0 }
 func (cl *Client) NeverLoggedIn() bool { return cl.login.awaited.Load() }
 
 // gateInternal returns the error for a command that an internal connection may not run, or "".
-func (s *Session) gateInternal(spec *command.Spec) string {
-	if spec.Flags&command.NoAuth != 0 || spec.Flags&command.HealthCheck != 0 || s.login.internal.allows(spec) {
+func (x *executor) gateInternal(spec *command.Spec) string {
+	if spec.Flags&command.NoAuth != 0 || spec.Flags&command.HealthCheck != 0 || x.login.internal.allows(spec) {
 		return ""
 	}
-	s.e.Stats.DeniedCommand.Add(1)
-	s.denied(LackCommand.String(), spec.Full, InternalUserShown)
+	x.e.Stats.DeniedCommand.Add(1)
+	x.denied(LackCommand.String(), spec.Full, InternalUserShown)
 	return "NOPERM An internal connection has no permissions to run the '" + spec.Full + "' command"
 }

@@ -31,29 +31,29 @@ func (cl *Client) KeepErrors() {
 func (cl *Client) KeepsErrors() bool { return cl.hasTrait(traitKeepsErrors) }
 
 // hidesErrors reports whether hide-cluster-errors covers a command of this session.
-func (s *Session) hidesErrors(spec *command.Spec) bool {
+func (x *executor) hidesErrors(spec *command.Spec) bool {
 	switch {
-	case !s.terms.limits.HideClusterErrors || s.KeepsErrors() || spec.Flags&(command.Freezes|command.Asking) != 0:
+	case !x.terms.limits.HideClusterErrors || x.KeepsErrors() || spec.Flags&(command.Freezes|command.Asking) != 0:
 		return false
-	case s.dispatch.Load() != nil:
+	case x.dispatch.Load() != nil:
 		return true
 	}
-	knowsClusters := s.hasTrait(traitClusterAware) || s.login.peer || spec.Flags&command.Peers != 0 || s.rule().node
-	return s.terms.view.OneShard && !knowsClusters
+	knowsClusters := x.hasTrait(traitClusterAware) || x.login.peer || spec.Flags&command.Peers != 0 || x.rule().node
+	return x.terms.view.OneShard && !knowsClusters
 }
 
 // decide returns what happens to a refused command. repeatable says that it has had no effect.
-func (s *Session) decide(spec *command.Spec, kind outage.Kind, repeatable bool) outage.Action {
-	limit := proxyTimeout(s.terms.limits)
+func (x *executor) decide(spec *command.Spec, kind outage.Kind, repeatable bool) outage.Action {
+	limit := proxyTimeout(x.terms.limits)
 	if kind == outage.Starting {
 		limit = max(limit, minStartWait)
 	}
 
-	r := outage.Request{Hides: s.hidesErrors(spec), Repeatable: repeatable, MayWait: !s.Parked() && s.e.since(s.meter.began) < limit}
-	if d := s.dispatch.Load(); d != nil && d.trying {
+	r := outage.Request{Hides: x.hidesErrors(spec), Repeatable: repeatable, MayWait: !x.Parked() && x.e.since(x.meter.began) < limit}
+	if d := x.dispatch.Load(); d != nil && d.trying {
 		r.Proxied = true
-		r.Resent = s.watcher.Len() == 0 && (!d.Forwarded || d.NoBlock || d.retried)
-		r.OthersRun = kind.LacksReplica() && !s.blocks(spec)
+		r.Resent = x.watcher.Len() == 0 && (!d.Forwarded || d.NoBlock || d.retried)
+		r.OthersRun = kind.LacksReplica() && !x.blocks(spec)
 	}
 	return outage.Decide(kind, r)
 }
@@ -97,17 +97,17 @@ func (s *Session) withhold(spec *command.Spec, action outage.Action, text string
 }
 
 // replyLoading carries out outage.ReplyLoading in the client's own session.
-func (s *Session) replyLoading(spec *command.Spec, text string) {
-	if s.InMulti() && !s.forwarded() {
-		s.declineWith(text) // the proxy port sends the transaction again over a link, so that EXEC gets the error
+func (x *executor) replyLoading(spec *command.Spec, text string) {
+	if x.InMulti() && !x.forwarded() {
+		x.declineWith(text) // the proxy port sends the transaction again over a link, so that EXEC gets the error
 		return
 	}
-	s.e.NoteHidden(text)
-	s.replies.Error(outage.Loading(text))
-	if spec == s.e.exec {
-		s.discardMulti()
-	} else if s.InMulti() {
-		s.multi.dirty = true
+	x.e.NoteHidden(text)
+	x.replies.Error(outage.Loading(text))
+	if spec == x.e.exec {
+		x.discardMulti()
+	} else if x.InMulti() {
+		x.multi.dirty = true
 	}
 }
 
@@ -115,10 +115,10 @@ func (s *Session) replyLoading(spec *command.Spec, text string) {
 func (e *Engine) NoteHidden(errText string) { e.Stats.hidden.Add(e.Log, e.since(0), errText) }
 
 // noteFailure remembers whether the handler that has just failed has done so because of the cluster.
-func (s *Session) noteFailure(spec *command.Spec) {
+func (x *executor) noteFailure(spec *command.Spec) {
 	usesData := spec.Flags&(command.ReadOnly|command.Write) != 0
-	if s.ctx.Cause == command.CauseCluster && usesData && spec.Program == nil && s.hidesErrors(spec) && s.multi.outage == outage.None {
-		s.multi.outage = outage.Down
+	if x.ctx.Cause == command.CauseCluster && usesData && spec.Program == nil && x.hidesErrors(spec) && x.multi.outage == outage.None {
+		x.multi.outage = outage.Down
 	}
 }
 
@@ -168,48 +168,48 @@ func (e *Engine) SetReplicaGates(few, due bool, needed int) {
 }
 
 // replicaOutage returns why a write cannot run while one of those gates is closed.
-func (s *Session) replicaOutage() outage.Kind {
-	switch t := &s.terms; {
+func (x *executor) replicaOutage() outage.Kind {
+	switch t := &x.terms; {
 	case !t.view.Safe:
 		return outage.None // a standalone server obeys min-replicas-to-write too
 	case t.gates&gate.ReplicasDue != 0:
 		return outage.Starting
 	}
-	return s.e.replicaLoss.Kind(s.e.since(0), proxyTimeout(s.terms.limits), s.patient())
+	return x.e.replicaLoss.Kind(x.e.since(0), proxyTimeout(x.terms.limits), x.patient())
 }
 
 // patient reports whether the planned command gains nothing from an early refusal. Libraries give a blocking command
 // or a watch its own connection, so no reads wait behind it. At the ordinary port, the refusal would be a close.
-func (s *Session) patient() bool {
-	spec := s.ctx.Spec
-	return s.dispatch.Load() == nil || s.blocks(spec) || s.watcher.Len() > 0 || s.beginsWatch(spec)
+func (x *executor) patient() bool {
+	spec := x.ctx.Spec
+	return x.dispatch.Load() == nil || x.blocks(spec) || x.watcher.Len() > 0 || x.beginsWatch(spec)
 }
 
 // blocks reports whether the client expects the planned command to wait.
-func (s *Session) blocks(spec *command.Spec) bool {
-	if spec.Flags&command.Blocking == 0 || s.InMulti() || s.multi.inAtomicUnit {
+func (x *executor) blocks(spec *command.Spec) bool {
+	if spec.Flags&command.Blocking == 0 || x.InMulti() || x.multi.inAtomicUnit {
 		return false
 	}
-	return spec.TimeoutAt(s.ctx.Argv) != 0
+	return spec.TimeoutAt(x.ctx.Argv) != 0
 }
 
 // needsReplicas reports whether those gates stop the planned command. f holds the flags of this call.
-func (s *Session) needsReplicas(spec *command.Spec, f command.Flags, queue bool) bool {
-	kind := s.replicaOutage()
+func (x *executor) needsReplicas(spec *command.Spec, f command.Flags, queue bool) bool {
+	kind := x.replicaOutage()
 	switch {
 	case f&command.Write != 0:
-		return s.terms.gates&gate.MinReplicas != 0 || !s.Parked() // nothing would wake a parked command again
+		return x.terms.gates&gate.MinReplicas != 0 || !x.Parked() // nothing would wake a parked command again
 	case kind == outage.None || queue:
 		return false
-	case s.beginsWatch(spec): // libraries take a failure after WATCH for a changed key
-		return s.hidesErrors(spec)
+	case x.beginsWatch(spec): // libraries take a failure after WATCH for a changed key
+		return x.hidesErrors(spec)
 	}
 
 	// A script usually runs, since it may only read. It waits beforehand if takeBackReply could not repeat it.
-	early := spec == s.e.exec && s.multi.scripts && s.multi.writes
-	if spec.Program != nil && s.ctx.Program != nil && f&command.MayReplicate != 0 {
-		early = kind == outage.Starting || s.ctx.Program.Publishes
+	early := spec == x.e.exec && x.multi.scripts && x.multi.writes
+	if spec.Program != nil && x.ctx.Program != nil && f&command.MayReplicate != 0 {
+		early = kind == outage.Starting || x.ctx.Program.Publishes
 	}
-	action := s.decide(spec, kind, true)
+	action := x.decide(spec, kind, true)
 	return early && (action == outage.Wait || action == outage.Decline)
 }

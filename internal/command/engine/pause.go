@@ -35,18 +35,18 @@ func (e *Engine) PauseStatus() gate.Status { return e.Gates.Status(e.nanos()) }
 // PauseClients starts a pause of ms milliseconds once the running writes have ended. New
 // writes wait from the moment of the call. If a script takes too long, it pauses nothing and
 // returns false.
-func (s *Session) PauseClients(ms int64, all bool) bool {
-	e := s.e
-	if s.multi.inAtomicUnit { // the transaction has every lock, so only commands without keys can be running
-		e.BeginPause(gate.ClientPause, s.ctx.Now+ms, all)
-		s.terms.gates = s.terms.gates.With(gate.Pause{Reason: gate.ClientPause, All: all}) // for the blocked clients that it wakes
-		s.Later(func() { s.waitFor(ForLocks, e.awaitRunning) })
+func (x *executor) PauseClients(ms int64, all bool) bool {
+	e := x.e
+	if x.multi.inAtomicUnit { // the transaction has every lock, so only commands without keys can be running
+		e.BeginPause(gate.ClientPause, x.ctx.Now+ms, all)
+		x.terms.gates = x.terms.gates.With(gate.Pause{Reason: gate.ClientPause, All: all}) // for the blocked clients that it wakes
+		x.Later(func() { x.waitFor(ForLocks, e.awaitRunning) })
 		return true
 	}
 
-	e.Gates.Pause(gate.Pause{Reason: gate.PendingClientPause, ID: s.ID, UntilNanos: gate.Forever}, e.nanos())
-	defer e.Gates.ResumeOne(gate.PendingClientPause, s.ID)
-	ended := s.waitFor(ForLocks, e.awaitRunning)
+	e.Gates.Pause(gate.Pause{Reason: gate.PendingClientPause, ID: x.ID, UntilNanos: gate.Forever}, e.nanos())
+	defer e.Gates.ResumeOne(gate.PendingClientPause, x.ID)
+	ended := x.waitFor(ForLocks, e.awaitRunning)
 	if !ended {
 		return false
 	}
@@ -58,10 +58,10 @@ func (s *Session) PauseClients(ms int64, all bool) bool {
 
 // PauseDB pauses the writes of the clients that have selected a database, so that it can be copied into
 // another one. It returns when the running writes have ended, or false if a script takes too long.
-func (s *Session) PauseDB(db int, ms int64) bool {
-	e := s.e
-	e.Gates.Pause(gate.Pause{Reason: gate.DatabasePause, ID: int64(db), UntilNanos: e.deadline(s.ctx.Now+ms, s.ctx.Now)}, e.nanos())
-	return s.multi.inAtomicUnit || s.waitFor(ForLocks, e.awaitRunning) // a transaction has every lock
+func (x *executor) PauseDB(db int, ms int64) bool {
+	e := x.e
+	e.Gates.Pause(gate.Pause{Reason: gate.DatabasePause, ID: int64(db), UntilNanos: e.deadline(x.ctx.Now+ms, x.ctx.Now)}, e.nanos())
+	return x.multi.inAtomicUnit || x.waitFor(ForLocks, e.awaitRunning) // a transaction has every lock
 }
 
 // UnpauseClients ends what PauseClients and PauseDB have begun.

@@ -139,7 +139,7 @@ func (p *pending) lastMail() *mail {
 func (p *pending) clear() { *p = pending{offset: p.offset} }
 
 // LogOffset returns the end of the session's last write in the change log.
-func (s *Session) LogOffset() int64 { return s.pending.offset }
+func (x *executor) LogOffset() int64 { return x.pending.offset }
 
 // SetLogOffset makes WAIT cover the writes of another session, up to an offset.
-func (s *Session) SetLogOffset(end int64) { s.pending.setOffset(end) }
+func (x *executor) SetLogOffset(end int64) { x.pending.setOffset(end) }

@@ -128,63 +128,63 @@ func (p *parked) moveTo(slot uint16) {
 }
 
 // placeKeys gives the keys of the planned command their slots in its database.
-func (s *Session) placeKeys(spec *command.Spec, queue bool) {
-	c, db := &s.ctx, s.dbIndex
+func (x *executor) placeKeys(spec *command.Spec, queue bool) {
+	c, db := &x.ctx, x.dbIndex
 	if queue {
-		db = int(s.multi.db)
+		db = int(x.multi.db)
 	}
-	if spec == s.e.exec {
-		s.planExec()
+	if spec == x.e.exec {
+		x.planExec()
 	} else if db != 0 && spec.NamesKeys() {
 		for i, k := range c.Keys {
-			c.Keys[i].Slot = s.e.Store.DB(db).SlotOf(c.Argv[k.Arg])
+			c.Keys[i].Slot = x.e.Store.DB(db).SlotOf(c.Argv[k.Arg])
 		}
 	}
 }
 
 // pinRefusal returns the error for a planned command with keys in a database that may not be used now, or "".
-func (s *Session) pinRefusal(spec *command.Spec) (text string) {
-	c := &s.ctx
+func (x *executor) pinRefusal(spec *command.Spec) (text string) {
+	c := &x.ctx
 	switch {
-	case spec == s.e.exec:
-		s.eachQueued(func(q queued, db int) {
+	case spec == x.e.exec:
+		x.eachQueued(func(q queued, db int) {
 			if text == "" && q.spec.NamesKeys() {
-				text = s.DBRefusal(s.e.Store.DB(db))
+				text = x.DBRefusal(x.e.Store.DB(db))
 			}
 		})
 		return text
 	case !spec.NamesKeys() || len(c.Keys) == 0:
 		return ""
 	}
-	return s.DBRefusal(c.DB)
+	return x.DBRefusal(c.DB)
 }
 
 // routeKeyless is route for a command or transaction of the proxy port that uses a database without naming keys.
-func (s *Session) routeKeyless(spec *command.Spec) (text string, why outage.Kind) {
-	d := s.dispatch.Load()
+func (x *executor) routeKeyless(spec *command.Spec) (text string, why outage.Kind) {
+	d := x.dispatch.Load()
 	switch {
 	case d == nil:
-	case spec == s.e.exec && !s.multi.dirty:
-		s.eachQueued(func(q queued, db int) {
+	case spec == x.e.exec && !x.multi.dirty:
+		x.eachQueued(func(q queued, db int) {
 			if text == "" && d.OnDatabase(q.spec) {
-				text, why = s.routeDatabase(spec, s.e.Store.DB(db))
+				text, why = x.routeDatabase(spec, x.e.Store.DB(db))
 			}
 		})
 	case d.OnDatabase(spec):
-		text, why = s.routeDatabase(spec, s.ctx.DB)
+		text, why = x.routeDatabase(spec, x.ctx.DB)
 	}
 	return text, why
 }
 
 // routeDatabase returns an error reply unless this node is a primary and, if db is unsharded, serves it.
-func (s *Session) routeDatabase(spec *command.Spec, db *store.DB) (text string, why outage.Kind) {
+func (x *executor) routeDatabase(spec *command.Spec, db *store.DB) (text string, why outage.Kind) {
 	switch {
-	case s.terms.view.Replica:
+	case x.terms.view.Replica:
 		return errReadOnly, outage.NotPrimary
-	case s.terms.demands.Pin(db) == store.NoPin:
+	case x.terms.demands.Pin(db) == store.NoPin:
 		return "", outage.None
-	case db.Pin() != s.terms.demands.Pin(db):
-		return s.DBRefusal(db), outage.Down
+	case db.Pin() != x.terms.demands.Pin(db):
+		return x.DBRefusal(db), outage.Down
 	}
-	return s.route(spec, []command.Key{{Slot: uint16(db.Pin())}})
+	return x.route(spec, []command.Key{{Slot: uint16(db.Pin())}})
 }

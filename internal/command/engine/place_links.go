@@ -33,7 +33,7 @@ func (b Batch) KeepPlace(i int, tx Transaction) {
 	if s.e.order.Any() {
 		rank = s.e.order.Rank(conn, rank)
 	}
-	w.batch, w.from, w.tx = (*waitingBatch)(s), i, tx
+	w.batch, w.from, w.tx = (*waitingBatch)(&s.executor), i, tx
 	w.place.WaitForLink(&s.e.order, w, rank)
 }
 

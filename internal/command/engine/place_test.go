@@ -43,7 +43,7 @@ func TestWaitingInputRunsWholeAndFirst(t *testing.T) {
 		other.is("MSET free first busy first", "+OK")
 		unlock := l.waitsAtLock(earlier, strings.Split(tt.earlier, "; ")...)
 		later.send(append(strings.Split(tt.later, "; "), "ECHO done")...)
-		l.awaitCall("(*Session).awaitClaim(")
+		l.awaitCall("(*executor).awaitClaim(")
 
 		if !strings.Contains(tt.earlier, "MSET") { // which may hold that lock while it waits for the other
 			other.is("GET free", "$5 first")
@@ -71,7 +71,7 @@ func TestGivenUpInputBeyondTheBatchHoldsUpLaterWrites(t *testing.T) {
 		l.until("the claim covers that input", func() bool { return l.Claimed("free") })
 		l.dial().is("SET unrelated 1", "+OK")
 		later.send("SET free new")
-		l.awaitCall("(*Session).awaitClaim(")
+		l.awaitCall("(*executor).awaitClaim(")
 		l.dial().is("GET free", "$-1")
 
 		unlock()

@@ -9,41 +9,41 @@ import (
 )
 
 // touch prefetches the memory that the commands of a batch will need.
-func (s *Session) touch(cmds int) {
+func (b *plans) touch(db *store.DB, cmds int) {
 	var of [maxBatch]uint8 // the command of each touch
 	n, members, further := 0, 0, 0
-	for i := range s.batch[:cmds] {
-		p := &s.batch[i]
+	for i := range b.batch[:cmds] {
+		p := &b.batch[i]
 		if !p.has {
 			continue
 		}
-		if first, last, step := p.keyRange(); last > first && further+(last-first)/step <= len(s.further) {
+		if first, last, step := p.keyRange(); last > first && further+(last-first)/step <= len(b.further) {
 			p.from = uint16(further)
 			for arg := first + step; arg <= last; arg += step {
-				s.further[further] = command.MakeKey(arg, p.argv[arg])
+				b.further[further] = command.MakeKey(arg, p.argv[arg])
 				further++
 			}
 			p.to = uint16(further)
 		}
 		if p.member() != nil {
 			members++
-		} else if n > 0 && s.touches[n-1].Hash == p.key.Hash {
+		} else if n > 0 && b.touches[n-1].Hash == p.key.Hash {
 			continue
 		}
-		s.touches[n].Hash, s.touches[n].Slot, of[n] = p.key.Hash, p.key.Slot, uint8(i)
+		b.touches[n].Hash, b.touches[n].Slot, of[n] = p.key.Hash, p.key.Slot, uint8(i)
 		n++
 	}
 	if n > 1 {
-		s.db().TouchAhead(s.touches[:n])
+		db.TouchAhead(b.touches[:n])
 	}
 	if members > 1 {
-		s.db().TouchMembers(s.touches[:n], func(i int) []byte { return s.batch[of[i]].member() })
+		db.TouchMembers(b.touches[:n], func(i int) []byte { return b.batch[of[i]].member() })
 	}
-	for keys := range slices.Chunk(s.further[:further], len(s.touches)) {
+	for keys := range slices.Chunk(b.further[:further], len(b.touches)) {
 		for i, k := range keys {
-			s.touches[i].Hash, s.touches[i].Slot = k.Hash, k.Slot
+			b.touches[i].Hash, b.touches[i].Slot = k.Hash, k.Slot
 		}
-		s.db().TouchAhead(s.touches[:len(keys)])
+		db.TouchAhead(b.touches[:len(keys)])
 	}
 }
 

@@ -48,29 +48,29 @@ func (cl *Client) holdPushesNow() {
 
 // mergePushes puts what was held back behind the reply of the command that has just run.
 // Only the session's owner calls it, with holding set.
-func (s *Session) mergePushes() {
-	p := &s.pushes
+func (x *executor) mergePushes() {
+	p := &x.pushes
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.later) > 0 {
-		s.replies.Raw(p.later)
+		x.replies.Raw(p.later)
 		p.reuse()
 	}
 }
 
 // pushesFirst puts what was held back before the reply of the running command, which has just
 // ended a subscription. After that reply, the client would take a message for its next reply.
-func (s *Session) pushesFirst() {
-	p := &s.pushes
-	if !s.multi.inAtomicUnit {
-		s.mergePushes()
+func (x *executor) pushesFirst() {
+	p := &x.pushes
+	if !x.multi.inAtomicUnit {
+		x.mergePushes()
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !s.replies.RESP3() { // in RESP3 a push cannot be mistaken for a reply, and these may concern the transaction's own commands
-		s.replies.insert(s.multi.replyAt, p.later)
-		s.multi.replyAt += replyMark(len(p.later))
+	if !x.replies.RESP3() { // in RESP3 a push cannot be mistaken for a reply, and these may concern the transaction's own commands
+		x.replies.insert(x.multi.replyAt, p.later)
+		x.multi.replyAt += replyMark(len(p.later))
 		p.reuse()
 	}
 }
@@ -118,25 +118,25 @@ func (cl *Client) push(b []byte) {
 // afterSpecial ends what lasts for one command only: CLIENT REPLY SKIP and CLIENT CACHING.
 // quiet says that replies were off before the command ran; then the buffer holds only its
 // reply.
-func (s *Session) afterSpecial(p *planned, quiet bool) {
-	if s.rule().replies == errorEndsImport {
-		s.afterImport()
+func (x *executor) afterSpecial(p *planned, quiet bool) {
+	if x.rule().replies == errorEndsImport {
+		x.afterImport()
 		return
 	}
-	if s.special&specialReply != 0 {
-		if quiet && s.flags&(flagReplyOff|flagReplySkip) != 0 && !p.hasFlag(command.RepliesByPush) {
-			s.replies.drop()
+	if x.special&specialReply != 0 {
+		if quiet && x.flags&(flagReplyOff|flagReplySkip) != 0 && !p.hasFlag(command.RepliesByPush) {
+			x.replies.drop()
 		}
-		s.flags &^= flagReplySkip
-		if s.flags&flagReplySkipNext != 0 {
-			s.flags = s.flags&^flagReplySkipNext | flagReplySkip
+		x.flags &^= flagReplySkip
+		if x.flags&flagReplySkipNext != 0 {
+			x.flags = x.flags&^flagReplySkipNext | flagReplySkip
 		}
-		if s.flags&(flagReplyOff|flagReplySkip) == 0 {
-			s.special &^= specialReply
+		if x.flags&(flagReplyOff|flagReplySkip) == 0 {
+			x.special &^= specialReply
 		}
 	}
-	if s.special&specialMulti == 0 && !p.hasFlag(command.KeepsCaching) {
-		s.cache.EndCaching()
+	if x.special&specialMulti == 0 && !p.hasFlag(command.KeepsCaching) {
+		x.cache.EndCaching()
 	}
 }
 

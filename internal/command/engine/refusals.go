@@ -30,51 +30,51 @@ const (
 )
 
 // gateSession returns the error for a command that the state of the connection forbids, or
-// "". It is called only if s.special is not zero.
-func (s *Session) gateSession(spec *command.Spec) string {
-	if s.special&specialAuth != 0 && spec.Flags&command.NoAuth == 0 {
+// "". It is called only if x.special is not zero.
+func (x *executor) gateSession(spec *command.Spec) string {
+	if x.special&specialAuth != 0 && spec.Flags&command.NoAuth == 0 {
 		return errNoAuth
 	}
-	if s.special&specialInternal != 0 {
-		return s.gateInternal(spec)
+	if x.special&specialInternal != 0 {
+		return x.gateInternal(spec)
 	}
-	if s.rule().replies == replyEndsLink && spec.Flags&(command.ReadOnly|command.Write|command.MayReplicate) != 0 {
-		return s.refuseReplica(spec)
+	if x.rule().replies == replyEndsLink && spec.Flags&(command.ReadOnly|command.Write|command.MayReplicate) != 0 {
+		return x.refuseReplica(spec)
 	}
 	return ""
 }
 
 // checkGates judges the planned command by the gates and pauses of its terms. It runs under the
 // command's slot locks, after the check for redirects.
-func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
-	g, f := s.terms.gates, spec.CallFlags(s.ctx.Program)
-	if spec == s.e.exec {
-		f |= s.multi.flags & (command.Write | command.DenyOOM)
-		f &^= s.multi.lacking & (command.Stale | command.Loading)
+func (x *executor) checkGates(spec *command.Spec, a *admission) verdict {
+	g, f := x.terms.gates, spec.CallFlags(x.ctx.Program)
+	if spec == x.e.exec {
+		f |= x.multi.flags & (command.Write | command.DenyOOM)
+		f &^= x.multi.lacking & (command.Stale | command.Loading)
 	}
 	write, replica := f&command.Write != 0, g&gate.Replica != 0
-	postponed := g.PostponesReadOnly() && !s.multi.inAtomicUnit
+	postponed := g.PostponesReadOnly() && !x.multi.inAtomicUnit
 
 	switch {
-	case s.tellsStuck(g, spec):
+	case x.tellsStuck(g, spec):
 		return a.refuse(errStuck)
-	case s.rule().gates == noGates:
+	case x.rule().gates == noGates:
 		return admitted
-	case s.rule().gates != clientGates:
-		return s.gateImport(spec, a)
-	case replica && g&gate.Leaving != 0 && !s.Parked() && s.needsPrimary(spec, f):
+	case x.rule().gates != clientGates:
+		return x.gateImport(spec, a)
+	case replica && g&gate.Leaving != 0 && !x.Parked() && x.needsPrimary(spec, f):
 		a.outage = outage.Left
 		return a.refuse(errShuttingDown)
 	}
 
-	if replica && s.flags&FlagRedirect != 0 {
-		read := f&command.ReadOnly != 0 || (spec == s.e.exec && s.multi.flags&command.ReadOnly != 0)
-		if write || (read && s.flags&FlagReadOnly == 0) {
-			if to := s.e.redirect.Load(); to != nil {
+	if replica && x.flags&FlagRedirect != 0 {
+		read := f&command.ReadOnly != 0 || (spec == x.e.exec && x.multi.flags&command.ReadOnly != 0)
+		if write || (read && x.flags&FlagReadOnly == 0) {
+			if to := x.e.redirect.Load(); to != nil {
 				return a.refuseVerbatim(*to)
 			}
 			if postponed {
-				return a.waitFor(s.e.Gates.WaitForRole())
+				return a.waitFor(x.e.Gates.WaitForRole())
 			}
 		}
 	}
@@ -83,30 +83,30 @@ func (s *Session) checkGates(spec *command.Spec, a *admission) verdict {
 	case g&gate.OOM != 0 && (f&command.DenyOOM != 0 || a.queue): // a queue uses memory, whatever the command
 		return a.refuse(errOOM)
 	case g&gate.Misconf != 0 && !replica && (write || spec.Flags&command.HealthCheck != 0):
-		return a.refuse(*s.terms.misconf)
-	case g&(gate.MinReplicas|gate.ReplicasDue) != 0 && !replica && s.needsReplicas(spec, f, a.queue):
-		a.outage = s.replicaOutage()
-		if s.pending.needsConfirmation() {
+		return a.refuse(*x.terms.misconf)
+	case g&(gate.MinReplicas|gate.ReplicasDue) != 0 && !replica && x.needsReplicas(spec, f, a.queue):
+		a.outage = x.replicaOutage()
+		if x.pending.needsConfirmation() {
 			return a.refuse(errNoReplicas + adviceNoReplicas)
 		}
 		return a.refuse(errNoReplicas)
-	case write && s.terms.readOnly():
+	case write && x.terms.readOnly():
 		if postponed {
-			return a.waitFor(s.e.Gates.WaitForRole())
+			return a.waitFor(x.e.Gates.WaitForRole())
 		}
 		return a.refusePassing(errReadOnly)
-	case s.subscriber.Any() && !s.replies.RESP3() && spec.Flags&command.AllowSubscribed == 0:
+	case x.subscriber.Any() && !x.replies.RESP3() && spec.Flags&command.AllowSubscribed == 0:
 		return a.refuse(errSubContext1 + spec.Full + errSubContext2)
 	case g&gate.Stale != 0 && f&command.Stale == 0:
 		return a.refusePassing(errMasterDown)
 	case g.PostponesLoading() && g&(gate.Loading|gate.Recovery) != 0 && f&command.Loading == 0:
-		return a.waitFor(s.e.Gates.WaitForStart())
+		return a.waitFor(x.e.Gates.WaitForStart())
 	case g&(gate.Loading|gate.OtherData) != 0 && f&command.Loading == 0, g&gate.AsyncLoading != 0 && f&command.NoAsyncLoading != 0:
 		return a.refusePassing(ErrLoading)
 	case g&gate.Recovery != 0 && f&command.Loading == 0 && !passesRecovery(g, spec):
 		return a.refusePassing(errRecovery)
-	case g.AnyPause() && !s.multi.inAtomicUnit:
-		return a.waitIf(s.checkPauses(spec, f))
+	case g.AnyPause() && !x.multi.inAtomicUnit:
+		return a.waitIf(x.checkPauses(spec, f))
 	}
 	return admitted
 }
@@ -117,21 +117,21 @@ func passesRecovery(g gate.Set, spec *command.Spec) bool {
 }
 
 // needsPrimary reports whether a node that has left its role would give the planned command old data, or pause it for good.
-func (s *Session) needsPrimary(spec *command.Spec, f command.Flags) bool {
-	if spec == s.e.exec {
-		f |= s.multi.flags
+func (x *executor) needsPrimary(spec *command.Spec, f command.Flags) bool {
+	if spec == x.e.exec {
+		f |= x.multi.flags
 	}
-	return f&(command.ReadOnly|command.Write|command.MayReplicate) != 0 || s.beginsWatch(spec)
+	return f&(command.ReadOnly|command.Write|command.MayReplicate) != 0 || x.beginsWatch(spec)
 }
 
 // gateImport does the work of checkGates for an import session.
-func (s *Session) gateImport(spec *command.Spec, a *admission) verdict {
-	g := s.terms.gates
-	f, functions := spec.Flags, s.rule().gates == pullGates && spec.Flags&command.RestoresFunctions != 0
+func (x *executor) gateImport(spec *command.Spec, a *admission) verdict {
+	g := x.terms.gates
+	f, functions := spec.Flags, x.rule().gates == pullGates && spec.Flags&command.RestoresFunctions != 0
 	switch {
 	case f&(command.SyncsSlots|command.SelectsDB) != 0:
 		return admitted
-	case !functions && (f&(command.Write|command.ReplicatedRead|command.WritesCache) == 0 || len(s.ctx.Keys) == 0):
+	case !functions && (f&(command.Write|command.ReplicatedRead|command.WritesCache) == 0 || len(x.ctx.Keys) == 0):
 		return a.refuse(errImportWhat)
 	case g&gate.Replica != 0:
 		return a.refuse(errReadOnly)
@@ -140,23 +140,23 @@ func (s *Session) gateImport(spec *command.Spec, a *admission) verdict {
 	case g&gate.OOM != 0 && f&command.DenyOOM != 0:
 		return a.refuse(errOOM)
 	case g&gate.Misconf != 0:
-		return a.refuse(*s.terms.misconf)
+		return a.refuse(*x.terms.misconf)
 	}
-	for _, k := range s.ctx.Keys {
-		if !s.e.Store.SlotArriving(k.Slot) {
+	for _, k := range x.ctx.Keys {
+		if !x.e.Store.SlotArriving(k.Slot) {
 			return a.refuse(errNotImporting)
 		}
 	}
-	return a.waitIf(s.e.Gates.Check(g, &gate.Request{Access: gate.Writes}))
+	return a.waitIf(x.e.Gates.Check(g, &gate.Request{Access: gate.Writes}))
 }
 
 // Prepare returns the error that forbids a script to begin, "" if there is none. write: the
 // script declares that it may write, as functions do, and scripts whose first line gives
 // flags.
 func (r *Script) Prepare(write bool) string {
-	s, t := r.s, &r.s.terms
+	x, t := r.x, &r.x.terms
 	g := t.gates
-	if g&^gate.ReadOnly == 0 || s.rule().gates != clientGates {
+	if g&^gate.ReadOnly == 0 || x.rule().gates != clientGates {
 		return ""
 	}
 	switch {
@@ -175,9 +175,9 @@ func (r *Script) Prepare(write bool) string {
 // refusal returns the error if the state of the server, the user's rights or the script's
 // flags forbid a call.
 func (r *Script) refusal(spec *command.Spec) string {
-	s, t := r.s, &r.s.terms
-	if s.limited() {
-		if text := s.lacks(spec, s.ctx.Argv); text != "" {
+	x, t := r.x, &r.x.terms
+	if x.limited() {
+		if text := x.lacks(spec, x.ctx.Argv); text != "" {
 			switch text {
 			case errLackKey:
 				return "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments"
@@ -194,7 +194,7 @@ func (r *Script) refusal(spec *command.Spec) string {
 		return errScriptWrite
 	}
 	g := t.gates
-	if g&^gate.ReadOnly == 0 || s.rule().gates != clientGates {
+	if g&^gate.ReadOnly == 0 || x.rule().gates != clientGates {
 		return ""
 	}
 	switch {
@@ -209,7 +209,7 @@ func (r *Script) refusal(spec *command.Spec) string {
 	case r.Wrote(): // a script or transaction that has begun to write may finish
 	case write && t.unsafeToWrite() != "":
 		if g&gate.Misconf == 0 {
-			s.multi.outage = s.replicaOutage()
+			x.multi.outage = x.replicaOutage()
 		}
 		return t.unsafeToWrite()
 	case g&gate.OOM != 0 && spec.Flags&command.DenyOOM != 0 && !r.AllowOOM:
@@ -224,6 +224,6 @@ const errStuck = "STUCK A lock has been held for longer than stuck-lock-threshol
 
 // tellsStuck reports whether a command gets errStuck. A slow script has its own reply, BUSY, which
 // says how to end it.
-func (s *Session) tellsStuck(gates gate.Set, spec *command.Spec) bool {
-	return gates&gate.Stuck != 0 && spec.Flags&command.HealthCheck != 0 && s.rule().gates == clientGates && !s.e.ScriptBusy()
+func (x *executor) tellsStuck(gates gate.Set, spec *command.Spec) bool {
+	return gates&gate.Stuck != 0 && spec.Flags&command.HealthCheck != 0 && x.rule().gates == clientGates && !x.e.ScriptBusy()
 }

@@ -69,19 +69,19 @@ func (cl *Client) MarkSnapshotOnly() { cl.flags |= flagSnapshotOnly }
 
 // refuseReply ends the link of a replica that has asked for an answer. It cannot have one: the
 // feed writes to the connection, and a reply would be read as part of the stream.
-func (s *Session) refuseReply() {
-	if spec := s.shown.lastCmd.Load(); spec != nil && spec.Flags&command.FromReplica == 0 {
-		s.e.Log.Warn("Replica generated a reply to command '" + spec.Full + "', disconnecting it: " + s.conn.RemoteAddr())
-		s.replies.closeAfterSending()
+func (x *executor) refuseReply() {
+	if spec := x.shown.lastCmd.Load(); spec != nil && spec.Flags&command.FromReplica == 0 {
+		x.e.Log.Warn("Replica generated a reply to command '" + spec.Full + "', disconnecting it: " + x.conn.RemoteAddr())
+		x.replies.closeAfterSending()
 	}
 }
 
 // refuseReplica returns the error for a replica that sends a command with keys. The error is never
 // sent: refuseReply closes the link.
-func (s *Session) refuseReplica(spec *command.Spec) string {
+func (x *executor) refuseReplica(spec *command.Spec) string {
 	const text = "Replica can't interact with the keyspace"
-	s.e.Log.Warn("== CRITICAL == This " + s.e.Env.Say("master", "primary") + " is sending an error to its replica: '" + text + "' after processing the command '" + spec.Full + "'")
-	s.shown.lastCmd.Store(spec)
+	x.e.Log.Warn("== CRITICAL == This " + x.e.Env.Say("master", "primary") + " is sending an error to its replica: '" + text + "' after processing the command '" + spec.Full + "'")
+	x.shown.lastCmd.Store(spec)
 	return "ERR " + text
 }
 
@@ -157,7 +157,7 @@ func (cl *Client) SelectDB(n int) {
 }
 
 // SetRevision gives the revision of the commands that Replay gets next from a file.
-func (s *Session) SetRevision(r command.Revision) { s.ctx.Revision = r }
+func (x *executor) SetRevision(r command.Revision) { x.ctx.Revision = r }
 
 // InMulti reports whether a transaction is being queued. Only the session's goroutine calls
 // it.
@@ -179,27 +179,27 @@ var ErrFailed = errors.New("engine: a command from the primary failed")
 
 // failed records that the running command, or a command of its transaction, has failed.
 // The first failure counts, unless a later command was not understood.
-func (s *Session) failed(spec *command.Spec, text string, unclear bool) {
-	if s.rule().logs {
+func (x *executor) failed(spec *command.Spec, text string, unclear bool) {
+	if x.rule().logs {
 		return
 	}
-	s.e.Stats.Unexpected.Add(1)
-	if s.Link.failure == nil || unclear && !s.Link.failure.Unclear {
-		s.Link.failure = &Failure{Spec: spec, Text: text, Unclear: unclear}
+	x.e.Stats.Unexpected.Add(1)
+	if x.Link.failure == nil || (unclear && !x.Link.failure.Unclear) {
+		x.Link.failure = &Failure{Spec: spec, Text: text, Unclear: unclear}
 	}
 }
 
 // continueAfterFailure asks OnFailure whether to go on after a failure.
-func (s *Session) continueAfterFailure(argv [][]byte) bool {
-	f := s.Link.failure
-	s.Link.failure = nil
+func (x *executor) continueAfterFailure(argv [][]byte) bool {
+	f := x.Link.failure
+	x.Link.failure = nil
 	if f.Spec != nil {
 		f.Name = f.Spec.Full
 	} else {
 		f.Name = strings.ToLower(command.Clean(argv[0], 128))
 		f.Text, _, _ = strings.Cut(f.Text, ", with args")
 	}
-	return s.Link.OnFailure == nil || s.Link.OnFailure(f)
+	return x.Link.OnFailure == nil || x.Link.OnFailure(f)
 }
 
 // ErrStream says that a replication stream contains something that is not a command.
@@ -251,7 +251,7 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		return 0, err
 	}
 	if cmds > 1 {
-		s.touch(cmds)
+		s.touch(s.db(), cmds)
 	}
 	if s.e.Gates.Load()&gate.CheckOOM != 0 { // replica-ignore-maxmemory may be off
 		s.evict()

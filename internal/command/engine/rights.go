@@ -49,7 +49,7 @@ func (cl *Client) fixRights() {
 	}
 }
 
-// limited reports whether s.login.rights restrict the command. While no user is restricted, commands do not
+// limited reports whether cl.login.rights restrict the command. While no user is restricted, commands do not
 // call fixRights, and what an earlier one left there has an older version.
 func (cl *Client) limited() bool {
 	return cl.login.rights != nil && cl.login.rightsAt == cl.login.rules && cl.rule().checked
@@ -62,23 +62,23 @@ func changesRules(spec *command.Spec) bool {
 
 // ChangesRulesInSteps reports whether a transaction is running in which several commands change users or settings.
 // What one of them leaves is then only an intermediate state.
-func (s *Session) ChangesRulesInSteps() bool {
+func (x *executor) ChangesRulesInSteps() bool {
 	steps := 0
-	for _, q := range s.multi.queue {
+	for _, q := range x.multi.queue {
 		if changesRules(q.spec) {
 			steps++
 		}
 	}
-	return s.multi.inAtomicUnit && steps > 1
+	return x.multi.inAtomicUnit && steps > 1
 }
 
 // ReadUsers calls read, and repeats the call if a transaction was changing users or settings
 // meanwhile. It does not wait for a slow script in such a transaction, because the operator must be
 // able to log in and kill it.
-func (s *Session) ReadUsers(read func()) {
-	for e := s.e; ; {
+func (x *executor) ReadUsers(read func()) {
+	for e := x.e; ; {
 		rules := e.rules.Load()
-		if rules&rulesChanging != 0 && !s.multi.inAtomicUnit && e.Store.LockUnless(0, e.busy) {
+		if rules&rulesChanging != 0 && !x.multi.inAtomicUnit && e.Store.LockUnless(0, e.busy) {
 			e.Store.Unlock(0)
 			continue
 		}
@@ -89,32 +89,33 @@ func (s *Session) ReadUsers(read func()) {
 }
 
 // loginRequired reports whether new clients have to authenticate.
-func (s *Session) loginRequired() (required bool) {
-	if s.e.Auth != nil {
-		s.ReadUsers(func() { required = s.e.Auth.Required() })
+func (x *executor) loginRequired() (required bool) {
+	if x.e.Auth != nil {
+		x.ReadUsers(func() { required = x.e.Auth.Required() })
 	}
 	return required
 }
 
 // checkRights refuses a command that the user may not run, and reports whether it may go on.
 // The caller holds no locks.
-func (s *Session) checkRights(spec *command.Spec, argv [][]byte) bool {
-	e := s.e
+func (x *executor) checkRights(spec *command.Spec, argv [][]byte) bool {
+	e := x.e
 	for {
-		s.login.rules = e.rules.Load()
-		if s.login.rules&rulesChanging != 0 && spec.Flags&command.AllowBusy == 0 && e.Store.LockUnless(0, e.busy) {
+		x.login.rules = e.rules.Load()
+		if x.login.rules&rulesChanging != 0 && spec.Flags&command.AllowBusy == 0 && e.Store.LockUnless(0, e.busy) {
 			e.Store.Unlock(0)
 			continue
 		}
-		if s.fixRights(); s.special&specialAuth != 0 {
+		x.fixRights()
+		if x.special&specialAuth != 0 {
 			return true
 		}
-		lack, object := s.missing(spec, argv)
+		lack, object := x.missing(spec, argv)
 		if lack == LackNothing {
 			return true
 		}
-		if e.rules.Load() == s.login.rules {
-			s.refuse(spec, s.deny(spec, argv, lack, object))
+		if e.rules.Load() == x.login.rules {
+			x.refuse(spec, x.deny(spec, argv, lack, object))
 			return false
 		}
 	}
@@ -122,24 +123,24 @@ func (s *Session) checkRights(spec *command.Spec, argv [][]byte) bool {
 
 // lacks returns the error for a command that the user has no right to run, "" if it may
 // run.
-func (s *Session) lacks(spec *command.Spec, argv [][]byte) string {
-	if lack, object := s.missing(spec, argv); lack != LackNothing {
-		return s.deny(spec, argv, lack, object)
+func (x *executor) lacks(spec *command.Spec, argv [][]byte) string {
+	if lack, object := x.missing(spec, argv); lack != LackNothing {
+		return x.deny(spec, argv, lack, object)
 	}
 	return ""
 }
 
 // missing returns which right the user lacks for a command.
-func (s *Session) missing(spec *command.Spec, argv [][]byte) (lack Lack, object string) {
-	if !s.limited() || spec.Flags&command.OwnRights != 0 {
+func (x *executor) missing(spec *command.Spec, argv [][]byte) (lack Lack, object string) {
+	if !x.limited() || spec.Flags&command.OwnRights != 0 {
 		return LackNothing, ""
 	}
-	return s.login.rights.Check(s.Call(spec, argv))
+	return x.login.rights.Check(x.Call(spec, argv))
 }
 
 // deny counts and logs a refusal, and returns its error.
-func (s *Session) deny(spec *command.Spec, argv [][]byte, lack Lack, object string) string {
-	st := s.e.Stats
+func (x *executor) deny(spec *command.Spec, argv [][]byte, lack Lack, object string) string {
+	st := x.e.Stats
 	switch lack {
 	case LackCommand:
 		st.DeniedCommand.Add(1)
@@ -150,15 +151,15 @@ func (s *Session) deny(spec *command.Spec, argv [][]byte, lack Lack, object stri
 	case LackDatabase:
 		st.DeniedDatabase.Add(1)
 	}
-	c := &s.ctx
+	c := &x.ctx
 	was, args := c.Spec, c.Argv
 	switch c.Spec, c.Argv = spec, argv; { // the log shows the command as the client sent it
 	case c.Scripted:
-		c.Spec, c.Argv = s.script.spec, s.script.argv
-	case s.multi.inAtomicUnit:
-		c.Spec, c.Argv = s.e.exec, nil
+		c.Spec, c.Argv = x.script.spec, x.script.argv
+	case x.multi.inAtomicUnit:
+		c.Spec, c.Argv = x.e.exec, nil
 	}
-	s.denied(lack.String(), command.Clean([]byte(object), 128), s.login.user)
+	x.denied(lack.String(), command.Clean([]byte(object), 128), x.login.user)
 	c.Spec, c.Argv = was, args
 	switch lack {
 	case LackKey:
@@ -168,7 +169,7 @@ func (s *Session) deny(spec *command.Spec, argv [][]byte, lack Lack, object stri
 	case LackDatabase:
 		return errLackDatabase
 	}
-	return "NOPERM User " + s.login.user + " has no permissions to run the '" + object + "' command"
+	return "NOPERM User " + x.login.user + " has no permissions to run the '" + object + "' command"
 }
 
 const (
@@ -179,42 +180,42 @@ const (
 
 // Call returns a command of the client with the database it would run in: commands queued
 // after a SELECT run in that database.
-func (s *Session) Call(spec *command.Spec, argv [][]byte) Call {
-	db := s.dbIndex
-	if s.special&specialMulti != 0 {
-		db = int(s.multi.db)
+func (x *executor) Call(spec *command.Spec, argv [][]byte) Call {
+	db := x.dbIndex
+	if x.special&specialMulti != 0 {
+		db = int(x.multi.db)
 	}
-	return Call{spec, argv, db, s.UsableDBs()}
+	return Call{spec, argv, db, x.UsableDBs()}
 }
 
 // ReadsAll reports whether the client may read any key with the running command, as SORT
 // does, where elements name keys.
-func (s *Session) ReadsAll() bool {
-	return !s.limited() || s.login.rights.ReadsAll(s.Call(s.ctx.Spec, s.ctx.Argv))
+func (x *executor) ReadsAll() bool {
+	return !x.limited() || x.login.rights.ReadsAll(x.Call(x.ctx.Spec, x.ctx.Argv))
 }
 
 // KeyPatterns returns the patterns of the keys that the client may read, or write, with the running command.
-func (s *Session) KeyPatterns(write bool) []string {
-	if !s.limited() {
+func (x *executor) KeyPatterns(write bool) []string {
+	if !x.limited() {
 		return []string{"*"}
 	}
-	return s.login.rights.KeyPatterns(s.Call(s.ctx.Spec, s.ctx.Argv), write)
+	return x.login.rights.KeyPatterns(x.Call(x.ctx.Spec, x.ctx.Argv), write)
 }
 
 // MayRead implements command.Client. A refusal is counted, and recorded in ACL LOG.
-func (s *Session) MayRead(key []byte) bool { return s.mayRead(key, true) }
+func (x *executor) MayRead(key []byte) bool { return x.mayRead(key, true) }
 
 // Sees implements command.Client.
-func (s *Session) Sees(key []byte) bool { return s.mayRead(key, false) }
+func (x *executor) Sees(key []byte) bool { return x.mayRead(key, false) }
 
-func (s *Session) mayRead(key []byte, record bool) bool {
-	if !s.limited() {
+func (x *executor) mayRead(key []byte, record bool) bool {
+	if !x.limited() {
 		return true
 	}
-	argv := s.ctx.Argv
-	lack, object := s.missing(s.ctx.Spec.Reading(len(argv)), append(argv[:len(argv):len(argv)], key))
+	argv := x.ctx.Argv
+	lack, object := x.missing(x.ctx.Spec.Reading(len(argv)), append(argv[:len(argv):len(argv)], key))
 	if lack != LackNothing && record {
-		s.deny(s.ctx.Spec, argv, lack, object)
+		x.deny(x.ctx.Spec, argv, lack, object)
 	}
 	return lack == LackNothing
 }

@@ -13,12 +13,12 @@ const errScriptShard = "CROSSSLOT The script would reach the keys of only one sh
 
 // ShardRefusal implements command.Client. A client of the proxy port takes the cluster for one server, but its
 // script runs on one node.
-func (s *Session) ShardRefusal(slot int) string {
-	if s.dispatch.Load() == nil {
+func (x *executor) ShardRefusal(slot int) string {
+	if x.dispatch.Load() == nil {
 		return ""
 	}
 
-	v := s.terms.view
+	v := x.terms.view
 	if slot != hashslot.AnySlot {
 		down := v.Held == nil // whether a script runs then was decided at its admission
 		if v.Owns(uint16(slot)) || (down && !v.Foreign(uint16(slot))) {
@@ -29,11 +29,11 @@ func (s *Session) ShardRefusal(slot int) string {
 
 	// The first slots that move to a second shard stay whole here until they are handed over.
 	lacksSlots := slices.ContainsFunc(v.Own[:], func(word uint64) bool { return word != math.MaxUint64 })
-	if lacksSlots && !s.OneShard() {
+	if lacksSlots && !x.OneShard() {
 		return errScriptShard
 	}
-	if s.ctx.DB.Pin() == store.NoPin {
-		s.script.maySpan() // counts it
+	if x.ctx.DB.Pin() == store.NoPin {
+		x.script.maySpan() // counts it
 	}
 	return ""
 }

@@ -93,7 +93,7 @@ func TestScriptWaitsForFirstKey(t *testing.T) {
 	c.want("+OK +OK +OK")
 	l.Store.LockGlobal()
 	c.send("SCRIPTED SET,lock,new,NX,PX,500 GET,lock")
-	l.awaitCall("engine.(*Session).lockFor(")
+	l.awaitCall("engine.(*executor).lockFor(")
 	now.Add(2000)
 	l.Store.SwapDB(0, 1)
 	l.Store.UnlockGlobal()

@@ -13,25 +13,25 @@ import (
 
 // startClock sets the time at which the script begins.
 func (r *Script) startClock() {
-	s, c := r.s, &r.s.ctx
-	r.pinned = s.locks.undeclared && s.locks.kind != heldGlobal && !r.nested
+	x, c := r.x, &r.x.ctx
+	r.pinned = x.locks.undeclared && x.locks.kind != heldGlobal && !r.nested
 	if !r.pinned {
-		r.last = s.meter.lap()
+		r.last = x.meter.lap()
 		return
 	}
 	// The clock is read after scriptTime is stored, so a command that did not see scriptTime has an
 	// earlier time than the script.
-	s.e.scriptTime.Store(c.Now)
-	r.last = s.meter.lap()
-	if now := s.e.nowAt(r.last); now > c.Now {
+	x.e.scriptTime.Store(c.Now)
+	r.last = x.meter.lap()
+	if now := x.e.nowAt(r.last); now > c.Now {
 		c.Now = now
-		s.e.scriptTime.Store(now)
+		x.e.scriptTime.Store(now)
 	}
 }
 
 func (r *Script) stopClock() {
 	if r.pinned {
-		r.s.e.scriptTime.Store(0)
+		r.x.e.scriptTime.Store(0)
 	}
 }
 
@@ -46,25 +46,25 @@ func (e *Engine) ExpiryTime(now int64) int64 {
 
 // overtakesScript reports whether the planned command, which has its locks, could find a key expired
 // that is still alive at the time of the running script.
-func (s *Session) overtakesScript(spec *command.Spec, scriptTime int64) bool {
-	c, st := &s.ctx, s.e.Store
-	if s.locks.undeclared {
+func (x *executor) overtakesScript(spec *command.Spec, scriptTime int64) bool {
+	c, st := &x.ctx, x.e.Store
+	if x.locks.undeclared {
 		return false
 	}
-	if s.locks.global && spec.GlobalIf != nil { // it reads keys that no argument names
+	if x.locks.global && spec.GlobalIf != nil { // it reads keys that no argument names
 		return true
 	}
-	o, serves := c.Obj(0), s.mayServeWaiters(spec)
+	o, serves := c.Obj(0), x.mayServeWaiters(spec)
 	for i := range st.DBs() { // a transaction, a script, MOVE and COPY can reach other databases
 		db := st.DB(i)
 		if db.Empty() {
 			continue
 		}
-		if serves && s.holdsDueSlot(db) {
+		if serves && x.holdsDueSlot(db) {
 			return true
 		}
 		for _, k := range c.Keys {
-			if s.locks.confined && db.DueSlot(k.Slot, c.Now) {
+			if x.locks.confined && db.DueSlot(k.Slot, c.Now) {
 				return true
 			}
 			if !db.Find(k.Slot, k.Hash, c.Argv[k.Arg], o) || o.Expired(scriptTime) {
@@ -74,7 +74,8 @@ func (s *Session) overtakesScript(spec *command.Spec, scriptTime int64) bool {
 				return true
 			}
 			var links store.StripeSet // such as the destinations of compaction rules
-			if o.AddLinks(&links); links.Len() > 0 && s.holdsDueSlot(db) {
+			o.AddLinks(&links)
+			if links.Len() > 0 && x.holdsDueSlot(db) {
 				return true
 			}
 		}
@@ -84,12 +85,12 @@ func (s *Session) overtakesScript(spec *command.Spec, scriptTime int64) bool {
 
 // mayServeWaiters reports whether the planned command may serve a blocked one, such as BLMOVE, which has
 // keys of its own.
-func (s *Session) mayServeWaiters(spec *command.Spec) bool {
-	if spec.Flags&(command.Write|command.MayReplicate) == 0 && spec != s.e.exec {
+func (x *executor) mayServeWaiters(spec *command.Spec) bool {
+	if spec.Flags&(command.Write|command.MayReplicate) == 0 && spec != x.e.exec {
 		return false
 	}
-	for _, k := range s.ctx.Keys {
-		if s.e.waiters.stripes[store.StripeOf(k.Slot)].n.Load() != 0 {
+	for _, k := range x.ctx.Keys {
+		if x.e.waiters.stripes[store.StripeOf(k.Slot)].n.Load() != 0 {
 			return true
 		}
 	}
@@ -97,11 +98,11 @@ func (s *Session) mayServeWaiters(spec *command.Spec) bool {
 }
 
 // holdsDueSlot reports whether a key under the command's locks may have expired.
-func (s *Session) holdsDueSlot(db *store.DB) (due bool) {
-	locks := s.locks.stripes()
+func (x *executor) holdsDueSlot(db *store.DB) (due bool) {
+	locks := x.locks.stripes()
 	locks.Each(func(stripe int) {
 		for slot := stripe; slot < store.Slots && !due; slot += store.Stripes {
-			due = db.DueSlot(uint16(slot), s.ctx.Now)
+			due = db.DueSlot(uint16(slot), x.ctx.Now)
 		}
 	})
 	return due

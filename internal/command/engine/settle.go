@@ -82,49 +82,64 @@ func (s *Session) awaitReplicas() (confirmed bool) {
 	}
 
 	if p.flags&(command.Global|command.Write) == command.Global|command.Write {
-		s.Wait(ForOutside, func() { <-s.e.Confirmed() }) // a flush posts its invalidations without a session
+		s.wait(ForOutside, func() { <-s.e.Confirmed() }) // a flush posts its invalidations without a session
 	} else if last := p.lastMail(); last != nil {
-		s.Wait(ForOutside, func() { <-last.sent })
+		s.wait(ForOutside, func() { <-last.sent })
 	}
 	if invalidations != nil && s.forwarded() { // see invalidations.go
-		s.Wait(ForOutside, func() { <-invalidations.sent })
+		s.wait(ForOutside, func() { <-invalidations.sent })
 	}
 	return s.e.generation.Load() == p.generation
 }
 
 // awaitOtherNodes holds the replies of a batch until the other nodes have its messages and subscriptions. At an ordinary
 // port subscriptions wait briefly, so that the proxy ports count them, and messages wait only behind a long queue.
-func (s *Session) awaitOtherNodes() {
-	b, p := &s.e.PubSub, &s.pending
+func (x *executor) awaitOtherNodes() {
+	b, p := &x.e.PubSub, &x.pending
 	for p.busReach != pubsub.ThisNode && b.Full != nil && b.Full(p.busReach) {
-		s.Wait(ForOutside, func() { time.Sleep(roomPoll) })
+		x.wait(ForOutside, func() { time.Sleep(roomPoll) })
 	}
 	if b.Cluster == nil || !p.hasMessages() {
 		return
 	}
 
-	proxied, subscribed := s.Dispatcher() != nil, p.flags&command.RepliesByPush != 0
-	if proxied || subscribed || (s.rule().original && b.Cluster.Congested()) {
-		s.Wait(ForOutside, func() { b.Cluster.Await(subscribed && !proxied) })
+	proxied, subscribed := x.Dispatcher() != nil, p.flags&command.RepliesByPush != 0
+	if proxied || subscribed || (x.rule().original && b.Cluster.Congested()) {
+		x.wait(ForOutside, func() { b.Cluster.Await(subscribed && !proxied) })
 	}
 	if proxied && subscribed {
-		s.subscriber.Confirm()
+		x.subscriber.Confirm()
 	}
 }
 
 // flush sends the replies gathered so far.
-func (s *Session) flush() {
-	s.leavePlace()
+func (x *executor) flush() {
+	x.leavePlace()
 	switch {
-	case !s.replies.any():
-	case s.rule().replies == replyEndsLink:
-		s.refuseReply()
-		s.replies.drop()
+	case !x.replies.any():
+	case x.rule().replies == replyEndsLink:
+		x.refuseReply()
+		x.replies.drop()
 	default:
-		sent := s.replies.send(s.conn, &s.e.bigReplies)
-		if sent && s.special&specialAuth != 0 && s.conn.OutputPending() > guestPending {
-			s.e.Log.Warn("closing client that does not read and has not authenticated", "client", s.conn.RemoteAddr())
-			s.Kill()
+		sent := x.replies.send(x.conn, &x.e.bigReplies)
+		if sent && x.special&specialAuth != 0 && x.conn.OutputPending() > guestPending {
+			x.e.Log.Warn("closing client that does not read and has not authenticated", "client", x.conn.RemoteAddr())
+			x.Kill()
 		}
 	}
 }
+
+// SendValue replies with a big string at once, straight from the keyspace, and reports
+// whether it has. The caller holds the lock of the value's slot, and the command that runs
+// only reads. It is not possible where replies have to wait, or may yet be changed.
+func (x *executor) SendValue(v []byte) bool {
+	conn, ok := x.conn.(valueConn)
+	if !ok || x.special != 0 || x.pending.logged || x.pending.needsConfirmation() || x.multi.inAtomicUnit || x.e.holdAll.Load() != 0 {
+		return false
+	}
+	return x.replies.sendWithValue(conn, v)
+}
+
+// Answered returns a channel that is closed when the reply to the present command has left, or cannot. The
+// session runs no further batch until then. Only a command of this session may call it.
+func (x *executor) Answered() <-chan struct{} { return x.replies.whenSent() }

@@ -119,10 +119,10 @@ const roleGates = gate.Replica | gate.Stale
 
 // runAdmin runs an administrative command of a transaction. The settings and the role that it changes
 // apply to the commands after it.
-func (s *Session) runAdmin(spec *command.Spec) {
-	before := s.e.presentTerms()
-	spec.Run(&s.ctx)
-	t, after := &s.terms, s.e.presentTerms()
+func (x *executor) runAdmin(spec *command.Spec) {
+	before := x.e.presentTerms()
+	spec.Run(&x.ctx)
+	t, after := &x.terms, x.e.presentTerms()
 	if spec.Flags&command.SetsRole != 0 && !t.view.Cluster {
 		t.view, t.gates = after.view, t.gates&^roleGates|after.gates&roleGates
 	}
@@ -137,38 +137,38 @@ func (s *Session) runAdmin(spec *command.Spec) {
 
 // View returns the view for the running command. In a transaction or a script, that is the one with
 // which it was admitted.
-func (s *Session) View() *route.View {
-	if s.multi.inAtomicUnit {
-		return s.terms.view
+func (x *executor) View() *route.View {
+	if x.multi.inAtomicUnit {
+		return x.terms.view
 	}
-	return s.e.view.Load()
+	return x.e.view.Load()
 }
 
 // LeaseOver reports whether this node was paused for so long before the running command, transaction or
 // script that it may have been replaced (route.Lease).
-func (s *Session) LeaseOver() bool {
-	if s.multi.inAtomicUnit {
-		return s.terms.leaseOver
+func (x *executor) LeaseOver() bool {
+	if x.multi.inAtomicUnit {
+		return x.terms.leaseOver
 	}
-	return s.e.Lease.Lapsed(s.e.nanos())
+	return x.e.Lease.Lapsed(x.e.nanos())
 }
 
 // Standalone reports whether this cluster node behaves like a standalone server for the running command.
-func (s *Session) Standalone() bool {
-	if s.multi.inAtomicUnit && s.terms.fixed {
-		return s.terms.standalone
+func (x *executor) Standalone() bool {
+	if x.multi.inAtomicUnit && x.terms.fixed {
+		return x.terms.standalone
 	}
-	return s.View().Standalone()
+	return x.View().Standalone()
 }
 
 // OneShard implements command.Client.
-func (s *Session) OneShard() bool {
-	if s.multi.inAtomicUnit && s.terms.fixed {
-		return s.terms.oneShard
+func (x *executor) OneShard() bool {
+	if x.multi.inAtomicUnit && x.terms.fixed {
+		return x.terms.oneShard
 	}
-	d := s.dispatch.Load()
+	d := x.dispatch.Load()
 	return d != nil && d.OneShard()
 }
 
 // DBRefusal implements command.Client.
-func (s *Session) DBRefusal(db *store.DB) string { return s.terms.demands.Refusal(db) }
+func (x *executor) DBRefusal(db *store.DB) string { return x.terms.demands.Refusal(db) }

@@ -41,8 +41,8 @@ func (e *Engine) DropSlot(slot uint16) {
 // Trim is Engine.Trim for a command of s that takes slot locks itself. A command from a primary or from the
 // append-only file logs no DEL, because the command itself is in the log. It cannot fail, so it
 // waits even for a slow script.
-func (s *Session) Trim(slots *SlotSet, ok func(slot uint16) bool) {
-	(&trimmer{e: s.e, locks: &s.locks, log: s.rule().original, ok: ok, before: s.Link.OnDropSlot}).run(slots)
+func (x *executor) Trim(slots *SlotSet, ok func(slot uint16) bool) {
+	(&trimmer{e: x.e, locks: &x.locks, log: x.rule().original, ok: ok, before: x.Link.OnDropSlot}).run(slots)
 }
 
 const (

@@ -23,8 +23,8 @@ const (
 )
 
 // beginsWatch reports whether the planned command is a connection's first WATCH, in a cluster.
-func (s *Session) beginsWatch(spec *command.Spec) bool {
-	return spec.Proxy == command.Watches && s.terms.view.Cluster && s.watcher.Len() == 0 && !s.InMulti()
+func (x *executor) beginsWatch(spec *command.Spec) bool {
+	return spec.Proxy == command.Watches && x.terms.view.Cluster && x.watcher.Len() == 0 && !x.InMulti()
 }
 
 // HoldWatches makes new watches wait until release is called. It returns when those on some slots, or with nil on any,

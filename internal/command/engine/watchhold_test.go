@@ -26,7 +26,7 @@ func TestHandOverLetsOpenWatchesFinish(t *testing.T) {
 	}()
 	l.until("the hold", func() bool { return l.Gates.Paused(gate.OpenWatches) })
 	late.send("WATCH b")
-	l.awaitCall("(*Session).await(")
+	l.awaitCall("(*executor).await(")
 	time.Sleep(50 * time.Millisecond) // the application builds its job
 
 	open.send("WATCH {k}b", "MULTI", "SET {k}a 1", "EXEC")

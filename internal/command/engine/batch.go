@@ -1,0 +1,292 @@
+package engine
+
+import (
+	"runtime"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/hotkeys"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// runBatch runs the planned commands from one index up to another, and returns the index after the last
+// that it ran. That is to, unless one blocked or closed the connection, or Batch.Try stops early.
+func (s *Session) runBatch(from, to int) (next int) {
+	alive := s.begin()
+	if !alive {
+		return from
+	}
+	defer s.endRun()
+	defer s.reportPanic()
+
+	r := batchRun{s: s, from: from, to: to}
+	r.start()
+	for i := from; i < to; i++ {
+		ready := r.startCommand(i)
+		if !ready {
+			return i
+		}
+
+		p := &s.batch[i]
+		s.runOne(p)
+		if r.interrupted() {
+			return r.stop()
+		}
+
+		r.record(p)
+		goesOn := r.endCommand(p)
+		if !goesOn {
+			return i + 1
+		}
+	}
+	raise(&s.e.Stats.LongestBatch, r.now-r.began)
+	return to
+}
+
+func (s *Session) endRun() {
+	s.leavePlace()
+	s.runsTo = 0
+	s.rest()
+}
+
+// batchRun is the state of one call of runBatch. Its times are readings of Engine.nanos.
+type batchRun struct {
+	s        *Session
+	from, to int // the commands to run
+
+	began int64
+	now   int64 // the end of the last command, at which the next begins
+	lease int64 // until this time, the run need not check that the node is still a primary
+
+	// These are read once. Each is nil while its feature is off.
+	dispatch  *dispatch
+	slotStats *[store.Slots]SlotUsage
+	hotKeys   *hotkeys.Costs
+
+	sent replyMark // how much had been sent at the start
+
+	// These describe the running command.
+	reply     replyMark // where its reply begins
+	changes   int64     // meter.changes before it
+	quiet     bool      // CLIENT REPLY had turned replies off
+	throttled bool      // the session must wait for Engine.Brake after it
+}
+
+// start reads what all commands of the run share.
+func (r *batchRun) start() {
+	s, e := r.s, r.s.e
+	s.runsTo = r.to
+	if due := s.meter.sampleDue(r.to - r.from); due {
+		r.sampleHot()
+	}
+	e.order.NoticeHangups()
+
+	r.now, r.lease = s.meter.now(), e.Lease.Short()
+	if r.now > r.lease {
+		r.lease = e.Lease.Look(r.now)
+	}
+	r.began = r.now
+	s.terms.leaseOver, s.leaseEnd = r.now > r.lease, e.Lease.Whole()
+	s.ctx.Now = e.nowAt(r.now)
+
+	s.nested.reset()
+	s.holdPushes()
+	r.dispatch, r.slotStats, r.hotKeys, r.sent = s.dispatch.Load(), e.slotStats.on.Load(), e.Costs.Load(), s.replies.sent
+}
+
+// sampleHot samples the commands for hot keys, unless they are the dashboard's own.
+func (r *batchRun) sampleHot() {
+	s := r.s
+	if s.ctx.NoTouch { // Origin is too slow to ask of every client
+		if _, name := s.Origin(); name == resp.DashboardName {
+			s.meter.skipSamples()
+			return
+		}
+	}
+	s.meter.sampleHot(s.batch[:r.to])
+}
+
+// startCommand makes command i the running one, and reports whether it may run now.
+func (r *batchRun) startCommand(i int) (ready bool) {
+	s := r.s
+	if r.dispatch != nil && s.replies.sent != r.sent { // the Dispatcher may have to wait for a slow reader
+		return false
+	}
+
+	r.quiet = s.special&specialReply != 0
+	if r.quiet && s.replies.any() { // afterSpecial expects this one reply only
+		open := r.sendSoFar()
+		if !open {
+			return false
+		}
+		s.ctx.Now = s.e.nowAt(r.now)
+	}
+
+	r.reply, r.changes = s.replies.mark(), s.meter.changes
+	s.meter.begin(r.now)
+	s.deferral.more, s.running = i+1 < r.to, i
+	return true
+}
+
+// interrupted reports whether the command was parked or declined, or has replied too much. A parked session is no longer ours.
+func (r *batchRun) interrupted() bool {
+	return r.s.blocked.left || r.declined() || r.s.ctx.TooLong
+}
+
+func (r *batchRun) declined() bool { return r.dispatch != nil && r.dispatch.declined != 0 }
+
+// stop ends an interrupted run, and returns the index of the first command that has not run.
+func (r *batchRun) stop() (next int) {
+	s := r.s
+	switch {
+	case s.blocked.left:
+		return s.running + 1
+	case r.declined():
+		s.meter.endCommand()
+		return s.running
+	}
+
+	declined := s.declineTooLong(r.reply)
+	if declined {
+		return s.running
+	}
+	s.dropTooLong()
+	s.replies.closeAfterSending()
+	return s.running + 1
+}
+
+// costlyCommand is the run time after which a client gives way to a snapshot, or to whatever else needs many locks. On a
+// saturated node it would otherwise run until it is preempted, most likely under a lock, and keep that for a whole
+// round of the scheduler.
+const costlyCommand = int64(100 * time.Microsecond)
+
+// record reads the clock after a command, and adds the command to the statistics.
+func (r *batchRun) record(p *planned) {
+	s := r.s
+	end := max(s.meter.lap(), r.now)
+	took := end - r.now
+	if r.slotStats != nil && p.spec != nil && !s.blocked.arming {
+		s.countSlot(r.slotStats, p.spec, p.argv, r.reply, took)
+	}
+	if r.hotKeys != nil && !s.meter.skipped && p.spec != s.e.exec { // EXEC counts its commands one by one
+		s.countCost(r.hotKeys, p.argv, r.reply, took)
+	}
+	if big := s.e.volume.Load(); big != nil && (s.replies.since(r.reply) >= big.reply || s.input >= big.request) && !s.meter.skipped {
+		s.noteVolume(big, p.spec, p.argv, s.replies.since(r.reply))
+	}
+	s.measure(p, time.Duration(took))
+
+	r.throttled = s.meter.changes > r.changes && s.throttleWrite(end)
+	if r.dispatch != nil && s.rule().shared {
+		r.dispatch.worked += took
+	}
+	if took > costlyCommand && s.e.Store.LocksWanted() {
+		runtime.Gosched()
+		end = s.meter.now()
+	}
+	r.now = end
+}
+
+// endCommand completes a command's reply, sends the replies if that is due, and reports whether the next command may follow.
+func (r *batchRun) endCommand(p *planned) (goesOn bool) {
+	s, d := r.s, r.dispatch
+	inDoubt := r.now > r.lease && r.renewLease()
+	if (inDoubt && s.pending.logged) || s.discarded { // the batch's writes may be lost
+		s.replies.closeWithoutReplies()
+		return false
+	}
+	if s.blocked.arming { // ParkUntil
+		return false
+	}
+
+	if s.special&(specialReply|specialTracking|specialNode) != 0 {
+		s.afterSpecial(p, r.quiet)
+	}
+	if d != nil && d.Receipts != nil && s.pending.hasMessages() {
+		s.markPublisher(d, r.reply)
+	}
+	if s.pushes.holding {
+		s.mergePushes()
+	}
+	if s.Closing() {
+		return false
+	}
+
+	if s.replies.full() || (d != nil && d.worked > maxLinkWork) || r.throttled {
+		open := r.sendSoFar()
+		if !open {
+			return false
+		}
+	}
+	s.ctx.Now = s.e.nowAt(r.now)
+	return true
+}
+
+// sendSoFar ends the batch in the middle of the run, and reports whether the connection stays open.
+func (r *batchRun) sendSoFar() (open bool) {
+	s := r.s
+	s.endBatch()
+	s.holdPushes()
+	r.now = s.meter.now() // endBatch may have waited for the disk or for replicas
+	return !s.replies.closing
+}
+
+// renewLease is called when r.lease has passed. It reports whether another node may have taken over during the run. That
+// is so if the lease has run out since the run began, even if it was renewed later. It is also so if the
+// run has outlasted its original lease, and a slot that it writes to has been lost.
+func (r *batchRun) renewLease() (inDoubt bool) {
+	s := r.s
+	r.lease = s.e.Lease.Look(r.now)
+	s.terms.leaseOver = r.now > r.lease
+	return s.terms.leaseOver || s.e.Lease.WokeAfter(r.began) ||
+		(s.e.Lease.Past(s.leaseEnd, r.now) && s.pending.logged && s.lostSince(r.began, s.batch[r.from:s.running+1]))
+}
+
+// endBatch sends the replies so far, and does the other work that is due once for each batch. The caller holds no locks.
+func (s *Session) endBatch() {
+	changed := s.meter.changes != 0
+	s.showQueue()
+	s.publishCounts()
+	s.shown.active.Store(s.meter.began)
+
+	s.sendReplies()
+	if s.replies.awaited() {
+		s.wait(ForOutside, func() { s.conn.Write(nil) }) // for what is queued
+		s.replies.tellSent()
+	}
+
+	if s.ctx.TTLs.N != 0 {
+		s.helpWithExpiry()
+	}
+	if changed && s.e.Gates.Closed(gate.CheckOOM) && !s.e.view.Load().Replica {
+		s.trimMemory()
+	}
+	if s.plans != nil {
+		s.heapCeiling = 0
+	}
+
+	s.countHeld()
+	s.releasePushes()
+	s.e.limitClients(nil)
+	if s.e.Env.ContainerRoom.Load() != 0 {
+		s.e.LimitOutput()
+	}
+}
+
+// pauseBatch sends the replies so far and calls wait, if any, in the middle of a batch and without
+// locks. It returns false if the session is to end.
+func (s *Session) pauseBatch(wait func()) bool {
+	s.endBatch()
+	s.rest()
+	if wait != nil {
+		s.wait(ForOutside, wait)
+	}
+	if !s.begin() || s.replies.closing {
+		return false
+	}
+	s.terms.leaseOver = s.e.Lease.Lapsed(s.e.nanos())
+	s.holdPushes()
+	s.ctx.Now = s.e.Now()
+	return true
+}

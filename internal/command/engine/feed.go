@@ -1,0 +1,156 @@
+package engine
+
+import (
+	"errors"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+)
+
+// Feed runs the complete commands at the start of in and returns how many bytes it has
+// used. It writes the replies to the connection, usually with one write for a batch.
+func (s *Session) Feed(in []byte) (used int) {
+	if s.Parked() {
+		return 0
+	}
+	s.noteSignOfLife(in)
+	s.answerUnblocked()
+	if len(in) == 0 {
+		s.letGo()
+		return 0
+	}
+
+	s.borrowBuffers()
+	used = s.runInput(in)
+	s.returnBuffers()
+	s.showUnfinished(len(in) - used)
+	return used
+}
+
+// noteSignOfLife tells replication that a replica has sent something. At the proxy port, that can only be an empty line.
+func (cl *Client) noteSignOfLife(in []byte) {
+	if cl.IsReplica() && cl.Link.Replica != nil {
+		cl.Link.Replica.Heard()
+	} else if len(in) > 0 && in[0] == '\n' && cl.Dispatcher() != nil {
+		cl.Dispatcher().KeepAlive()
+	}
+}
+
+// answerUnblocked ends the batch of a blocked command that another goroutine has served, if there is one.
+func (s *Session) answerUnblocked() {
+	b := &s.blocked
+	if b.left && len(s.multi.later) != 0 {
+		s.runLater()
+	}
+	if b.thenClose {
+		s.replies.closeAfterSending()
+	}
+
+	if s.replies.any() || s.pending.logged || b.thenClose || s.pushes.holding {
+		b.thenClose = false
+		s.endBatch()
+	}
+	b.left = false
+}
+
+// runInput runs one batch after another, until the input has no complete command left or the session must stop.
+func (s *Session) runInput(in []byte) (used int) {
+	for !s.replies.closing {
+		var size, cmds int
+		var err error
+		if s.parser.Dropping() {
+			size, err = s.dropRequest(in[used:])
+		} else {
+			size, cmds, err = s.parse(in[used:])
+		}
+
+		goesOn := true
+		if cmds > 0 {
+			size, goesOn = s.runPlanned(in[used:], size, cmds, errors.Is(err, resp.ErrMore))
+		}
+		used += size
+		if !goesOn {
+			return used
+		}
+
+		if s.parser.Pending() && errors.Is(err, resp.ErrMore) && s.requestTooBig(len(in)-used) {
+			size, err = s.dropRequest(in[used:])
+			used += size
+		}
+		if err != nil {
+			if !errors.Is(err, resp.ErrMore) {
+				s.replies.Error("ERR " + err.Error())
+				s.replies.closeAfterSending()
+				s.flush()
+			}
+			return used
+		}
+	}
+	return used
+}
+
+// runPlanned runs and ends the batch that parse has cut from the first size bytes of in. last says that no complete command
+// follows. It returns the bytes of the commands that have run, and whether Feed may go on.
+func (s *Session) runPlanned(in []byte, size, cmds int, last bool) (used int, goesOn bool) {
+	s.e.limitClients(s)
+	s.input = int64(size)
+	if s.IsImport() {
+		s.Link.Import.BeforeBatch()
+	}
+	if s.debugger != nil {
+		s.divert(s.debugger, cmds)
+	}
+
+	ran, suspended := s.runDispatched(cmds)
+	if ran < cmds { // blocked, or closing: the rest waits in the buffer
+		size = s.batchBytes(in, ran)
+	}
+	if s.blocked.left {
+		return size, false
+	}
+	leftToFinish := last && size == len(in) && !suspended && s.endsLater()
+	if leftToFinish {
+		return size, false
+	}
+
+	s.endBatch()
+	s.arm()
+	return size, !s.blocked.left && !suspended
+}
+
+// bigArgument is the size from which CLIENT LIST shows an unfinished argument alone in the
+// query buffer, as Redis does, which has dropped what came before it.
+const bigArgument = 32 << 10
+
+// showUnfinished lets CLIENT LIST and maxmemory-clients see a request of which so many bytes have arrived.
+func (s *Session) showUnfinished(arrived int) {
+	if n := int64(s.parser.Before(bigArgument)); n != s.shown.header.Load() {
+		s.shown.header.Store(n)
+	}
+	if arrived >= bigArgument {
+		s.e.limitClients(nil)
+	}
+}
+
+// requestTooBig reports whether the unfinished request, of which so many bytes have arrived, cannot be
+// held in a limited address space.
+func (s *Session) requestTooBig(arrived int) bool {
+	most := s.e.Env.Limits().MaxString
+	return most > 0 && int64(arrived+s.parser.Need()) > most && !s.rule().node
+}
+
+// dropRequest discards what has arrived of such a request, and refuses the request at its end.
+func (s *Session) dropRequest(in []byte) (used int, err error) {
+	used, err = s.parser.Drop(in)
+	if err == nil {
+		s.refuse(nil, command.ErrNoRoom)
+		if s.flags&flagReplyOff != 0 {
+			s.replies.drop()
+		}
+		s.endBatch()
+	}
+	return used, err
+}
+
+// Need returns how many bytes are still missing from the unfinished command, at the least.
+func (s *Session) Need() int { return s.parser.Need() }
