@@ -241,6 +241,7 @@ func (s *Server) clusterSettings() model.Settings {
 	set.SafeWrites, set.SafeMixed = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get()
 	s.durability.Describe(&set)
 	set.DataOrigin, set.NoPersistence, set.KeepsCopy = s.aside.Origin(), !s.aside.Persistent(), s.aside.KeepsCopy()
+	set.AppendOnly = c.AppendOnly.Get()
 	set.FreshElection, set.RetryWithinTimeout = c.ClusterFreshElection.Get(), c.ClusterElectionFastRetry.Get()
 	return set
 }

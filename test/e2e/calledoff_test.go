@@ -161,8 +161,30 @@ func TestStaleCopiesAreDeletedAgainAfterACrashOfTheTarget(t *testing.T) {
 // The source crashes during a move, and gets the moved keys back from its snapshot. fix then sends it STABLE.
 func TestFixCanPreferTheTargetAfterACrashOfTheSource(t *testing.T) {
 	t.Parallel()
+	m := crashInAMove(t)
+	m.source.WaitSet("{b}1", "new")
+	m.want["{b}1"] = "new"
+	m.fix("redis-cli")
+	m.check("after fix")
+}
+
+func TestRestartAfterStableKeepsTheNewerCopiesOfACrashedMove(t *testing.T) {
+	t.Parallel()
+	m := crashInAMove(t)
+	m.stable(m.target)
+	m.stable(m.source)
+	m.source.Stop()
+	m.source.Start()
+	m.c.WaitHealthy(proc.Patience)
+	m.stable(m.source) // waits for a pass, if the slot is being swept
+	m.fix("redis-cli")
+	m.check("after fix")
+}
+
+// crashInAMove returns a move whose source has old values of the two keys that have moved.
+func crashInAMove(t *testing.T) *timedOutMove {
 	c := formForMove(t, withSaves...)
-	m := &timedOutMove{t: t, c: c, source: c.Nodes[0], target: c.Nodes[1], want: map[string]string{"{b}0": "newer", "{b}1": "new", "{b}2": "old"}}
+	m := &timedOutMove{t: t, c: c, source: c.Nodes[0], target: c.Nodes[1], want: map[string]string{"{b}0": "newer", "{b}1": "old", "{b}2": "old"}}
 	for key := range m.want {
 		m.source.WaitSet(key, "old")
 	}
@@ -175,10 +197,7 @@ func TestFixCanPreferTheTargetAfterACrashOfTheSource(t *testing.T) {
 	m.source.Kill()
 	m.source.Start()
 	c.WaitHealthy(proc.Patience)
-
-	m.source.WaitSet("{b}1", "new")
-	m.fix("redis-cli")
-	m.check("after fix")
+	return m
 }
 
 func TestStaleCopiesAreDeletedWithTheLoginOfMigrate(t *testing.T) {

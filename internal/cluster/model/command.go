@@ -50,7 +50,7 @@ type (
 	Divisions struct {
 		Divided  []SlotMark // the shard's own slots, each with the node that may have keys of it
 		Draining []SlotMark // other slots of which the shard may have keys, each with its owner
-		Unswept  []SlotMark // those of Divided for which View.Unswept is true. A full sync does not send them.
+		Unswept  []SlotMark // those of Divided that are unswept and not inherited (see View). A full sync does not send them.
 	}
 	// Reset empties the node table.
 	Reset struct{ Hard bool }

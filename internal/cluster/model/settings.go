@@ -114,6 +114,8 @@ type Settings struct {
 	KeepsCopy bool
 	// NoPersistence says that the node has neither save points nor an append-only file.
 	NoPersistence bool
+	// AppendOnly says that the node has an append-only file.
+	AppendOnly bool
 	// SafeMixed lets primaries serve without safe writes while some voters do not have them.
 	SafeMixed bool
 
@@ -288,4 +290,9 @@ func (s *Settings) KeysInSlot(slot int) int {
 		return 0
 	}
 	return s.Keys.KeysInSlot(slot)
+}
+
+// MayHaveLoadedOldData reports whether the files that the node has started from may lack more than its very last writes.
+func (s *Settings) MayHaveLoadedOldData() bool {
+	return s.DataOrigin.MayBeBackup() || (s.DataOrigin != provenance.Complete && !s.AppendOnly)
 }

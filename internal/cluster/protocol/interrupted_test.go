@@ -1,9 +1,11 @@
 package protocol
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/durable/provenance"
 )
 
 // SetSlot does SETSLOT on the lab's machine, which has to take it.
@@ -586,5 +588,55 @@ func TestDelSlotsIsNotAnnounced(t *testing.T) {
 	l.run(model.TickPeriod)
 	if l.m.features()&model.FeatureDrains != 0 || len(l.sentOf(model.TypePong)) > 0 {
 		t.Errorf("features %b, %d PONGs", l.m.features(), len(l.sentOf(model.TypePong)))
+	}
+}
+
+// The sweep of a slot that is not inherited deletes the target's copies, although they are newer if the owner has loaded old files.
+func TestMoveStaysInheritedOnceItsDeletionsMayBeLost(t *testing.T) {
+	const slot = 5
+	open := func(l *lab) { l.setSlot(slot, model.SlotMigrating, "d") }
+	stable := func(l *lab) { l.setSlot(slot, model.SlotStable, "") }
+	swept := func(l *lab) { l.admin(model.Swept{Slot: slot, Node: nid("d")}) }
+	start := func(origin provenance.Origin, appendOnly bool) func(*lab) {
+		return func(l *lab) {
+			l.cfg.DataOrigin, l.cfg.AppendOnly = origin, appendOnly
+			l.m = New(l.cfg, rand.NewPCG(1, 2), l.m.Conf(), l.times())
+			l.m.Recover(l.times(), model.Position{})
+			l.drain()
+		}
+	}
+	restart, crash := start(provenance.Complete, false), start(provenance.Unverified, false)
+	fullSync := func(l *lab) { l.admin(model.LoadMarkers{Migrating: []model.SlotMark{{Slot: slot, Node: nid("d")}}}) }
+	failover := func(l *lab) { l.m.slots.Table.Rebind(slotRange(slot, slot), l.m.self) }
+
+	for _, tt := range []struct {
+		name    string
+		steps   []func(*lab)
+		deletes bool
+	}{
+		{"no fault", []func(*lab){open, open, stable}, true},
+		{"a second move", []func(*lab){open, stable, swept, open, stable}, true},
+		{"a restart after STABLE", []func(*lab){open, stable, restart}, true},
+		{"a crash with an append-only file after STABLE", []func(*lab){open, stable, start(provenance.Unverified, true)}, true},
+		{"a failover after STABLE", []func(*lab){open, stable, failover}, true},
+		{"a crash after STABLE", []func(*lab){open, stable, crash}, false},
+		{"a restore after STABLE", []func(*lab){open, stable, start(provenance.Restored, true)}, false},
+		{"a crash before STABLE", []func(*lab){open, crash, open, stable}, false},
+		{"a crash before STABLE, and a restart after it", []func(*lab){open, crash, stable, restart}, false},
+		{"a crash after the sweep, and a second move", []func(*lab){open, stable, swept, crash, open, stable}, false},
+		{"a restart in a second move", []func(*lab){open, stable, open, restart, stable}, false},
+		{"a full sync before STABLE", []func(*lab){open, fullSync, stable}, false},
+		{"a failover before STABLE", []func(*lab){open, failover, stable}, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			l := observerLab(t)
+			for _, step := range tt.steps {
+				step(l)
+			}
+			v := l.m.View()
+			if deletes := v.Unswept(slot) && !v.Inherited(slot); deletes != tt.deletes || v.DividedWith(slot) == nil {
+				t.Errorf("unswept: %v, inherited: %v, divided with %v", v.Unswept(slot), v.Inherited(slot), v.DividedWith(slot))
+			}
+		})
 	}
 }

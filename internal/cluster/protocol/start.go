@@ -174,6 +174,7 @@ func (m *Machine) JudgeData(from model.Origin) model.DataVerdict {
 // or with replicas. One without slots may be importing its first, and nodes.conf may not say so yet.
 func (m *Machine) Recover(now model.Times, own model.Position) {
 	m.begin(now)
+	m.slots.Guard.JudgeLoadedData()
 	m.recovery.Start(own)
 	m.endStep()
 }

@@ -9,9 +9,9 @@
 // The state machine records which slots are unswept, so a restart or a failover repeats the sweep. The claims are only in
 // memory, because an outdated claim would delete the only copy of a key that has moved since.
 //
-// A node that has restarted or was promoted in the middle of a move may have lost the deletion of keys that did move.
+// A shard that has restarted or failed over since a move began may have lost the deletion of keys that did move.
 // The target's copy may then be the newer one, and redis-cli's fix sends STABLE before it lets the operator choose. So
-// in such an inherited move, only the copies of claimed keys are deleted.
+// in such an inherited move (model.View.Inherited), only the copies of claimed keys are deleted.
 //
 // Read calledoff.go (claims, and the exclusion of MIGRATE), then sweep.go. Any goroutine may call a Sweeper. Its lock is a leaf.
 package calledoff
@@ -56,14 +56,13 @@ type Sweeper struct {
 	slots map[uint16]*slotState
 }
 
-// slotState exists while a slot has claims, an inherited move, a sweep or a running MIGRATE. Sweeper.mu guards it.
+// slotState exists while a slot has claims, a sweep or a running MIGRATE. Sweeper.mu guards it.
 type slotState struct {
-	claims    map[key]struct{}
-	inherited bool          // the slot was migrating when this node began to serve it
-	login     Login         // of the last MIGRATE that got no answer; may be nil
-	migrates  int           // MIGRATEs that are running. Their keys are on both nodes, and about to be deleted here.
-	deleting  chan struct{} // not nil while copies are being deleted; closed afterwards
-	sweep     *sweep        // nil: none runs
+	claims   map[key]struct{}
+	login    Login         // of the last MIGRATE that got no answer; may be nil
+	migrates int           // MIGRATEs that are running. Their keys are on both nodes, and about to be deleted here.
+	deleting chan struct{} // not nil while copies are being deleted; closed afterwards
+	sweep    *sweep        // nil: none runs
 }
 
 type key struct {
@@ -93,14 +92,7 @@ func (s *Sweeper) Close() {
 func (s *Sweeper) Shown(v *model.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before := s.view
 	s.view = v
-	if before == nil || (before.Myself().Flags.Has(model.FlagReplica) && !v.Myself().Flags.Has(model.FlagReplica)) {
-		migrating, _ := v.Markers()
-		for _, mark := range migrating {
-			s.state(mark.Slot).inherited = true
-		}
-	}
 	for slot, st := range s.slots {
 		if st.sweep != nil && !due(v, slot) {
 			st.sweep.cancel()
@@ -136,9 +128,9 @@ func (s *Sweeper) state(slot uint16) *slotState {
 func (s *Sweeper) tidy(slot uint16, st *slotState) {
 	v := s.view
 	if v == nil || !v.Mine.Has(int(slot)) || (!v.Unswept(int(slot)) && v.MigratingTo(int(slot)) == nil) {
-		st.claims, st.login, st.inherited = nil, nil, false
+		st.claims, st.login = nil, nil
 	}
-	if len(st.claims) == 0 && !st.inherited && st.migrates == 0 && st.deleting == nil && st.sweep == nil {
+	if len(st.claims) == 0 && st.migrates == 0 && st.deleting == nil && st.sweep == nil {
 		delete(s.slots, slot)
 	}
 }
@@ -159,16 +151,16 @@ func (s *Sweeper) Serves(v *model.View, slot uint16, db *store.DB, name []byte, 
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	unswept, st := due(v, slot), s.slots[slot]
-	if st == nil && !unswept {
+	unswept, inherited, st := due(v, slot), v.Inherited(int(slot)), s.slots[slot]
+	if st == nil && !unswept && !inherited {
 		return exists
 	}
 	st = s.state(slot) // commands get a view just before Shown does
 	_, claimed := st.claims[key{db, string(name)}]
 	switch {
-	case exists && !claimed && (unswept || st.inherited) && len(st.claims) < maxClaims:
+	case exists && !claimed && (unswept || inherited) && len(st.claims) < maxClaims:
 		st.claim(db, name)
-		if st.inherited && st.sweep != nil {
+		if inherited && st.sweep != nil {
 			st.sweep.hurry()
 		}
 		return true

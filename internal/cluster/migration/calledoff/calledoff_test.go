@@ -26,7 +26,8 @@ const slot = 3300 // of {b}
 // move is an owner that has the key {b}here, and a target that has that key, {b}gone and {b}moved.
 type move struct {
 	*Sweeper
-	db *store.DB
+	db        *store.DB
+	inherited bool
 
 	mu      sync.Mutex
 	keys    []string      // of the target
@@ -69,6 +70,15 @@ func viewOf(calledOff bool) *model.View {
 		v.DividedNodes, v.UnsweptSlots = map[uint16]uint16{slot: 1}, v.Mine
 	} else {
 		v.Targets = map[uint16]uint16{slot: 1}
+	}
+	return v
+}
+
+// calledOff returns the view after STABLE.
+func (m *move) calledOff() *model.View {
+	v := viewOf(true)
+	if m.inherited {
+		v.InheritedSlots = v.Mine
 	}
 	return v
 }
@@ -169,16 +179,12 @@ func TestWhichCopiesAreDeleted(t *testing.T) {
 			m.after(quietTime / 2)
 			m.change(func() { m.keys = append(m.keys, "{b}here") })
 		}, "{b}gone {b}moved"},
-		{"none of a move that this node has inherited", func(m *move) {
-			m.Shown(viewAs(model.FlagReplica))
-			m.Shown(viewOf(false))
-		}, "{b}here {b}gone {b}moved"},
+		{"none of a move that this node has inherited", func(m *move) { m.inherited = true }, "{b}here {b}gone {b}moved"},
 		{"until the key is written here", func(m *move) {
-			m.Shown(viewAs(model.FlagReplica))
-			m.Shown(viewOf(false))
-			m.Shown(viewOf(true))
+			m.inherited = true
+			m.Shown(m.calledOff())
 			m.after(time.Hour)
-			m.Serves(viewOf(true), slot, m.db, []byte("{b}here"), true, true)
+			m.Serves(m.calledOff(), slot, m.db, []byte("{b}here"), true, true)
 		}, "{b}gone {b}moved"},
 		{"none if the target owns the slot", func(m *move) { m.owns = true }, "{b}here {b}gone {b}moved"},
 		{"none while this node loads", func(m *move) { m.o.Engine.Gates.Set(gate.Recovery, true) }, "{b}here {b}gone {b}moved"},
@@ -188,7 +194,7 @@ func TestWhichCopiesAreDeleted(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newMove(t)
 				tt.before(m)
-				m.Shown(viewOf(true))
+				m.Shown(m.calledOff())
 				got := m.after(time.Minute)
 				m.change(func() {
 					if got != tt.want || m.swept == strings.Contains(got, "here") {

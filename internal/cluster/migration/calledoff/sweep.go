@@ -57,7 +57,7 @@ var (
 	errNotLeading = errors.New("this node is not the confirmed owner of the slot at the moment")
 	errLoading    = errors.New("this node is loading its data")
 	errMigrating  = errors.New("a MIGRATE of the slot is running")
-	errSpared     = errors.New("this node has restarted or was promoted during the move, so some of the copies may be newer than its own keys")
+	errSpared     = errors.New("this shard has restarted or failed over since the move began, so some of the copies may be newer than its own keys")
 )
 
 // Await returns a function that waits for one more pass over a slot, unless the target is slow. It returns nil if
@@ -381,7 +381,7 @@ func (s *Sweeper) claimIfStale(slot uint16, index int, name []byte) (stale, exis
 		return false, exists
 	}
 	st := s.slots[slot]
-	if exists && !st.inherited {
+	if exists && !s.view.Inherited(int(slot)) {
 		st.claim(db, name)
 	}
 	_, stale = st.claims[key{db, string(name)}]

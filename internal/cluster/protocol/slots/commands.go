@@ -218,6 +218,7 @@ func (cm *Commands) SetSlot(c model.SetSlot) error {
 	}
 	switch n := cm.nodes.Lookup(c.Node); c.Action {
 	case model.SlotMigrating:
+		cm.guard.beginMove(c.Slot)
 		cm.markers.migrating[slot] = n
 	case model.SlotImporting:
 		cm.guard.openImport(c.Slot)

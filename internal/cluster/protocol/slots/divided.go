@@ -36,6 +36,26 @@ const (
 	swept                    // they are deleted, but a restart or failover of that node can bring them back
 )
 
+// beginMove notes whether self follows a move from its beginning. The caller sets the marker afterwards.
+func (gd *Guard) beginMove(slot int) {
+	switch {
+	case gd.markers.migrating[uint16(slot)] != nil:
+	case gd.divided[uint16(slot)] == nil:
+		gd.followed.Add(slot)
+	case gd.divisions[uint16(slot)].copies == mayBeValid:
+		gd.followed.Remove(slot)
+	}
+}
+
+// JudgeLoadedData makes the unswept slots of nodes.conf inherited if the loaded data may be older than their moves.
+func (gd *Guard) JudgeLoadedData() {
+	if gd.env.Cfg.MayHaveLoadedOldData() && !gd.followed.Empty() {
+		gd.followed = model.SlotSet{}
+		gd.out.Save(true)
+		gd.out.ViewChanged = true
+	}
+}
+
 // callOff notes that the move of one of the shard's slots to n has ended halfway.
 func (gd *Guard) callOff(slot int, n *node) {
 	if gd.divide(slot, n) {

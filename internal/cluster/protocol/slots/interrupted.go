@@ -38,6 +38,7 @@ type Guard struct {
 	*deps
 	divided   map[uint16]*node        // self's slot -> the node that may have keys of it
 	divisions map[uint16]division     // divided slots -> what that node has answered (divided.go)
+	followed  model.SlotSet           // migrating or divided slots that are not inherited (model.View.Inherited)
 	withheld  map[uint16]model.Millis // divided slots -> not claimed before then
 	draining  map[uint16]drain        // others' slots of which self may have keys
 	drains    bool                    // see Drains
@@ -149,7 +150,7 @@ func (gd *Guard) Divisions() model.Divisions {
 	}
 	stale := map[uint16]*node{}
 	for slot, n := range gd.divided {
-		if gd.divisions[slot].copies == unswept {
+		if gd.divisions[slot].copies == unswept && gd.followed.Has(int(slot)) {
 			stale[slot] = n
 		}
 	}
@@ -163,6 +164,7 @@ func (gd *Guard) Drains() bool { return gd.drains }
 func (gd *Guard) Restore(d model.Divisions) {
 	clear(gd.divided)
 	clear(gd.draining)
+	gd.followed = model.SlotSet{}
 	if !gd.env.Cfg.MoveGuard {
 		return
 	}
@@ -172,8 +174,9 @@ func (gd *Guard) Restore(d model.Divisions) {
 		}
 	}
 	for _, m := range d.Unswept {
-		if gd.divided[m.Slot] != nil {
+		if gd.divided[m.Slot] != nil && gd.markers.migrating[m.Slot] == nil {
 			gd.divisions[m.Slot] = division{since: gd.env.Now.Mono, copies: unswept}
+			gd.followed.Add(int(m.Slot))
 		}
 	}
 	for _, m := range d.Draining {
@@ -183,8 +186,15 @@ func (gd *Guard) Restore(d model.Divisions) {
 	}
 }
 
-// newOwner ends what does not apply to a range of slots that n owns. A failover ends nothing.
+// newOwner ends what does not apply to a range of slots that n owns. A failover ends nothing,
+// but makes the moves that are under way inherited.
 func (gd *Guard) newOwner(first, end int, n *node) {
+	for slot := range gd.markers.migrating {
+		if first <= int(slot) && int(slot) < end {
+			gd.followed.Remove(int(slot))
+		}
+	}
+
 	switch {
 	case len(gd.divided)+len(gd.draining) == 0:
 	case n.Shard == gd.self.Shard:

@@ -59,8 +59,17 @@ func markerView(marks map[uint16]*node, pos []uint16, open *model.SlotSet) map[u
 	return t
 }
 
-// viewMoves fills in a view's divided and draining slots; pos gives the positions of nodes.
+// viewMoves fills in a view's inherited, divided and draining slots; pos gives the positions of nodes.
 func (tb *Table) viewMoves(v *model.View, pos []uint16) {
+	noteIfInherited := func(slot uint16) {
+		if !tb.guard.followed.Has(int(slot)) {
+			model.AddSlot(&v.InheritedSlots, int(slot))
+		}
+	}
+	for slot := range tb.markers.migrating {
+		noteIfInherited(slot)
+	}
+
 	if len(tb.guard.divided)+len(tb.guard.draining) == 0 {
 		return
 	}
@@ -74,6 +83,7 @@ func (tb *Table) viewMoves(v *model.View, pos []uint16) {
 			v.Open.Add(int(slot))
 			if tb.guard.divisions[slot].copies == unswept {
 				model.AddSlot(&v.UnsweptSlots, int(slot))
+				noteIfInherited(slot)
 			}
 		}
 	}
