@@ -34,6 +34,9 @@ func (s *Server) newBus() error {
 	s.peers = peers.New(s.ctx, peers.Options{Config: c, Engine: s.engine, Logins: s.logins, View: s.newestView, Dial: s.dialer.Dial})
 	log, replication := s.Log.With(journal.Kind("cluster")), clusterRepl{s.repl, s.changes}
 	s.sweeper = calledoff.New(calledoff.Options{Engine: s.engine, Clock: s.env.Nodes, Log: log, Swept: func(c model.Swept) { s.bus.Swept(c) },
+		Replicated: func(ctx context.Context, limit time.Duration) bool {
+			return s.repl.Await(ctx, s.changes.Offset(), limit, s.liveReplicas)
+		},
 		Open: func(ctx context.Context, id model.NodeID) (*client.Conn, error) {
 			return s.peers.Open(ctx, id, peers.Partner)
 		}})
@@ -169,9 +172,11 @@ func (m moveReplicas) Await(off int64, limit time.Duration) {
 
 // await waits for the replicas of this node, if the settings ask for that.
 func (m moveReplicas) await(ctx context.Context, off int64, limit time.Duration) bool {
-	need := func() int { return min(m.s.repl.Online(), m.s.bus.OwnLiveReplicas()) }
-	return !m.on() || m.s.repl.Await(ctx, off, limit, need)
+	return !m.on() || m.s.repl.Await(ctx, off, limit, m.s.liveReplicas)
 }
+
+// liveReplicas counts this node's replicas that are online and not suspected to have failed.
+func (s *Server) liveReplicas() int { return min(s.repl.Online(), s.bus.OwnLiveReplicas()) }
 
 // findBusPort returns the port of the bus. It follows from the client port of the same kind
 // (TCP or TLS) as it is at the start, and does not change with that later.

@@ -36,6 +36,8 @@ type Options struct {
 	Log    *slog.Logger
 	// Open connects to the client port of a node, with the rights of masteruser.
 	Open func(context.Context, model.NodeID) (*client.Conn, error)
+	// Replicated reports whether this node's replicas get all its writes so far within the limit.
+	Replicated func(ctx context.Context, limit time.Duration) bool
 	// Swept tells the state machine that a node has no stale copies of a slot's keys.
 	Swept func(model.Swept)
 }

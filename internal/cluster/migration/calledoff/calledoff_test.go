@@ -28,6 +28,7 @@ type move struct {
 	*Sweeper
 	db        *store.DB
 	inherited bool
+	lagging   bool // a replica of the owner does not acknowledge
 
 	mu      sync.Mutex
 	keys    []string      // of the target
@@ -49,7 +50,8 @@ func newMove(t *testing.T) *move {
 	n.Client().Do("SET {b}here 1")
 	m := &move{db: n.E.Store.DB(0), keys: []string{"{b}here", "{b}gone", "{b}moved"}}
 	m.Sweeper = New(Options{Engine: n.E, Clock: new(clock.Clock), Log: n.Log, Open: m.open,
-		Swept: func(model.Swept) { m.change(func() { m.swept = true }) }})
+		Replicated: func(context.Context, time.Duration) bool { return !m.lagging },
+		Swept:      func(model.Swept) { m.change(func() { m.swept = true }) }})
 	t.Cleanup(m.Close)
 	m.Shown(viewAs(model.FlagPrimary))
 	m.Shown(viewOf(false))
@@ -188,6 +190,7 @@ func TestWhichCopiesAreDeleted(t *testing.T) {
 		}, "{b}gone {b}moved"},
 		{"none if the target owns the slot", func(m *move) { m.owns = true }, "{b}here {b}gone {b}moved"},
 		{"none while this node loads", func(m *move) { m.o.Engine.Gates.Set(gate.Recovery, true) }, "{b}here {b}gone {b}moved"},
+		{"none while a replica may lack the keys", func(m *move) { m.lagging = true }, "{b}here {b}gone {b}moved"},
 		{"none while MIGRATE runs", func(m *move) { m.BeginMigrate(slot) }, "{b}here {b}gone {b}moved"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

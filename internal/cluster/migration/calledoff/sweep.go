@@ -25,6 +25,8 @@ const (
 	longPause = 10 * time.Second
 	// silenceLimit ends a pass. It is long, because MIGRATE must wait while a DEL may still be carried out.
 	silenceLimit = 30 * time.Second
+	// replicaPatience is how long a pass, and so MIGRATE, waits for this node's replicas.
+	replicaPatience = time.Second
 	// How long Await waits for a target that has not answered, and for one that has.
 	answerPatience = time.Second
 	passPatience   = 5 * time.Second
@@ -54,10 +56,11 @@ type pass struct{ answered, done chan struct{} }
 func newPass() *pass { return &pass{make(chan struct{}), make(chan struct{})} }
 
 var (
-	errNotLeading = errors.New("this node is not the confirmed owner of the slot at the moment")
-	errLoading    = errors.New("this node is loading its data")
-	errMigrating  = errors.New("a MIGRATE of the slot is running")
-	errSpared     = errors.New("this shard has restarted or failed over since the move began, so some of the copies may be newer than its own keys")
+	errNotLeading   = errors.New("this node is not the confirmed owner of the slot at the moment")
+	errLoading      = errors.New("this node is loading its data")
+	errMigrating    = errors.New("a MIGRATE of the slot is running")
+	errUnreplicated = errors.New("this node's replicas have not acknowledged its keys")
+	errSpared       = errors.New("this shard has restarted or failed over since the move began, so some of the copies may be newer than its own keys")
 )
 
 // Await returns a function that waits for one more pass over a slot, unless the target is slow. It returns nil if
@@ -185,7 +188,7 @@ func (s *Sweeper) pass(ctx context.Context, slot uint16, p *pass) (target model.
 	target = at.target.ID
 	for _, login := range logins {
 		err = at.run(ctx, login)
-		if err == nil || errors.Is(err, errMigrating) {
+		if err == nil || errors.Is(err, errMigrating) || errors.Is(err, errUnreplicated) {
 			break
 		}
 	}
@@ -289,6 +292,10 @@ func (at *visit) sweepDB(ctx context.Context, db int) error {
 	}
 	if len(commands) == 0 {
 		return nil
+	}
+	// A key that fix has just brought back may be only here and at the target.
+	if !at.s.o.Replicated(ctx, replicaPatience) || ctx.Err() != nil {
+		return errUnreplicated
 	}
 	if at.closed {
 		commands = slices.Concat([][]string{{"CLUSTER", "SETSLOT", slot, "IMPORTING", at.me.String()}}, commands, [][]string{{"CLUSTER", "SETSLOT", slot, "STABLE"}})
