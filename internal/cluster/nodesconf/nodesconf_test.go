@@ -312,6 +312,27 @@ func TestParseRealNodesConf(t *testing.T) {
 	}
 }
 
+// 0.9.0 does not record whether the other node's keys are stale, so they must be kept.
+func TestDividedSlotOfAnOlderReleaseIsNotUnswept(t *testing.T) {
+	text, err := os.ReadFile("testdata/skein-0.9.0-divided.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, _, err := Parse(text, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := c.Divisions; len(d.Divided) != 1 || len(d.Unswept) != 0 {
+		t.Errorf("divisions: %+v", d)
+	}
+
+	c.Divisions.Unswept = c.Divisions.Divided
+	back, _, err := Parse(Encode(c), false)
+	if err != nil || !reflect.DeepEqual(back, c) {
+		t.Errorf("with an unswept slot: %v\n%s", err, Encode(c))
+	}
+}
+
 // Whatever loads can be saved and loads as the same again; a machine starts from
 // it, consistent and with no epoch less than the file's, and what that machine
 // saves loads, too (invariants 3, 24).
