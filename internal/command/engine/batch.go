@@ -175,7 +175,9 @@ func (r *batchRun) record(p *planned) {
 	if big := s.e.volume.Load(); big != nil && (s.replies.since(r.reply) >= big.reply || s.input >= big.request) && !s.meter.skipped {
 		s.noteVolume(big, p.spec, p.argv, s.replies.since(r.reply))
 	}
-	s.measure(p, time.Duration(took))
+	if counts := s.meter.endCommand(); counts {
+		s.countCall(&s.meter.calls, p.spec, p.argv, time.Duration(took))
+	}
 
 	r.throttled = s.meter.changes > r.changes && s.throttleWrite(end)
 	if r.dispatch != nil && s.rule().shared {

@@ -15,7 +15,7 @@ import (
 // A blocked command is parked: its arguments are copied, it joins the waiting lists of its
 // keys (waiters.go), and the connection's goroutine goes back to reading, to notice a
 // client that leaves. A command that makes one of the keys ready runs the parked ones again
-// before it releases its own locks, in the order in which they came, so nobody else sees
+// before it releases its own locks, in the order in which they came (within each consumer group), so nobody else sees
 // what they take. The reply stays in the session's buffer. The connection's goroutine is
 // woken with Kick and sends it like every reply, once what must be durable is.
 //
@@ -53,7 +53,7 @@ type parked struct {
 	gone      bool                    // run again even when its key is gone
 	refused   bool                    // it ended without a call that the statistics should count
 	idle      func(o *store.Obj) bool // command.Block.Idle
-	idleGroup string                  // command.Block.IdleGroup
+	group     string                  // command.Block.Group
 	locks     store.StripeSet
 	places    []place // one for each key waited for
 
@@ -85,7 +85,7 @@ func (s *Session) park(b *command.Block) bool {
 	bs, c := &s.blocked, &s.ctx
 	argv := copyArgs(c.Argv)
 	p := &parked{s: s, planned: planned{spec: c.Spec, argv: argv}, db: s.dbIndex, deadline: s.e.deadline(b.DeadlineMs, c.Now),
-		retryAt: s.e.deadline(b.RetryAtMs, c.Now), nullArray: b.NullArray, gone: b.Gone, idle: b.Idle, idleGroup: b.IdleGroup, asking: s.flags&flagAsking != 0,
+		retryAt: s.e.deadline(b.RetryAtMs, c.Now), nullArray: b.NullArray, gone: b.Gone, idle: b.Idle, group: b.Group, asking: s.flags&flagAsking != 0,
 		demotions: s.terms.view.Demotions}
 	for _, k := range c.Keys {
 		p.locks.Add(k.Slot)

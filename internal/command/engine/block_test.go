@@ -429,3 +429,27 @@ func TestNewEntryDoesNotVisitAllBlockedConsumers(t *testing.T) {
 		}
 	}
 }
+
+func TestConsumersOfAGroupAreServedInOrderWhateverTheirOptions(t *testing.T) {
+	commands := []string{"STREAMS s >", "STREAMS s other > >", "STREAMS s >", "CLAIM 600000 STREAMS s >", "STREAMS s >"}
+	l := newLab(t)
+	producer := l.dial()
+	producer.send("XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE other g $ MKSTREAM")
+	producer.want("+OK +OK")
+	var consumers []*client
+	for i, command := range commands {
+		c := l.dial()
+		c.send(fmt.Sprintf("XREADGROUP GROUP g c%d BLOCK 0 %s", i, command))
+		l.until("the consumer blocks", c.s.Parked)
+		consumers = append(consumers, c)
+	}
+
+	for next := range consumers {
+		producer.do("XADD s * f v")
+		for i, c := range consumers {
+			if served := !c.s.Parked(); served != (i <= next) {
+				t.Fatalf("after %d entries, consumer %d is served: %v", next+1, i, served)
+			}
+		}
+	}
+}

@@ -44,7 +44,7 @@ func (x *executor) passOnChanges() {
 		if in&interestIndex != 0 {
 			x.index()
 		}
-		if !x.IsImport() { // clients cannot see imported keys yet
+		if x.rule().visible {
 			if in&(interestNotify|interestTracking) != 0 && !x.multi.inAtomicUnit {
 				x.locks.publish(e.Store)
 			}

@@ -10,7 +10,7 @@ import (
 )
 
 // Client is who is at the other end of a session, and what it has set up: its kind, login, database, modes and subscriptions.
-// It is all that other goroutines see of a session that is not blocked.
+// It is the part of a session that other goroutines may use, such as those that run CLIENT LIST or PUBLISH.
 //
 // Invariant: only the session's owner changes the fields of the second group, and it calls publishState afterwards if
 // CLIENT LIST shows the change. Other goroutines read that copy, in shown.
@@ -41,7 +41,7 @@ type Client struct {
 	gaveUp bool
 	// askingNext says that the running command is ASKING, so flagAsking begins when it ends.
 	askingNext bool
-	// noBlock says that blocking commands return at once (DispatchOptions.NoBlock).
+	// noBlock says that blocking commands return at once (DispatchOptions.NoBlock, or the kind).
 	noBlock bool
 
 	// Any goroutine may read these. The owner writes them, except as a field says.

@@ -70,7 +70,7 @@ type DispatchOptions struct {
 // SetDispatcher makes d dispatch the session's commands, from the next batch on. Call it at most once.
 func (x *executor) SetDispatcher(d Dispatcher, o DispatchOptions) {
 	x.dispatch.Store(&dispatch{Dispatcher: d, DispatchOptions: o})
-	x.ctx.NoTouch, x.noBlock = o.NoTouch, o.NoBlock
+	x.ctx.NoTouch, x.noBlock = o.NoTouch, x.noBlock || o.NoBlock
 	if o.RESP3 {
 		x.setProtocol(3)
 	}
@@ -310,7 +310,7 @@ func (x *executor) RunQueued(spec *command.Spec, argv [][]byte) []byte {
 	mark := x.replies.mark()
 	x.ctx.Reset(spec, argv)
 	spec.Run(&x.ctx)
-	x.measureCall(spec, argv, 0)
+	x.countCall(&x.meter.calls, spec, argv, 0)
 	return append([]byte(nil), x.replies.cut(mark)...)
 }
 

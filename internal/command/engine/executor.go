@@ -11,7 +11,7 @@ import (
 // Invariant: from a command's admission until it releases its locks, ctx, terms and locks describe that command, and
 // it goes by terms, not by the live state of the server. TestLiveStateIsReadOnce lists the exceptions.
 type executor struct {
-	// These outlast the command. None of them refers to the executor, or to another of them.
+	// These outlast the command. None of them calls the executor, or another of them.
 
 	Client          // who has sent it
 	replies replies // where its reply goes
@@ -55,16 +55,28 @@ const (
 // called here, so that each gets the same steps before and after.
 func (x *executor) invoke(site callSite) {
 	c := &x.ctx
-	x.prepareHandler(site)
+	if x.isOrdinary() { // the usual case of prepareHandler
+		c.Expire, c.LogOn = command.ExpireDelete, x.e.logOn.Load()
+		x.pending.noteFlags(c.Spec.Flags)
+	} else {
+		x.prepareHandler(site)
+	}
+	if site != byClient {
+		x.multi.noteCommand(c)
+	} else if len(c.Keys) > 1 && c.Limits().CrossSlotPercent > 0 && command.InSeveralSlots(c.Keys) {
+		c.CountCrossSlot()
+	}
 
+	admin := site == byExec && c.Spec.Flags&command.Admin != 0
+	if x.e.indexed() && !admin {
+		x.e.Indexer.Before(c)
+	}
 	switch {
-	case site == byExec && c.Spec.Flags&command.Admin != 0:
+	case admin:
 		x.runAdmin(c.Spec)
 	case site == byClient && x.special&specialTracking != 0:
-		x.preserveForSearches()
 		x.runCaching()
 	default:
-		x.preserveForSearches()
 		c.Spec.Run(c)
 	}
 
@@ -80,29 +92,17 @@ func (x *executor) invoke(site callSite) {
 	}
 }
 
-// prepareHandler tells the handler what becomes of expired keys and of its effects, and records what its reply will wait for.
-func (x *executor) prepareHandler(site callSite) {
-	c, t := &x.ctx, &x.terms
-	if x.special == 0 && t.gates.ExpiresOnAccess() && !t.view.Replica && !t.view.Safe && !t.leaseOver {
-		c.Expire, c.LogOn = command.ExpireDelete, x.e.logOn.Load() // the usual case of the other branch
-		x.pending.noteFlags(c.Spec.Flags)
-	} else {
-		c.Expire, c.LogOn = x.expireMode(), x.e.logOn.Load() && x.rule().logs
-		x.pending.noteCommand(c.Spec, t.view, len(c.Keys) > 0 || site == byScript)
-	}
-
-	if site != byClient {
-		x.multi.noteCommand(c)
-	} else if len(c.Keys) > 1 && c.Limits().CrossSlotPercent > 0 && command.InSeveralSlots(c.Keys) {
-		c.CountCrossSlot()
-	}
+// isOrdinary reports whether an ordinary client runs the command on a healthy primary without safe writes.
+func (x *executor) isOrdinary() bool {
+	t := &x.terms
+	return x.special == 0 && t.gates.ExpiresOnAccess() && !t.view.Replica && !t.view.Safe && !t.leaseOver
 }
 
-// preserveForSearches lets running searches keep the present values of the command's keys.
-func (x *executor) preserveForSearches() {
-	if x.e.indexed() {
-		x.e.Indexer.Before(&x.ctx)
-	}
+// prepareHandler tells the handler what becomes of expired keys and of its effects, and records what its reply will wait for.
+func (x *executor) prepareHandler(site callSite) {
+	c := &x.ctx
+	c.Expire, c.LogOn = x.expireMode(), x.e.logOn.Load() && x.rule().logs
+	x.pending.noteCommand(c.Spec, x.terms.view, len(c.Keys) > 0 || site == byScript)
 }
 
 // expireMode returns what happens to expired keys. While writes are paused nothing may

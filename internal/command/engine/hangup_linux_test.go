@@ -89,6 +89,22 @@ func TestWriteThatFreesMemoryPassesAConnectedClientThatWaitsForIt(t *testing.T) 
 	earlier.want("+OK")
 }
 
+func TestStandstillAtALockDoesNotCarryOverToAWaitForMemory(t *testing.T) {
+	l, short := newShortLab(t)
+	c, _ := l.dialSocket()
+	l.Store.Lock(slotOf("other"))
+	c.send("SET other new")
+	l.until("the claim is in force", l.HasClaims)
+	l.Store.Unlock(slotOf("other"))
+
+	if used := <-short.used; used != 0 {
+		t.Errorf("a connected client has used %v of its patience", used)
+	}
+	l.dial().is("FLUSHALL", "+OK")
+	close(short.over)
+	c.want("+OK")
+}
+
 func TestWaitsForMemoryDoNotAddUpBehindAClaim(t *testing.T) {
 	for _, timesOut := range []bool{false, true} {
 		clk := new(clock.Clock)

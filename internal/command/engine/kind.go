@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// kind says what is at the other end of a session. Each has a row in kindRules. Only this file compares kinds; all other
-// code asks the row for what it needs to know.
+// kind says what is at the other end of a session. Each has a row in kindRules. Only this file compares kinds. Other code asks the
+// row how to behave, and IsReplica or IsImport only to reach or to count such a peer.
 type kind uint32
 
 const (
@@ -52,6 +52,8 @@ type kindRule struct {
 	waitsInTurn bool
 	// logs says that its effects enter the change log. Otherwise they come from there, and must be applied whole.
 	logs bool
+	// visible says that WATCH, blocked clients, subscribers and client-side caches hear of its changes. Imported keys are still hidden.
+	visible bool
 	// shared says that it carries the commands of many clients, so none of them may close it or hold it up.
 	shared bool
 	// node says that it belongs to replication or to a slot move. It is spared when clients are disconnected or evicted,
@@ -68,14 +70,14 @@ type kindRule struct {
 
 // The rows have no field names, so that the compiler demands every column.
 var kindRules = [endOfKinds]kindRule{
-	// original, checked, waitsInTurn, logs, shared, node
-	kindClient:   {true, true, true, true, false, false, clientGates, sendReply, "", "", []kind{kindLink, kindReplica, kindPrimary, kindImporter, kindPuller, kindExporter}},
-	kindLink:     {true, true, true, true, true, false, clientGates, sendReply, "", "", []kind{kindReplica, kindImporter}},
-	kindReplica:  {true, true, true, true, false, true, clientGates, replyEndsLink, "replica", "S", []kind{kindReplica}},
-	kindPrimary:  {false, false, false, false, false, true, noGates, dropReply, "master", "M", nil},
-	kindImporter: {false, false, false, true, false, true, importGates, errorEndsImport, "master", "Mi", nil},
-	kindPuller:   {false, false, false, true, false, true, pullGates, errorEndsImport, "master", "Mi", nil},
-	kindExporter: {true, true, true, true, false, true, clientGates, sendReply, "export", "E", nil},
+	// original, checked, waitsInTurn, logs, visible, shared, node
+	kindClient:   {true, true, true, true, true, false, false, clientGates, sendReply, "", "", []kind{kindLink, kindReplica, kindPrimary, kindImporter, kindPuller, kindExporter}},
+	kindLink:     {true, true, true, true, true, true, false, clientGates, sendReply, "", "", []kind{kindReplica, kindImporter}},
+	kindReplica:  {true, true, true, true, true, false, true, clientGates, replyEndsLink, "replica", "S", []kind{kindReplica}},
+	kindPrimary:  {false, false, false, false, true, false, true, noGates, dropReply, "master", "M", nil},
+	kindImporter: {false, false, false, true, false, false, true, importGates, errorEndsImport, "master", "Mi", nil},
+	kindPuller:   {false, false, false, true, false, false, true, pullGates, errorEndsImport, "master", "Mi", nil},
+	kindExporter: {true, true, true, true, true, false, true, clientGates, sendReply, "export", "E", nil},
 }
 
 // rule returns the row of the session's kind. Any goroutine may call it.
@@ -85,18 +87,20 @@ func (r *kindRule) lists(flag byte) bool { return strings.IndexByte(r.listFlags,
 
 // become changes the session's kind. The peer chooses the commands that lead here, so a change that the table lacks
 // closes the connection.
-func (cl *Client) become(k kind) {
-	if !slices.Contains(cl.rule().next, k) {
-		cl.e.Log.Warn("A connection is closed, because it already serves replication, a slot move or a proxy port, and has asked for another use", "client", cl.conn.RemoteAddr())
-		cl.Kill()
+func (x *executor) become(k kind) {
+	if !slices.Contains(x.rule().next, k) {
+		x.e.Log.Warn("A connection is closed, because it already serves replication, a slot move or a proxy port, and has asked for another use", "client", x.conn.RemoteAddr())
+		x.Kill()
 		return
 	}
 
-	cl.kind.Store(uint32(k))
-	if cl.rule().node {
-		cl.special |= specialNode
+	x.kind.Store(uint32(k))
+	rule := x.rule()
+	x.ctx.NoReplyLimit, x.noBlock = !rule.original, x.noBlock || !rule.waitsInTurn
+	if rule.node {
+		x.special |= specialNode
 	}
-	cl.publishState()
+	x.publishState()
 }
 
 // IsReplica reports whether the peer is a replica. Any goroutine may call it.

@@ -11,29 +11,23 @@ import (
 
 // This file reports finished commands to the meter, the slow log and HOTKEYS.
 
-// measure records a call of a command and how long it took, unless the command did not run.
-func (x *executor) measure(p *planned, d time.Duration) {
-	if counts := x.meter.endCommand(); counts {
-		x.countCall(&x.meter.calls, p.spec, p.argv, d)
-	}
-}
-
-// measureCall is measure for a command that has certainly run, such as one in a transaction.
-func (x *executor) measureCall(spec *command.Spec, argv [][]byte, d time.Duration) {
-	x.countCall(&x.meter.calls, spec, argv, d)
-}
-
-// countCall records a call in t.
+// countCall records a call that has run, and how long it took. t is the meter's own, or belongs to a script.
 func (x *executor) countCall(t *callCounts, spec *command.Spec, argv [][]byte, d time.Duration) {
-	c := &x.ctx
-	x.meter.count(t, spec, d, c.Failed)
-	if c.Failed {
-		if !c.ErrorCounted {
-			x.meter.lane().countError(c.ErrorText)
-		}
-		x.failed(spec, c.ErrorText, c.Cause != command.CauseData)
+	x.meter.turnTo(t, spec)
+	x.meter.count(t, d)
+	if x.ctx.Failed {
+		x.countFailure(t, spec)
 	}
 	x.noteSlow(spec, argv, d)
+}
+
+func (x *executor) countFailure(t *callCounts, spec *command.Spec) {
+	c := &x.ctx
+	t.countFailure()
+	if !c.ErrorCounted {
+		x.meter.lane().countError(c.ErrorText)
+	}
+	x.failed(spec, c.ErrorText, c.Cause != command.CauseData)
 }
 
 // countParked counts a call that was blocked and has now ended. Its error, if there was one,

@@ -22,14 +22,15 @@ func (s *Session) evict() {
 	s.flags &^= flagShortOfMemory
 }
 
-// PatienceUsed returns how much of its time limit for a wait for memory the running write has used already. While later
-// writes wait for its batch, that whole batch has one limit, so that such waits do not add up. A write that adds no
-// data only makes up for the wait after the last batch. s may be nil.
+// PatienceUsed returns how much of the time limit of a wait for memory has passed already. s may be nil.
+//
+// If the client has hung up, later writes wait for its batch, so the limit counts from the start of that batch, and such waits do
+// not add up. If the write adds no data, it waits only because of the last batch (trimMemory), so the limit counts from there.
 func (s *Session) PatienceUsed() time.Duration {
 	switch {
 	case s == nil || !s.rule().waitsInTurn:
 		return 0
-	case s.placed && s.place.InForce():
+	case s.placed && s.place.HungUp():
 		return s.e.since(s.place.Since())
 	case s.flags&flagShortOfMemory != 0 && !s.mayGrow(s.ctx.Spec):
 		return s.Idle()

@@ -110,24 +110,24 @@ func (m *meter) endCommand() (counts bool) {
 func (m *meter) useLane(index uint8) { m.laneIndex = index }
 func (m *meter) lane() *lane         { return &m.e.Stats.lanes[m.laneIndex] }
 
-// count records a call in t, which is m.calls or belongs to a script. If t holds the counts of another command, those
-// go to the lane first.
-func (m *meter) count(t *callCounts, spec *command.Spec, d time.Duration, failed bool) {
-	m.commands++
+// turnTo makes t ready for a call of a command. If t holds the counts of another command, those go to the lane first.
+func (m *meter) turnTo(t *callCounts, spec *command.Spec) {
 	if t.spec != spec || t.calls == math.MaxUint16 { // the most that hist can count
-		m.fold(t)
-		t.spec = spec
+		m.fold(t, spec)
 	}
+}
 
+// count records that call. t is m.calls, or belongs to a script.
+func (m *meter) count(t *callCounts, d time.Duration) {
+	m.commands++
 	t.calls++
-	if failed {
-		t.failed++
-	}
 	t.nanos += int64(d)
 	b := histBucket(int64(d))
 	t.hist[b]++
 	t.used |= 1 << b
 }
+
+func (t *callCounts) countFailure() { t.failed++ }
 
 // countChanges takes over what a handler has changed, and what it has found expired.
 func (m *meter) countChanges(c *command.Ctx) {
@@ -140,9 +140,10 @@ func (m *meter) countChanges(c *command.Ctx) {
 	}
 }
 
-// fold adds the counts of one command to the lane.
-func (m *meter) fold(t *callCounts) {
+// fold adds the counts of one command to the lane, and begins those of the next, which may be nil.
+func (m *meter) fold(t *callCounts, next *command.Spec) {
 	if t.spec == nil {
+		t.spec = next
 		return
 	}
 
@@ -157,12 +158,12 @@ func (m *meter) fold(t *callCounts) {
 		c.hist[i].Add(int64(t.hist[i]))
 		t.hist[i] = 0
 	}
-	t.spec, t.calls, t.failed, t.nanos = nil, 0, 0, 0
+	t.spec, t.calls, t.failed, t.nanos = next, 0, 0, 0
 }
 
 // publish adds all counts to Stats, and the hits and misses of c too.
 func (m *meter) publish(c *command.Ctx) {
-	m.fold(&m.calls)
+	m.fold(&m.calls, nil)
 	lane := m.lane()
 	if m.commands != 0 {
 		lane.commands.Add(m.commands)

@@ -28,7 +28,7 @@ type multiState struct {
 	later        []func()
 
 	kept    *keptMessages // nil unless the commands that ran have published some (messages.go)
-	replyAt replyMark     // where the reply to EXEC begins
+	replyAt replyMark     // where the reply to EXEC or to the script begins
 
 	gathered
 	file      *gathered   // if not nil, what the append-only file gets instead (log_targets.go)
@@ -48,9 +48,9 @@ type execPlan struct {
 }
 
 // begin starts a transaction or a script.
-func (m *multiState) begin() {
+func (m *multiState) begin(replyAt replyMark) {
 	m.inAtomicUnit, m.wrote, m.effects, m.neffects = true, false, m.effects[:0], 0
-	m.published = false
+	m.published, m.replyAt = false, replyAt
 }
 
 // noteCommand comes before each of their commands.
@@ -251,8 +251,7 @@ func execRun(c *command.Ctx) {
 		defer e.rules.Add(rulesChanging)
 	}
 	s.special &^= specialMulti
-	m.begin()
-	m.replyAt = s.replies.mark()
+	m.begin(s.replies.mark())
 	c.Array(len(queue))
 	began, tooLong := s.meter.lap(), false
 	for i := range queue {
@@ -292,7 +291,7 @@ func execRun(c *command.Ctx) {
 		if costs := e.Costs.Load(); costs != nil {
 			s.countCost(costs, q.argv, mark, now-began)
 		}
-		s.measureCall(q.spec, q.argv, time.Duration(now-began))
+		s.countCall(&s.meter.calls, q.spec, q.argv, time.Duration(now-began))
 		began = now
 	}
 	s.endTransaction()

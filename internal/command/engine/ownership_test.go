@@ -64,7 +64,7 @@ func TestOnlyTheTableComparesKinds(t *testing.T) {
 	})
 }
 
-func TestNoPartPointsBackToItsSession(t *testing.T) {
+func TestNoPartHasAFieldForItsSession(t *testing.T) {
 	for _, part := range []reflect.Type{reflect.TypeFor[executor](), reflect.TypeFor[Client](), reflect.TypeFor[replies](), reflect.TypeFor[pending](), reflect.TypeFor[meter]()} {
 		for f := range part.Fields() {
 			if f.Type == reflect.TypeFor[*Session]() || f.Type == reflect.TypeFor[*executor]() {

@@ -268,7 +268,9 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		if slots != nil && p.spec != nil {
 			s.countSlot(slots, p.spec, p.argv, 0, end-t)
 		}
-		s.measure(p, time.Duration(end-t))
+		if counts := s.meter.endCommand(); counts {
+			s.countCall(&s.meter.calls, p.spec, p.argv, time.Duration(end-t))
+		}
 		t = end
 		s.replies.drop()
 		if s.Link.failure != nil && !s.continueAfterFailure(p.argv) {

@@ -247,3 +247,12 @@ func TestBlockedCommandIsCounted(t *testing.T) {
 	c.hangUp()
 	l.until("nothing is counted", func() bool { return l.HeldBySessions() == 0 })
 }
+
+func TestScriptMayEndASubscriptionAfterRepliesHaveLeft(t *testing.T) {
+	l := newScriptLab(t)
+	l.AnyInScripts.Store(true)
+	c := l.dial()
+	c.is("PING", "+PONG")
+	c.do("SCRIPTED SUBSCRIBE,x UNSUBSCRIBE")
+	c.is("PING", "+PONG")
+}

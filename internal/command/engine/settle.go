@@ -24,7 +24,7 @@ func (s *Session) sendReplies() {
 	s.flush()
 }
 
-// settle is sendReplies without the sending. repeats says that their reader understands NothingWritten.
+// settle is sendReplies without the sending. repeats says that the reader of the replies understands NothingWritten.
 func (s *Session) settle(repeats bool) {
 	s.leavePlace()
 	s.flushDeferred()

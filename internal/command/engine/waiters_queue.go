@@ -1,12 +1,12 @@
 package engine
 
-// waitQueues has the commands that wait for one key. Those of one command.Block.IdleGroup have a queue of their own, so that a walk
+// waitQueues has the commands that wait for one key. Those of one command.Block.Group have a queue of their own, so that a walk
 // can skip them together. If thousands of consumers of a group wait for a stream, a new entry thus visits two of them: one
 // takes it, and the next finds the group idle. Groups share nothing, so their order among each other does not matter.
 //
 // waiters.mu guards it. No command joins during a walk. A place or a queue that leaves keeps its next pointer, so the walk can go on from it.
 type waitQueues struct {
-	plain  waitQueue             // of the commands without Idle; the queues of the groups follow it
+	plain  waitQueue             // of the commands without a group; the queues of the groups follow it
 	groups map[string]*waitQueue // by name; usually nil
 }
 
@@ -14,14 +14,15 @@ type waitQueues struct {
 type waitQueue struct {
 	first, last *place
 	prev, next  *waitQueue
+	mustRun     int32 // commands without Idle, which a walk may not skip
 }
 
 // queueFor returns the queue of a command, which it adds if necessary.
 func (w *waitQueues) queueFor(p *parked) *waitQueue {
-	if p.idle == nil {
+	if p.group == "" {
 		return &w.plain
 	}
-	if q := w.groups[p.idleGroup]; q != nil {
+	if q := w.groups[p.group]; q != nil {
 		return q
 	}
 
@@ -33,12 +34,15 @@ func (w *waitQueues) queueFor(p *parked) *waitQueue {
 	if w.groups == nil {
 		w.groups = map[string]*waitQueue{}
 	}
-	w.groups[p.idleGroup] = q
+	w.groups[p.group] = q
 	return q
 }
 
 func (q *waitQueue) add(at *place) {
 	at.queue, at.prev = q, q.last
+	if !at.skippable() {
+		q.mustRun++
+	}
 	if q.last == nil {
 		q.first = at
 	} else {
@@ -50,6 +54,9 @@ func (q *waitQueue) add(at *place) {
 func (w *waitQueues) remove(at *place) {
 	q := at.queue
 	at.out = true
+	if !at.skippable() {
+		q.mustRun--
+	}
 	if at.prev == nil {
 		q.first = at.next
 	} else {
@@ -66,7 +73,7 @@ func (w *waitQueues) remove(at *place) {
 		if q.next != nil {
 			q.next.prev = q.prev
 		}
-		delete(w.groups, at.p.idleGroup)
+		delete(w.groups, at.p.group)
 	}
 }
 
@@ -84,6 +91,8 @@ func (q *waitQueue) firstFromHere() *place {
 	}
 	return nil
 }
+
+func (at *place) skippable() bool { return at.p.idle != nil && at.p.group != "" }
 
 // following returns the next place of a walk, or nil.
 func (at *place) following() *place {

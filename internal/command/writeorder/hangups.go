@@ -43,6 +43,7 @@ func (p *Place) hungUp(t *Table, socket int) {
 		return
 	}
 
+	p.claim.hungUp = true
 	t.enforce(p.claim)
 	p.claimUnread(t, true)
 	t.hangups.forget(p)

@@ -35,7 +35,7 @@ type Place struct {
 	waiting bool // the batch is between Wait and Resume
 	watched bool // it is in Table.watched
 	looks   int  // at this batch
-	still int // looks since its queue has moved, by the end of an older claim
+	still   int  // looks since its queue has moved, by the end of an older claim
 	lenient bool // the present wait comes from WaitLeniently
 
 	claim  *claim
@@ -46,7 +46,7 @@ type Place struct {
 func (p *Place) Wait(t *Table, b Batch, since int64) { p.wait(t, b, since, false, false) }
 
 // WaitLeniently is Wait for something that a later write may bring about, such as free memory. During it, the claim
-// comes into force only if the client is seen to hang up.
+// is in force only if the client is seen to hang up.
 func (p *Place) WaitLeniently(t *Table, b Batch, since int64) { p.wait(t, b, since, false, true) }
 
 // WaitForLink is Wait for a batch whose command runs in another session of this node. Only the input of a
@@ -60,6 +60,10 @@ func (p *Place) wait(t *Table, b Batch, since int64, forLink, lenient bool) {
 		p.batch, p.since, p.looks, p.still, p.forLink = b, since, 0, 0, forLink
 	}
 	p.waiting, p.lenient = true, lenient
+	if c := p.claim; lenient && c != nil && c.ended != nil && !c.hungUp && !c.gaveUp {
+		p.claim = &claim{since: c.since, keys: slices.Clone(c.keys), all: c.all, client: c.client}
+		t.end(c)
+	}
 	if !p.watched {
 		p.watched = true
 		t.watch(p)
@@ -69,11 +73,11 @@ func (p *Place) wait(t *Table, b Batch, since int64, forLink, lenient bool) {
 // Since returns the rank of the batch that has called Wait.
 func (p *Place) Since() int64 { return p.since }
 
-// InForce reports whether later writes wait for the batch.
-func (p *Place) InForce() bool {
+// HungUp reports whether the batch has a claim whose client was seen to hang up.
+func (p *Place) HungUp() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.claim != nil && p.claim.ended != nil
+	return p.claim != nil && p.claim.hungUp
 }
 
 // Resume says that the batch runs again. It keeps its place.

@@ -151,7 +151,7 @@ func (h *Holes) outwait(patience time.Duration) (room int64, ok bool) {
 		room, ok = h.writable()
 		if waited := time.Since(began); room > 0 || waited > patience || (ok && waited > pacingPatience) {
 			h.delayed.Add(int64(waited))
-			h.inVain.Store(!ok)
+			h.inVain.Store(!ok && waited > ceilingPatience)
 			return max(room, 0), ok
 		}
 	}

@@ -179,11 +179,11 @@ func xread(c *command.Ctx) {
 		if !c.Block(r.block, true, at...) {
 			c.NullArray()
 		} else if r.group {
-			c.Blocked.Gone = true
+			c.Blocked.Gone, c.Blocked.Group = true, string(r.name)
 			if r.claim >= 0 {
 				c.Blocked.RetryAtMs = r.retryAt(c.Now)
 			} else if r.streams == 1 && !c.Retry {
-				c.Blocked.Idle, c.Blocked.IdleGroup = nothingNew(r.name), string(r.name)
+				c.Blocked.Idle = nothingNew(r.name)
 			}
 		}
 	}
