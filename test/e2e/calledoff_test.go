@@ -164,6 +164,8 @@ func TestFixCanPreferTheTargetAfterACrashOfTheSource(t *testing.T) {
 	m := crashInAMove(t)
 	m.source.WaitSet("{b}1", "new")
 	m.want["{b}1"] = "new"
+	m.source.Must("SETNX", "{b}0", "unused") // these change nothing, so the target's copy must stay
+	m.source.Must("EVAL", "return redis.call('GET', KEYS[1])", 1, "{b}0")
 	m.fix("redis-cli")
 	m.check("after fix")
 }

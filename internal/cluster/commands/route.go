@@ -64,6 +64,11 @@ func (r *router) Route(q *route.Query) string {
 	return reply
 }
 
+// Changed implements route.Router.
+func (r *router) Changed(slot uint16, db *store.DB, key []byte) {
+	r.cl.opt.Sweeper.Changed(r.v, slot, db, key)
+}
+
 func (r *router) route(q *route.Query) string {
 	v, slot := r.v, int(q.Slot)
 	if v.Safe.Stuck && !q.Shard && r.inShard(slot) {
@@ -138,6 +143,7 @@ func (r *router) route(q *route.Query) string {
 	existing, missing := 0, 0
 	if moving && !q.Shard {
 		if sweeper := r.cl.opt.Sweeper; sweeper != nil && owner == me {
+			q.ReportChanges = v.Inherited(slot)
 			q.Counts = func(db *store.DB, key []byte, exists bool) bool {
 				return sweeper.Serves(v, q.Slot, db, key, exists, q.Write || q.MayWrite)
 			}

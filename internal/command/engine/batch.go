@@ -91,6 +91,7 @@ func (r *batchRun) start() {
 	s.ctx.Now = e.nowAt(r.now)
 
 	s.nested.reset()
+	s.reportsChanges = false
 	s.holdPushes()
 	r.dispatch, r.slotStats, r.hotKeys, r.sent = s.dispatch.Load(), e.slotStats.on.Load(), e.Costs.Load(), s.replies.sent
 }

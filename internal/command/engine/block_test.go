@@ -201,13 +201,14 @@ func TestRoleLostEndsBlocks(t *testing.T) {
 // router refuses every slot that View.Own does not have.
 type router struct{ answer string }
 
-func (r router) Route(q *route.Query) string { return r.answer }
-func (r router) Unserved(uint16) bool        { return false }
-func (router) Standalone() bool              { return false }
-func (router) ReportsStandalone() bool       { return false }
-func (router) Foreign(uint16) bool           { return false }
-func (router) CountSpan()                    {}
-func (router) SpansSlots() bool              { return false }
+func (r router) Route(q *route.Query) string     { return r.answer }
+func (r router) Unserved(uint16) bool            { return false }
+func (router) Standalone() bool                  { return false }
+func (router) ReportsStandalone() bool           { return false }
+func (router) Foreign(uint16) bool               { return false }
+func (router) Changed(uint16, *store.DB, []byte) {}
+func (router) CountSpan()                        {}
+func (router) SpansSlots() bool                  { return false }
 
 func clusterView(answer string, own func(slot int) bool) *route.View {
 	v := &route.View{Cluster: true, Own: new([256]uint64), Router: router{answer}}

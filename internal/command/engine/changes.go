@@ -34,6 +34,9 @@ func (x *executor) passOnChanges() {
 	if x.multi.inAtomicUnit && c.Spec.Flags&command.Write != 0 {
 		x.nested.note(c.Keys)
 	}
+	if x.reportsChanges {
+		x.reportChanges()
+	}
 	if c.LogOn && x.logEffects() {
 		x.deferral.marked = true
 	}

@@ -140,6 +140,7 @@ func (x *executor) route(spec *command.Spec, keys []command.Key) (reply string, 
 	q.Leaving = t.gates&gate.Leaving != 0 && x.hasTrait(traitClusterAware)
 	q.MayWrite = q.MayWrite && !x.hidesErrors(spec) // a standalone replica runs a script up to its first write
 	reply = v.Router.Route(&q)
+	x.reportsChanges = x.reportsChanges || q.ReportChanges
 	if q.HangUp {
 		x.CloseAfterReply()
 	}
@@ -204,6 +205,19 @@ func (x *executor) queuedPresent(query *route.Query) (existing, missing int) {
 		})
 	})
 	return existing, missing
+}
+
+// reportChanges tells the router which keys the running command has changed. Fields that a read finds expired do not count.
+func (x *executor) reportChanges() {
+	router := x.terms.view.Router
+	if router == nil || x.ctx.Spec.Flags&command.Write == 0 {
+		return
+	}
+	for i := range x.ctx.Changes {
+		if ch := &x.ctx.Changes[i]; !ch.OnlyEvent() {
+			router.Changed(ch.Slot, x.e.Store.DB(ch.DB), ch.Key)
+		}
+	}
 }
 
 // present reports whether a key counts as existing for Query.Present.

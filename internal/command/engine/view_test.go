@@ -32,13 +32,14 @@ func without(keys ...string) *route.View {
 // elsewhere routes all that is asked of it to another node.
 type elsewhere struct{}
 
-func (elsewhere) Route(*route.Query) string { return "MOVED 1 127.0.0.1:1" }
-func (elsewhere) Unserved(uint16) bool      { return false }
-func (elsewhere) Standalone() bool          { return false }
-func (elsewhere) ReportsStandalone() bool   { return false }
-func (elsewhere) Foreign(uint16) bool       { return false }
-func (elsewhere) CountSpan()                {}
-func (elsewhere) SpansSlots() bool          { return false }
+func (elsewhere) Route(*route.Query) string         { return "MOVED 1 127.0.0.1:1" }
+func (elsewhere) Unserved(uint16) bool              { return false }
+func (elsewhere) Standalone() bool                  { return false }
+func (elsewhere) ReportsStandalone() bool           { return false }
+func (elsewhere) Foreign(uint16) bool               { return false }
+func (elsewhere) Changed(uint16, *store.DB, []byte) {}
+func (elsewhere) CountSpan()                        {}
+func (elsewhere) SpansSlots() bool                  { return false }
 
 // A view counts for the next command on every slot while one is held.
 func TestViewWaitsForNoCommand(t *testing.T) {

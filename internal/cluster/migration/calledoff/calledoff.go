@@ -160,17 +160,32 @@ func (s *Sweeper) Serves(v *model.View, slot uint16, db *store.DB, name []byte, 
 	st = s.state(slot) // commands get a view just before Shown does
 	_, claimed := st.claims[key{db, string(name)}]
 	switch {
-	case exists && !claimed && (unswept || inherited) && len(st.claims) < maxClaims:
+	case exists && !claimed && unswept && !inherited && len(st.claims) < maxClaims:
 		st.claim(db, name)
-		if inherited && st.sweep != nil {
-			st.sweep.hurry()
-		}
 		return true
 	case exists, claimed && (unswept || st.deleting != nil):
 		return true
 	}
 	delete(st.claims, key{db, string(name)}) // the client may write to the copy, which then is the valid key
 	return false
+}
+
+// Changed claims a key of an inherited move that a command has really changed. The target's copy may be the newer one until
+// then, so a write that changes nothing must not condemn it. The caller holds the slot's lock.
+func (s *Sweeper) Changed(v *model.View, slot uint16, db *store.DB, name []byte) {
+	if !v.Inherited(int(slot)) || !v.Mine.Has(int(slot)) {
+		return
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st := s.state(slot)
+	if len(st.claims) < maxClaims {
+		st.claim(db, name)
+	}
+	if st.sweep != nil {
+		st.sweep.hurry()
+	}
 }
 
 // BeginMigrate keeps the sweep of a slot from deleting until EndMigrate. If it is deleting already, BeginMigrate does

@@ -182,11 +182,15 @@ func TestWhichCopiesAreDeleted(t *testing.T) {
 			m.change(func() { m.keys = append(m.keys, "{b}here") })
 		}, "{b}gone {b}moved"},
 		{"none of a move that this node has inherited", func(m *move) { m.inherited = true }, "{b}here {b}gone {b}moved"},
-		{"until the key is written here", func(m *move) {
+		{"even after a write that changes nothing", func(m *move) {
+			m.inherited = true
+			m.Serves(m.calledOff(), slot, m.db, []byte("{b}here"), true, true)
+		}, "{b}here {b}gone {b}moved"},
+		{"until the key is changed here", func(m *move) {
 			m.inherited = true
 			m.Shown(m.calledOff())
 			m.after(time.Hour)
-			m.Serves(m.calledOff(), slot, m.db, []byte("{b}here"), true, true)
+			m.Changed(m.calledOff(), slot, m.db, []byte("{b}here"))
 		}, "{b}gone {b}moved"},
 		{"none if the target owns the slot", func(m *move) { m.owns = true }, "{b}here {b}gone {b}moved"},
 		{"none while this node loads", func(m *move) { m.o.Engine.Gates.Set(gate.Recovery, true) }, "{b}here {b}gone {b}moved"},
