@@ -96,7 +96,7 @@ func (p *pool) refill(set *Settings) (found bool) {
 			return found
 		}
 		for _, d := range draws {
-			if !p.lockOrSkip(d.Slot, set) {
+			if !e.Store.TryLockFor(&p.log, d.Slot) && !p.awaitLock(d.Slot, set) {
 				if skipped++; found || skipped < maxSkipped {
 					want--
 					continue
@@ -182,19 +182,16 @@ func (p *pool) offer(d store.Draw) {
 	p.victims[i] = c
 }
 
-// lockOrSkip locks a slot, unless a script holds it.
-func (p *pool) lockOrSkip(slot uint16, set *Settings) (locked bool) {
-	locked = p.e.Store.TryLockFor(&p.log, slot)
-	if !locked {
-		set.writer.Wait(engine.ForLocks, func() { locked = p.e.LockOrSkip(slot) })
-	}
+// awaitLock waits for a slot's lock, unless a script holds it.
+func (p *pool) awaitLock(slot uint16, set *Settings) (locked bool) {
+	set.writer.Wait(engine.ForLocks, func() { locked = p.e.LockOrSkip(slot) })
 	return locked
 }
 
 // take deletes a candidate, unless it has gone or has been used since it was sampled.
 func (p *pool) take(c *victim, set *Settings) bool {
 	e, o := p.e, &p.obj
-	if !p.lockOrSkip(c.slot, set) {
+	if !e.Store.TryLockFor(&p.log, c.slot) && !p.awaitLock(c.slot, set) {
 		return false
 	}
 	defer e.Store.Unlock(c.slot)
