@@ -189,7 +189,7 @@ func TestRefused(t *testing.T) {
 		{"cut, and it may not be", oneIncr, base("SET a 1")[:20], nil, true, "offset 0: Unexpected end of file reading the append only file: it ends in the middle of a command, and aof-load-truncated is off"},
 		{"missing file", two, base("SET a 1"), nil, false, "appendonly.aof.2.incr.aof"},
 		{"bad manifest", "file x\n", nil, nil, false, "manifest: line 1"},
-		{"manifest with carriage returns alone", strings.ReplaceAll(two, "\n", "\r"), base("SET a 1"), base("SET a 1"), false, "manifest: line 1: a second file in one line"},
+		{"manifest with carriage returns alone", strings.ReplaceAll(two, "\n", "\r"), base("SET a 1"), base("SET a 1"), false, "manifest: line 1: each file needs a line that ends with a line feed"},
 		{"empty RDB base", "file appendonly.aof.1.incr.aof seq 1 type i\nfile appendonly.aof.1.base.rdb seq 1 type b\n", base("SET a 1"), nil, false, "appendonly.aof.1.base.rdb: offset 0: the base is empty"},
 	}
 	for _, tt := range tests {
