@@ -107,7 +107,7 @@ func snapshotOf(t testing.TB, keys map[string]string) []byte {
 const (
 	idA  = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 	idB  = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
-	mark = "zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz"
+	mark = "zyxwvutsrqponmlkjihgfedcba9876543210ZYXW" // no checksum before it can make it match early
 )
 
 func set(k, v string) string { return string(resp.AppendCommandStrings(nil, "SET", k, v)) }
