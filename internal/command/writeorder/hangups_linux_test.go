@@ -96,6 +96,7 @@ func TestQueueAtAHotKeyDissolvesAfterAStall(t *testing.T) {
 			t.Errorf("long after the stall, %d writes have waited %d times for a claim", clients*rounds/2, n)
 		}
 		time.Sleep(2 * lookEvery)
+		synctest.Wait()
 		if table.Any() || table.hangups.set != nil {
 			t.Error("a claim or the set of sockets is left")
 		}
