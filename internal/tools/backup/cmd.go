@@ -9,7 +9,6 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -166,78 +165,4 @@ of keys at the end of each period. Only "skein backup verify" reads the data.`,
 		}
 		return nil
 	})
-}
-
-func logCommand(o archive.Options) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "log [flags] DEST [COMMAND [ARGUMENT...]]",
-		Short: "Find a command in the archived changes",
-		Long: `Print the last archived writes, oldest first, with their times. With COMMAND, print only
-those with this name that have all the given arguments, such as a key. Pass a time to
-"skein restore --to" to get the data as it was just before that command. The exit code
-is 1 if nothing is found.
-
-The log holds what replicas receive: the effects of a script, not its EVAL.`,
-		Example: `  skein backup log /var/backups/skein FLUSHALL
-  skein backup log /var/backups/skein DEL user:17`,
-		Args: cmdline.Args(1, -1),
-	}
-	last := cmd.Flags().Uint("last", 20, "print at most this `number` of commands")
-	return reading(cmd, o, func(ctx context.Context, a *archive.Archive, c archive.Contents, words []string, out *terminal.Progress) error {
-		var lines []string // each begins with a time of fixed width
-		trim := func() {
-			slices.SortStableFunc(lines, func(a, b string) int { return strings.Compare(a[:len(logTime)], b[:len(logTime)]) })
-			lines = lines[uint(len(lines))-min(uint(len(lines)), *last):]
-		}
-		var s archive.Splitter
-		for _, b := range c.Backups {
-			if len(b.Logs) == 0 {
-				continue
-			}
-			err := a.ReadLog(ctx, b, b.LogStart, archive.Forever, func(r archive.Record) error {
-				return s.Units(r, func(unit []byte, t archive.Time, _ int64) error {
-					return s.Commands(unit, func(argv [][]byte, _ []byte) error {
-						if matches(argv, words) {
-							if lines = append(lines, describe(t, r.Shard, argv)); uint(len(lines))/2 > *last {
-								trim()
-							}
-						}
-						return nil
-					})
-				})
-			})
-			if err != nil {
-				return err
-			}
-		}
-		if trim(); len(lines) == 0 {
-			return errors.New("no such command is in the log")
-		}
-		for _, line := range lines {
-			out.Linef("%s", line)
-		}
-		return nil
-	})
-}
-
-const logTime = "2006-01-02T15:04:05.000000000Z"
-
-func matches(argv [][]byte, words []string) bool {
-	if len(words) == 0 {
-		return !archive.IsQuiet(argv)
-	}
-	return archive.Is(argv[0], words[0]) && !slices.ContainsFunc(words[1:], func(word string) bool {
-		return !slices.ContainsFunc(argv[1:], func(arg []byte) bool { return string(arg) == word })
-	})
-}
-
-func describe(t archive.Time, shard int, argv [][]byte) string {
-	line := fmt.Sprintf("%s shard %d %s", t.UTC().Format(logTime), shard, strings.ToUpper(string(argv[0])))
-	for i, arg := range argv[1:] {
-		if i == 6 {
-			return line + " ..."
-		}
-		line += fmt.Sprintf(" %.60q", arg)
-	}
-	return line
 }
