@@ -1,6 +1,9 @@
 package client
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Flags returns the flags with which another skein command connects in the same way, quoted for a
 // shell. The password is left out, because the result is printed.
@@ -18,6 +21,16 @@ func Flags(user string, t TLS) string {
 		}
 	}
 	return strings.Join(words, " ")
+}
+
+// Suggest returns a command line for a message: a skein command, the result of Flags, and the arguments,
+// quoted for a shell.
+func Suggest(command, flags string, args ...string) string {
+	words := []string{command, flags}
+	for _, arg := range args {
+		words = append(words, Quote(arg))
+	}
+	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
 }
 
 // Quote returns a word as a shell needs it. Addresses need that too, because a node announces its own.

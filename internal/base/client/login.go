@@ -19,6 +19,7 @@ const ReplyTime = time.Minute
 type Login struct {
 	User, Password string
 	Dial           DialFunc
+	Flags          string // for Suggest
 }
 
 // Open connects to addr and logs in. The connection is closed when ctx ends.

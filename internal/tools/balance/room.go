@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/skeindb/skein/internal/tools/health"
@@ -64,7 +65,11 @@ func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) e
 		return err
 	}
 	if all := overfilled(p, plan.Moves, func(m Move) float64 { return bytes.sum(m.Slots) * meanGrowth(p, m) }); len(all) > 0 {
-		return fmt.Errorf("%s. Raise the limit, or add a shard", all[0])
+		var texts []string
+		for _, s := range all {
+			texts = append(texts, s.String())
+		}
+		return fmt.Errorf("%s. Raise the limit, or add a shard", strings.Join(texts, "; "))
 	}
 	return nil
 }

@@ -184,6 +184,7 @@ func (t *tool) findHotKeys() error {
 		counter int64
 	}
 	var hottest []hotKey // the hottest first
+	used := 0            // keys with a counter
 	s := &survey{tool: t}
 	err := s.walk("hot", func(node *session, keys []string) error {
 		counters, err := askEach(node, keys, func(i int) []string { return []string{"OBJECT", "FREQ", keys[i]} })
@@ -193,6 +194,9 @@ func (t *tool) findHotKeys() error {
 		progress := s.progress()
 		for i, counter := range counters {
 			s.sampled++
+			if counter.Int > 0 {
+				used++
+			}
 			if counter.Int == 0 || len(hottest) == hotKeyCount && counter.Int <= hottest[hotKeyCount-1].counter {
 				continue
 			}
@@ -208,6 +212,9 @@ func (t *tool) findHotKeys() error {
 	}
 	for _, key := range hottest {
 		fmt.Fprintf(t.out, "hot key found with counter: %d\tkeyname: %s\n", key.counter, t.printer.quote(key.name))
+	}
+	if used > len(hottest) { // not in the output, which is that of redis-cli
+		fmt.Fprintf(t.errOut, "These are the %d hottest of %d keys with a counter.\n", len(hottest), used)
 	}
 	return nil
 }

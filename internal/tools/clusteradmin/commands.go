@@ -57,7 +57,8 @@ func (t *tool) form(all []seat) error {
 		if assigned {
 			m.Slots = nil
 		} else if m.HasSlots() && len(m.peers) > 0 {
-			return fmt.Errorf("%s owns other slots than planned, so the cluster may already be formed. Use skein cluster check to see its state, and skein cluster add or fit to change it", s.addr)
+			return fmt.Errorf("%s owns other slots than planned, so the cluster may already be formed. Use %s to see its state, and %s or fit to change it",
+				s.addr, t.suggest("skein cluster check"), t.suggest("skein cluster add"))
 		}
 		if err := t.checkEmpty(s.addr, m); err != nil {
 			return err
@@ -167,7 +168,7 @@ func (t *tool) add(seed, addr, of string) error {
 	case witness:
 		fmt.Fprintf(t.out, "Add %s as a witness\n", addr)
 	case primary == nil:
-		fmt.Fprintf(t.out, "Add %s as a primary without slots. Afterwards, skein cluster rebalance gives it its share\n", addr)
+		fmt.Fprintf(t.out, "Add %s as a primary without slots. Afterwards, %s gives it its share\n", addr, t.suggest("skein cluster rebalance"))
 	case primary == known:
 		return fmt.Errorf("%s cannot be a replica of itself", addr)
 	case primary.Replica:
@@ -202,12 +203,12 @@ func (t *tool) remove(seed, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := checkErasable(p, n); err != nil {
+	if err := t.checkErasable(p, n); err != nil {
 		return err
 	}
 	strands := func(m health.Move) bool { return m.To == n.ID || m.From == n.ID && len(n.Slots()) == 0 }
 	if i := slices.IndexFunc(p.Moves, strands); i >= 0 && n.Up {
-		return fmt.Errorf("%s may have the only copy of keys of the open slot %d. Run skein cluster fix first", n.Addr, p.Moves[i].Slot)
+		return fmt.Errorf("%s may have the only copy of keys of the open slot %d. Run %s first", n.Addr, p.Moves[i].Slot, t.suggest("skein cluster fix"))
 	}
 	left := slices.IndexFunc(p.Nodes, func(o *health.Node) bool { return o != n && o.Up })
 	if left < 0 {
@@ -218,7 +219,8 @@ func (t *tool) remove(seed, name string) error {
 	var plan []transfer
 	if slots := len(owned[n]); slots > 0 {
 		if !n.Running() {
-			return fmt.Errorf("%s is down and owns slots. Promote a replica with skein cluster failover or, if the whole shard is lost, use skein cluster abandon", label(n))
+			return fmt.Errorf("%s is down and owns slots. Promote a replica with %s or, if the whole shard is lost, use %s",
+				label(n), t.suggest("skein cluster failover"), t.suggest("skein cluster abandon"))
 		}
 		if len(nodes) == 0 {
 			return fmt.Errorf("%s is the only primary with slots. Move them to another node first", n.Addr)
@@ -249,7 +251,7 @@ func (t *tool) remove(seed, name string) error {
 			return err
 		}
 		if again := now.ByID(n.ID); again != nil {
-			if err := checkErasable(now, again); err != nil {
+			if err := t.checkErasable(now, again); err != nil {
 				return err
 			}
 		}

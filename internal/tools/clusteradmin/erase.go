@@ -28,7 +28,7 @@ func (t *tool) checkEmpty(addr string, m member) error {
 		holds = "has " + health.Plural(keys, "key")
 	}
 	return fmt.Errorf("%s %s, but %w. If its data is not needed, restart it with an empty data directory "+
-		"(in the Helm chart: delete the pod's volume claim, then the pod). To keep the data, use another node and copy the keys with skein import", addr, holds, errNotEmpty)
+		"(in the Helm chart: delete the pod's volume claim, then the pod). To keep the data, use another node and copy the keys with %s", addr, holds, errNotEmpty, t.suggest("skein import"))
 }
 
 // checkNoIndexes refuses a node that is alone and has search indexes. They could replace those of the cluster.
@@ -62,20 +62,21 @@ func (t *tool) countKeys(addr string) (keys int, err error) {
 
 // checkErasable returns an error if n is a running replica whose data may be the last or the newest
 // copy of its shard.
-func checkErasable(p *health.Picture, n *health.Node) error {
+func (t *tool) checkErasable(p *health.Picture, n *health.Node) error {
 	if !n.Replica || !n.Running() {
 		return nil
 	}
 	const lastCopy = "replica %s may have the last copy of its shard's data, because "
 	switch primary := p.ByID(n.Primary); {
 	case primary == nil && len(p.Free) > 0 && n.Keys > 0:
-		return fmt.Errorf(lastCopy+"its primary has left the cluster. Save the data with skein cli --rdb, and stop the replica first", n.Addr)
+		return fmt.Errorf(lastCopy+"its primary has left the cluster. Save the data with %s, and stop the replica first", n.Addr, t.suggest("skein cli", "--rdb"))
 	case primary == nil, len(primary.Slots()) == 0:
 		return nil
 	case !primary.Up:
-		return fmt.Errorf(lastCopy+"primary %s does not answer. Start the primary, or promote a replica with skein cluster failover --force, and try again", n.Addr, primary.Addr)
+		return fmt.Errorf(lastCopy+"primary %s does not answer. Start the primary, or promote a replica with %s, and try again",
+			n.Addr, primary.Addr, t.suggest("skein cluster failover", "--force"))
 	case !n.InSync() && (primary.Loading || primary.Refuses != ""): // it may have restarted without its data
-		return fmt.Errorf(lastCopy+"primary %s does not serve. Follow the advice of skein cluster check, and try again", n.Addr, primary.Addr)
+		return fmt.Errorf(lastCopy+"primary %s does not serve. Follow the advice of %s, and try again", n.Addr, primary.Addr, t.suggest("skein cluster check"))
 	}
 	return nil
 }

@@ -294,7 +294,7 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 		return err
 	}
 	if len(r.Moves) > 0 {
-		return errOpenSlots
+		return t.openSlotsError()
 	}
 	nodes, owned := r.primaries, r.owned
 	var heads []*health.Node
@@ -309,7 +309,7 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 		case shrink && len(owned[n]) == 0:
 			continue
 		case n.Replica: // of another shard, and the first of its own
-			if err := checkErasable(r.Picture, n); err != nil {
+			if err := t.checkErasable(r.Picture, n); err != nil {
 				return err
 			}
 			if _, err := t.do(n.Addr, "CLUSTER", "REPLICATE", "NO", "ONE"); err != nil {
@@ -324,7 +324,7 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 	}
 	if t.keepShares && slices.ContainsFunc(heads, func(n *health.Node) bool { return len(owned[n]) == 0 }) {
 		// After an interruption, a half-filled shard could not be told from an intended one.
-		return errors.New("a new shard gets no slots with --keep-shares (keepShares in the Helm chart): leave that out, or run skein cluster rebalance")
+		return errors.New("a new shard gets no slots with --keep-shares (keepShares in the Helm chart): leave that out, or run " + t.suggest("skein cluster rebalance"))
 	}
 	if (shrink || t.keepShares) && kept == health.SlotCount {
 		return nil
@@ -361,7 +361,7 @@ func (t *tool) follow(seed string, shards [][]string) error {
 			if n == nil || n == head || n.Primary == head.ID {
 				continue
 			}
-			if err := checkErasable(r.Picture, n); err != nil {
+			if err := t.checkErasable(r.Picture, n); err != nil {
 				return err
 			}
 			fmt.Fprintf(t.out, "Make %s a replica of %s\n", addr, head.Addr)
@@ -388,7 +388,7 @@ func (t *tool) dismiss(seed string, shards [][]string) error {
 			return nil
 		}
 		for _, n := range left { // remove none if one must stay
-			if err := checkErasable(r.Picture, n); err != nil {
+			if err := t.checkErasable(r.Picture, n); err != nil {
 				return err
 			}
 		}

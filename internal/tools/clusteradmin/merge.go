@@ -109,7 +109,7 @@ func (t *tool) checkDistinctSlots(addrs []string) error {
 		for _, r := range m.Slots {
 			for slot := r[0]; slot <= r[1]; slot++ {
 				if other := owners[slot]; other != "" {
-					return fmt.Errorf("%s and %s both own slot %d, so a merge would delete the keys of one of them. To combine their data, use skein import", other, addr, slot)
+					return fmt.Errorf("%s and %s both own slot %d, so a merge would delete the keys of one of them. To combine their data, use %s", other, addr, slot, t.suggest("skein import"))
 				}
 				owners[slot] = addr
 			}

@@ -14,7 +14,11 @@ import (
 	"github.com/skeindb/skein/internal/tools/libcopy"
 )
 
-var errOpenSlots = errors.New("a slot migration was interrupted; run skein cluster fix first")
+var errOpenSlots = errors.New("a slot migration was interrupted")
+
+func (t *tool) openSlotsError() error {
+	return fmt.Errorf("%w; run %s first", errOpenSlots, t.suggest("skein cluster fix"))
+}
 
 // propose checks a plan of moves, prints it with any further steps, and asks for confirmation.
 func (t *tool) propose(p *health.Picture, plan []transfer, steps ...string) error {
@@ -54,7 +58,8 @@ func (t *tool) canReceive(p *health.Picture, n *health.Node) error {
 	if alone, err := t.do(n.Addr, "CONFIG", "GET", "cluster-safe-alone"); err == nil && alone.Field("cluster-safe-alone").Text() == "yes" {
 		return nil
 	}
-	return fmt.Errorf("%s has no replica in sync, which it needs to receive slots while cluster-safe-writes is on. Start its replica, or add one: skein cluster add --replica-of %[2]s %[2]s NEW-HOST:PORT", n.Addr, client.Quote(n.Addr))
+	return fmt.Errorf("%s has no replica in sync, which it needs to receive slots while cluster-safe-writes is on. Start its replica, or add one: %s",
+		n.Addr, t.suggest("skein cluster add", "--replica-of", n.Addr, n.Addr, "NEW-HOST:PORT"))
 }
 
 // jobSlots is how many slots one atomic move takes. If it is interrupted, no more than

@@ -39,6 +39,11 @@ func (t *tool) picture(seed string, brief bool, timeout time.Duration) *health.P
 	return w.Look(context.WithoutCancel(t.ctx))
 }
 
+// suggest returns a command line for a message, with the flags that this command has needed to connect.
+func (t *tool) suggest(command string, args ...string) string {
+	return client.Suggest(command, client.Flags(t.user, t.tls), args...)
+}
+
 // clusterAt returns p, or why it is not the picture of a cluster.
 func clusterAt(seed string, p *health.Picture) (*health.Picture, error) {
 	switch {
@@ -153,7 +158,7 @@ func (t *tool) checkNew(p *health.Picture, addr string) (id string, err error) {
 	case known != nil && m.HasSlots():
 		return "", fmt.Errorf("%s is already a primary of this cluster", addr)
 	case known != nil:
-		return m.ID, checkErasable(p, known)
+		return m.ID, t.checkErasable(p, known)
 	}
 	for id, peer := range m.peers {
 		if p.ByID(id) == nil {

@@ -20,7 +20,7 @@ func (t *tool) rebalance(seed, by string) error {
 		return err
 	}
 	if len(p.Moves) > 0 {
-		return errOpenSlots
+		return t.openSlotsError()
 	}
 	nodes, owned := primaries(p)
 	for _, n := range nodes {

@@ -59,7 +59,7 @@ func TestChangesThatCouldLoseKeysAreRefused(t *testing.T) {
 }
 
 func TestReplicaOfAForgottenPrimaryIsNotErased(t *testing.T) {
-	if checkErasable(&health.Picture{Free: []health.Range{{0, 9}}}, &health.Node{Up: true, Replica: true, Keys: 1}) == nil {
+	if new(tool).checkErasable(&health.Picture{Free: []health.Range{{0, 9}}}, &health.Node{Up: true, Replica: true, Keys: 1}) == nil {
 		t.Error("the last copy of unowned slots may be erased")
 	}
 }

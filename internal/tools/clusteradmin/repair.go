@@ -34,7 +34,7 @@ func (t *tool) fix(seed string) error {
 		return err
 	}
 	if !slices.ContainsFunc(p.Shards, func(s health.Shard) bool { return s.Count > 0 }) {
-		return fmt.Errorf("%s knows no node that owns slots, so it is new or has lost its data. Name a member of the cluster, or make a new cluster with skein cluster create", seed)
+		return fmt.Errorf("%s knows no node that owns slots, so it is new or has lost its data. Name a member of the cluster, or make a new cluster with %s", seed, t.suggest("skein cluster create"))
 	}
 	if len(p.Moves)+len(p.Free) == 0 {
 		fmt.Fprint(t.out, p.Report(false))
@@ -52,7 +52,7 @@ func (t *tool) fix(seed string) error {
 		}
 		move := transfer{from, to, []int{m.Slot}}
 		if err := reachable(move); err != nil {
-			return fmt.Errorf("slot %d is open: %w. Start that node, or use skein cluster replace or skein cluster abandon", m.Slot, err)
+			return fmt.Errorf("slot %d is open: %w. Start that node, or use %s or %s", m.Slot, err, t.suggest("skein cluster replace"), t.suggest("skein cluster abandon"))
 		}
 		switch err := t.canReceive(p, to); {
 		case err == nil:
@@ -167,7 +167,7 @@ func (t *tool) deadNode(p *health.Picture, name string) (*health.Node, error) {
 		}
 	}
 	if err == nil && n.Running() {
-		return nil, fmt.Errorf("%s is running. To take a running node out of the cluster, use skein cluster remove", n.Addr)
+		return nil, fmt.Errorf("%s is running. To take a running node out of the cluster, use %s", n.Addr, t.suggest("skein cluster remove"))
 	}
 	return n, err
 }
@@ -224,8 +224,8 @@ func (t *tool) replace(seed, name, addr string) error {
 			return err
 		}
 	case p.Successor(shard) == nil:
-		return fmt.Errorf("no running node has the data of %s. Start a node of that shard with its data directory. To give the data up instead, run: skein cluster abandon --to %s %s %s",
-			health.SlotsText(shard.Slots), client.Quote(addr), client.Quote(seed), client.Quote(old.ID))
+		return fmt.Errorf("no running node has the data of %s. Start a node of that shard with its data directory. To give the data up instead, run: %s",
+			health.SlotsText(shard.Slots), t.suggest("skein cluster abandon", "--to", addr, seed, old.ID))
 	case old.Replica:
 		return fmt.Errorf("the primary of %s is down too: replace %s first", label(old), label(p.Nodes[shard.Primary]))
 	default:
@@ -297,7 +297,7 @@ func (t *tool) abandon(seed, name, to string) error {
 	}
 	shard, ok := shardOf(p, named)
 	if !ok {
-		return fmt.Errorf("%s belongs to no shard: use skein cluster remove", label(named))
+		return fmt.Errorf("%s belongs to no shard: use %s", label(named), t.suggest("skein cluster remove"))
 	}
 	primary := p.Nodes[shard.Primary]
 	gone := []*health.Node{primary}
@@ -305,7 +305,7 @@ func (t *tool) abandon(seed, name, to string) error {
 		gone = append(gone, p.Nodes[i])
 	}
 	if i := slices.IndexFunc(gone, (*health.Node).Running); i >= 0 {
-		return fmt.Errorf("the shard is not lost: %s is running. Use skein cluster replace or skein cluster failover", gone[i].Addr)
+		return fmt.Errorf("the shard is not lost: %s is running. Use %s or %s", gone[i].Addr, t.suggest("skein cluster replace"), t.suggest("skein cluster failover"))
 	}
 	if err := t.confirmDead(p, gone...); err != nil {
 		return err

@@ -32,7 +32,8 @@ func (t *tool) checkRoom(p *health.Picture, plan []transfer) error {
 		}
 		for _, db := range s.Databases {
 			if _, pinned := p.Pins()[db]; pinned && t.spareDatabases {
-				return fmt.Errorf("%s, so it would evict keys of the unsharded database %d. Raise the limit, choose another shard, or protect that database with skein cluster unshard --maxmemory-policy noeviction", s, db)
+				return fmt.Errorf("%s, so it would evict keys of the unsharded database %d. Raise the limit, choose another shard, or protect that database with %s",
+					s, db, t.suggest("skein cluster unshard", "--maxmemory-policy", "noeviction"))
 			}
 		}
 		fmt.Fprintf(t.out, "Warning: %s. It will evict about %s of keys from %s.\n", s, terminal.Size(s.Excess), balance.NameDatabases(s.Databases, s.Node.Policy))

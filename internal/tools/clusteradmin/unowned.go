@@ -40,7 +40,8 @@ func (t *tool) planUnowned(p *health.Picture) (a assignment, err error) {
 				return a, err
 			}
 		} else if n.Running() || len(owned[n]) > 0 {
-			return a, fmt.Errorf("cannot check whether %s has keys in unowned slots: %s. Start that node, or use skein cluster replace or skein cluster abandon", n.Addr, n.Error)
+			return a, fmt.Errorf("cannot check whether %s has keys in unowned slots: %s. Start that node, or use %s or %s",
+				n.Addr, n.Error, t.suggest("skein cluster replace"), t.suggest("skein cluster abandon"))
 		}
 	}
 	a.slots = map[*health.Node][]int{}

@@ -37,7 +37,7 @@ hold the cluster's data nor read its files, until the change is undone.`,
 		RunE: t.action(func(args []string) error {
 			db, err := strconv.Atoi(args[1])
 			if err != nil || db < 1 {
-				return fmt.Errorf("%q is not a database from 1 on. Database 0 is always sharded: unshard another one, and copy the keys there with skein import", args[1])
+				return fmt.Errorf("%q is not a database from 1 on. Database 0 is always sharded: unshard another one, and copy the keys there with %s", args[1], t.suggest("skein import"))
 			}
 			if _, err := config.ParseEvictionPolicy(policy); err != nil && policy != "" {
 				return fmt.Errorf("--maxmemory-policy %q: %w", policy, err)
@@ -58,7 +58,7 @@ func (t *tool) unshard(seed string, db int, to, policy string, undo bool) error 
 	if err != nil {
 		return err
 	}
-	c, done := dbrule.Cluster{Do: t.do, Live: !undo && p.SoleOwner() != nil}, true
+	c, done := dbrule.Cluster{Do: t.do, Flags: client.Flags(t.user, t.tls), Live: !undo && p.SoleOwner() != nil}, true
 	for _, n := range p.Nodes {
 		if !n.Up {
 			return fmt.Errorf("%s does not answer (%s), and may have keys in database %d. Start, replace or remove it first", n.Addr, n.Error, db)
@@ -70,14 +70,14 @@ func (t *tool) unshard(seed string, db int, to, policy string, undo bool) error 
 		fmt.Fprintf(t.out, "Database %d is already sharded.\n", db)
 		return nil
 	} else if done {
-		fmt.Fprintf(t.out, "Database %d is already unsharded. To move it, use skein cluster move --database.\n", db)
+		fmt.Fprintf(t.out, "Database %d is already unsharded. To move it, use %s.\n", db, t.suggest("skein cluster move", "--database"))
 		return t.confirmWithPolicy(p, db, int(p.Pins()[db]), policy, false)
 	}
 	if err := c.Check(); err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(p.Nodes, func(n *health.Node) bool { return !n.Replica && n.KeysIn(db) > 0 }); i >= 0 && !c.Live && !undo {
-		return fmt.Errorf("%s: Database %d has keys, and the cluster has several shards. Unshard an empty database, and copy the keys there with skein import", p.Nodes[i].Addr, db)
+		return fmt.Errorf("%s: Database %d has keys, and the cluster has several shards. Unshard an empty database, and copy the keys there with %s", p.Nodes[i].Addr, db, t.suggest("skein import"))
 	}
 	slot, result := dbrule.Sharded, "sharded"
 	if undo {
@@ -134,7 +134,7 @@ func (t *tool) moveDatabase(seed string, db int, to string) error {
 	case !pinned:
 		return fmt.Errorf("database %d is not unsharded", db)
 	case owner == nil:
-		return fmt.Errorf("slot %d of database %d has no owner; run skein cluster fix", slot, db)
+		return fmt.Errorf("slot %d of database %d has no owner; run %s", slot, db, t.suggest("skein cluster fix"))
 	case target == owner:
 		fmt.Fprintf(t.out, "Database %d is already on %s.\n", db, owner.Addr)
 		return nil

@@ -121,9 +121,10 @@ func (t *tool) warnOfSecondShard(p *health.Picture) {
 	}
 	counts := p.CrossSlotCommands()
 	for _, db := range slices.Sorted(maps.Keys(counts)) {
-		advice := fmt.Sprintf("To keep them working, first run: skein cluster unshard %s %d", client.Quote(p.SoleOwner().Addr), db)
+		advice := "To keep them working, first run: " + t.suggest("skein cluster unshard", p.SoleOwner().Addr, fmt.Sprint(db))
 		if db == 0 {
-			advice = "To keep them working, first unshard another database with skein cluster unshard, copy the keys there with skein import, and point the application at it."
+			advice = fmt.Sprintf("To keep them working, first unshard another database with %s, copy the keys there with %s, and point the application at it.",
+				t.suggest("skein cluster unshard"), t.suggest("skein import"))
 		}
 		fmt.Fprintf(t.out, "Warning: database %d has served %s across slots, counting transactions and scripts. Once a second shard has slots, they get CROSSSLOT, also at the proxy port. %s\n",
 			db, health.Plural(int(counts[db]), "command"), advice)

@@ -40,6 +40,7 @@ func LoginFlags(fs *pflag.FlagSet) func(addr string) (client.Login, Address, err
 		a, err := Address{User: login.User, Password: login.Password}.Parse(addr)
 		if err == nil {
 			login.User, login.Password, tls.Enabled = a.User, a.Password, tls.Enabled || a.TLS
+			login.Flags = client.Flags(a.User, tls)
 			login.Dial, err = tls.Dialer()
 		}
 		return login, a, err

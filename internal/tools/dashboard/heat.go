@@ -52,7 +52,7 @@ func (p *Page) measure(ctx context.Context, by balance.Metric) *heatMap {
 	h := &heatMap{Weights: weights, Sampled: sampled}
 	if err == nil && by != balance.Keys {
 		if h.Plan = new(balance.NewPlan(picture, weights, by)); len(h.Plan.Moves) > 0 {
-			h.Command = p.o.Watcher.Command("skein cluster rebalance --by "+string(by), h.Plan.Shares[0].Addr)
+			h.Command = p.o.Watcher.Suggest("skein cluster rebalance --by "+string(by), h.Plan.Shares[0].Addr)
 		}
 		if by == balance.Memory {
 			err = h.Plan.CheckRoom(picture, func() (*balance.Weights, error) { return weights, nil })

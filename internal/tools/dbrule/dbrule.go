@@ -21,6 +21,7 @@ const Sharded = -1
 
 // Cluster is all nodes of a cluster.
 type Cluster struct {
+	Flags string // for client.Suggest
 	Nodes []string
 	// Live says that the cluster has one shard, on which a database can be unsharded while clients use it.
 	Live bool
@@ -77,7 +78,7 @@ func (c Cluster) Set(ctx context.Context, db, slot int) error {
 		if pin, pinned := hashslot.PinsOf(client.Fields(v.Text()))[db]; pinned && int(pin) == slot || !pinned && slot == Sharded {
 			i++
 		} else if time.Sleep(20 * time.Millisecond); time.Now().After(end) || ctx.Err() != nil {
-			err = fmt.Errorf("%s has the new rule for database %d, but does not follow it yet. Run skein status", c.Nodes[i], db)
+			err = fmt.Errorf("%s has the new rule for database %d, but does not follow it yet. Run %s", c.Nodes[i], db, client.Suggest("skein status", c.Flags))
 		}
 	}
 	return err

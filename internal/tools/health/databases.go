@@ -86,7 +86,7 @@ func (e *examination) databases() {
 			if slot, ok := n.Pins()[db]; n.Up && !n.Loading && s.Count > 0 && (!ok || slot != pins[db]) {
 				e.add(degraded, n, fmt.Sprintf("%s does not keep database %d in slot %d, as other primaries do", n.Addr, db, pins[db]),
 					"Upgrade that node if it is not a current Skein. If it has keys in that database, take a backup, "+
-						"run FLUSHDB in that database on that node, and restore the keys with skein restore --merge.", "")
+						"run FLUSHDB in that database on that node, and restore the keys with "+client.Suggest("skein restore", e.flags, "--merge")+".", "")
 			}
 		}
 	}

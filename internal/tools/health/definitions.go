@@ -71,11 +71,11 @@ func (e *examination) catalogProblems(n *Node) {
 	}
 	if len(n.catalog.overrode) > 0 {
 		e.add(remark, n, fmt.Sprintf("On %s, a command has overridden an edit of %s that the node had not read yet", n.Addr, someOf(n.catalog.overrode)),
-			"Compare them with skein cluster settings, and add --reset NAME to use the files. To keep the command's value, send CLUSTER DEFINITIONS SHARE user NAME.", "")
+			"Compare them with "+e.cluster("settings")+", and add --reset NAME to use the files. To keep the command's value, send CLUSTER DEFINITIONS SHARE user NAME.", "")
 	}
 	if len(n.catalog.narrowed) > 0 {
 		e.add(remark, n, fmt.Sprintf("%s cannot tell whether its files or a command have the later value of %s, and has not widened access", n.Addr, someOf(n.catalog.narrowed)),
-			"Compare them with skein cluster settings. Then set the right value at a proxy port, or add --reset NAME to use the files.", "")
+			"Compare them with "+e.cluster("settings")+". Then set the right value at a proxy port, or add --reset NAME to use the files.", "")
 	}
 }
 
@@ -111,7 +111,7 @@ func (e *examination) definitions() {
 		odd := slices.DeleteFunc(slices.Sorted(maps.Keys(usual)), func(name string) bool { return n.sums[name] == usual[name] })
 		if len(odd) > 0 {
 			e.add(remark, n, fmt.Sprintf("%s differs from other nodes in %s", n.Addr, someOf(odd)),
-				"If that is not intended, set it at a proxy port or with skein cluster call, which change all nodes.", "")
+				"If that is not intended, set it at a proxy port or with "+e.cluster("call")+", which change all nodes.", "")
 		}
 	}
 }

@@ -96,19 +96,12 @@ func (e *examination) add(s severity, n *Node, text, advice, command string) {
 // cli returns the command line that sends a command to a node.
 func (e *examination) cli(n *Node, command string) string {
 	host, port, _ := net.SplitHostPort(n.Addr)
-	return words("skein cli", e.flags, "-h", client.Quote(host), "-p", client.Quote(port), command)
+	return client.Suggest("skein cli", e.flags, "-h", host, "-p", port) + " " + command
 }
 
 // cluster returns the command line of a subcommand of "skein cluster".
 func (e *examination) cluster(name string, args ...string) string {
-	for i, a := range args {
-		args[i] = client.Quote(a)
-	}
-	return words("skein cluster", name, e.flags, words(args...))
-}
-
-func words(list ...string) string {
-	return strings.Join(slices.DeleteFunc(list, func(s string) bool { return s == "" }), " ")
+	return client.Suggest("skein cluster "+name, e.flags, args...)
 }
 
 // newNode is the placeholder for the address of a node that the operator has to start.
@@ -121,7 +114,7 @@ func (e *examination) slots() {
 	switch p := e.p; {
 	case p.Cluster && e.voters == 0:
 		e.add(noCopyLeft, p.Nodes[0], "Node "+e.seed+" is not a member of a cluster: no node that it knows owns slots",
-			"To form a new cluster, use skein cluster create. To join one", e.cluster("add", "MEMBER-HOST:PORT", e.seed))
+			"To form a new cluster, use "+e.cluster("create")+". To join one", e.cluster("add", "MEMBER-HOST:PORT", e.seed))
 	case len(p.Free) > 0:
 		e.add(noCopyLeft, nil, "No node owns "+SlotsText(p.Free), "To assign the slots to a primary", e.cluster("fix", e.seed))
 	}

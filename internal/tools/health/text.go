@@ -90,11 +90,16 @@ func (p *Picture) Text(events []Event, last int, colour bool) string {
 			others = append(others, e)
 		}
 	}
-	list := func(title string, events []Event, last int) {
-		if events = events[max(len(events)-last, 0):]; len(events) > 0 {
-			fmt.Fprintln(&b, "\n"+title)
+	list := func(title string, events []Event, last int, more string) {
+		earlier := max(len(events)-last, 0)
+		if earlier == len(events) {
+			return
 		}
-		for _, e := range events {
+		if earlier > 0 {
+			title += fmt.Sprintf(" (the last %d; %s shows more)", last, more)
+		}
+		fmt.Fprintln(&b, "\n"+title)
+		for _, e := range events[earlier:] {
 			line := terminal.Escape(fmt.Sprintf("%s  %-11s %s: %s", time.UnixMilli(e.At).Format("15:04:05.000"), e.Kind, e.By, cmp.Or(e.Summary, e.Text)))
 			if e.Alarm {
 				line = paint(levelColour[Warning], line)
@@ -102,8 +107,8 @@ func (p *Picture) Text(events []Event, last int, colour bool) string {
 			fmt.Fprintln(&b, line)
 		}
 	}
-	list("Recent events", distinct(others), last)
-	list("Recent slow commands", slow, min(last, maxSlowLines))
+	list("Recent events", distinct(others), last, "--events")
+	list("Recent slow commands", slow, min(last, maxSlowLines), "SLOWLOG GET")
 	return b.String()
 }
 

@@ -12,7 +12,6 @@ import (
 	"context"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -270,7 +269,7 @@ func (w *Watcher) Events(after int64) (events []Event) {
 	return events
 }
 
-// Command completes a shell command with Options.Flags and the address of a node.
-func (w *Watcher) Command(command, addr string) string {
-	return strings.TrimSpace(command+" "+w.o.Flags) + " " + client.Quote(addr)
+// Suggest completes a shell command with Options.Flags and the address of a node.
+func (w *Watcher) Suggest(command, addr string) string {
+	return client.Suggest(command, w.o.Flags, addr)
 }

@@ -101,8 +101,9 @@ func connect(tls client.TLS, places ...*place) error {
 	}
 	dial, err := tls.Dialer()
 	for _, p := range places {
-		if p.dial = dial; !p.secure {
-			p.dial = client.Dial
+		p.dial, p.flags = dial, client.Flags(p.user, tls)
+		if !p.secure {
+			p.dial, p.flags = client.Dial, client.Flags(p.user, client.TLS{})
 		}
 	}
 	return err

@@ -93,9 +93,11 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 	if err := goal.resolve(ctx); errors.Is(err, client.ErrProxyPort) {
 		t.say("Warning: %v. %s.", err, transfer.ThroughProxy)
 	} else if err != nil {
-		return fmt.Errorf("the target: %w", err)
+		return targetError(err)
 	}
-	if err := goal.learn(ctx); err != nil {
+	if err := goal.learn(ctx); client.HasCode(err, "NOAUTH") {
+		return targetError(err)
+	} else if err != nil {
 		return err
 	}
 	admitted := false // the target is empty, or the operator has agreed to delete keys there
@@ -103,6 +105,8 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 		o, err := find(ctx, from, name)
 		if n == 1 && errors.As(err, new(client.TLSError)) {
 			return fmt.Errorf("the origin: %w\n--tls applies to both sides, unless an address begins with redis:// or rediss://", err)
+		} else if client.HasCode(err, "NOAUTH", "WRONGPASS") {
+			return fmt.Errorf("the origin: %w\nGive the origin's password in ORIGIN_AUTH, and its user with --origin-user. REDISCLI_AUTH and --pass apply to the target", err)
 		} else if errors.Is(err, client.ErrProxyPort) && !admitted {
 			return fmt.Errorf("the origin: %w", err)
 		}
@@ -139,6 +143,14 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 	}
 }
 
+// targetError explains a failure to connect to the target.
+func targetError(err error) error {
+	if client.HasCode(err, "NOAUTH", "WRONGPASS") {
+		return fmt.Errorf("the target: %w\nGive the target's password in REDISCLI_AUTH, and its user with --user. ORIGIN_AUTH applies to the origin", err)
+	}
+	return fmt.Errorf("the target: %w", err)
+}
+
 // slotHasMoved reports whether a node has refused a key because its slot is elsewhere now, or on its way.
 func slotHasMoved(err error) bool { return client.HasCode(err, "MOVED", "ASK", "TRYAGAIN") }
 
@@ -173,8 +185,8 @@ func (t *target) empty(ctx context.Context) error {
 		}
 		for db, n := range sizes {
 			if n > 0 {
-				return fmt.Errorf("%s has %s in database %d: name an empty target. To add keys to those, use skein backup and skein restore --add. "+
-					"Use --again only to resume an interrupted import, because it deletes what the origin lacks", addr, keysText(n), l.first+db)
+				return fmt.Errorf("%s has %s in database %d: name an empty target. To add keys to those, use skein backup and %s. "+
+					"Use --again only to resume an interrupted import, because it deletes what the origin lacks", addr, keysText(n), l.first+db, client.Suggest("skein restore", t.flags, "--add"))
 			}
 		}
 	}

@@ -119,7 +119,8 @@ func (o *origin) checkOpenSlots(ctx context.Context) error {
 		for _, n := range table {
 			switch open := n.OpenSlots(); {
 			case len(open) > 0:
-				return final{fmt.Errorf("slot %d of the origin is open at %s. Let its migration finish, or run skein cluster fix %[2]s; then run this again", open[len(open)-1], addrs[i])}
+				return final{fmt.Errorf("slot %d of the origin is open at %s. Let its migration finish, or run %s; then run this again",
+					open[len(open)-1], addrs[i], client.Suggest("skein cluster fix", o.flags, addrs[i]))}
 			case i == 0 && n.Primary && !n.Myself && !n.HasSlots() && n.Connected && !n.Failed && !n.Suspect && !n.NoAddr: // it may be receiving its first slot
 				addrs = append(addrs, n.Addr)
 			}

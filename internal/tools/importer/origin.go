@@ -126,7 +126,7 @@ func (o *origin) readSlots(l *link) error {
 	o.owners = make([]*shard, len(owners))
 	for slot, addr := range owners {
 		if addr == "" {
-			return fmt.Errorf("%s: slot %d has no owner; run skein cluster fix %[1]s", o.addr, slot)
+			return fmt.Errorf("%s: slot %d has no owner; run %s", o.addr, slot, client.Suggest("skein cluster fix", o.flags, o.addr))
 		}
 		if by[addr] == nil {
 			by[addr] = newShard(o, addr)

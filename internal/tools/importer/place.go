@@ -17,6 +17,7 @@ type place struct {
 	addr, user, password string
 	secure               bool // by TLS
 	dial                 client.DialFunc
+	flags                string // for client.Suggest
 
 	// With oneDB, only the database db is used, and the rest of this package calls it 0.
 	db      int
@@ -59,7 +60,7 @@ type link struct {
 
 // open connects to a server that belongs to this place. The connection ends with ctx.
 func (p place) open(ctx context.Context, addr string) (*link, error) {
-	login := client.Login{User: p.user, Password: p.password, Dial: p.dial}
+	login := client.Login{User: p.user, Password: p.password, Dial: p.dial, Flags: p.flags}
 	c, err := login.Open(ctx, addr)
 	if client.Is(err, client.NoPassword) { // a sentinel often has no password where its servers have one
 		login.User, login.Password = "", ""

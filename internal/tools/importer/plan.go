@@ -44,6 +44,7 @@ func (r *round) plan(ctx context.Context) (*transfer.Plan, error) {
 	plan, err := r.compareWith(to, from)
 	if err == nil {
 		plan.Print(r.t.out)
+		err = r.reportLeftBehind(ctx, to, from.Definitions)
 	}
 	return plan, err
 }

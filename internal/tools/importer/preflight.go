@@ -177,7 +177,10 @@ func (r *round) confirmLoss(ctx context.Context) error {
 	case err != nil:
 		return err
 	case len(writes) > 0:
-		r.t.say("Other clients have written to the target (%s). --again replaces their values with the origin's.", strings.Join(writes[:min(len(writes), 5)], ", "))
+		if len(writes) > 5 {
+			writes = append(writes[:5], fmt.Sprintf("and %d more", len(writes)-5))
+		}
+		r.t.say("Other clients have written to the target (%s). --again replaces their values with the origin's.", strings.Join(writes, ", "))
 	case count == 0:
 		return nil
 	}

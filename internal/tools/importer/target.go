@@ -56,7 +56,7 @@ func (t *target) readLayout(ctx context.Context, addr string) (*keywriter.Layout
 		return nil, err
 	}
 	if slot := slices.Index(owners, ""); slot >= 0 {
-		return nil, fmt.Errorf("%s: slot %d has no owner; run skein cluster fix %[1]s", addr, slot)
+		return nil, fmt.Errorf("%s: slot %d has no owner; run %s", addr, slot, client.Suggest("skein cluster fix", t.flags, addr))
 	}
 
 	layout := &keywriter.Layout{Source: addr, Owners: owners, Nodes: append(distinct(owners), t.addr), Pins: hashslot.PinsOf(info)}

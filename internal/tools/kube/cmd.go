@@ -54,7 +54,8 @@ with replicas, or is needed for the majority of the voters.`,
 					return false, err
 				}
 				p, err := nextPod(pods, func(addr string) *health.Picture {
-					w := health.New(health.Options{Seeds: []string{addr}, Dial: dial, Auth: func() (string, string) { return user, password }, Brief: true})
+					w := health.New(health.Options{Seeds: []string{addr}, Dial: dial, Auth: func() (string, string) { return user, password },
+						Flags: client.Flags(user, tls), Brief: true})
 					defer w.Close()
 					return w.Look(ctx)
 				})

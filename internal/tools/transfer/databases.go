@@ -43,7 +43,9 @@ func (c *Contents) Database(db int) *Database {
 // addedDBs is how many databases a Skein cluster can have without a restart.
 const addedDBs = 16
 
-func (t *Target) rules() dbrule.Cluster { return dbrule.Cluster{Nodes: t.Nodes, Do: t.Ask} }
+func (t *Target) rules() dbrule.Cluster {
+	return dbrule.Cluster{Nodes: t.Nodes, Do: t.Ask, Flags: t.Login.Flags}
+}
 
 // checkUnshard returns an error unless the nodes can unshard a database, and the user may ask for that.
 func (t *Target) checkUnshard() error {
@@ -75,7 +77,7 @@ func (p *Plan) planRules() error {
 		case t.incomplete:
 			return fmt.Errorf("database %d is to be unsharded, which needs all nodes of the target to be running", db)
 		case t.Keys()[db] > 0 && t.slotsMove(): // some shards would be emptied before one refuses
-			return fmt.Errorf("database %d is to be unsharded, which is not possible while slots move. Wait for the move, or end it with skein cluster fix", db)
+			return fmt.Errorf("database %d is to be unsharded, which is not possible while slots move. Wait for the move, or end it with %s", db, client.Suggest("skein cluster fix", p.t.Login.Flags))
 		default:
 			p.unshard = append(p.unshard, db)
 		}
@@ -123,7 +125,8 @@ func (p *Plan) planDatabases() error {
 			note(&p.Steps, "cluster-databases is raised to %d, for database %d", last+1, last)
 			return nil
 		}
-		advice = fmt.Sprintf("Add each database with skein cluster unshard, which keeps its keys together, or set cluster-databases %d on all nodes, which shards them", last+1)
+		advice = fmt.Sprintf("Add each database with %s, which keeps its keys together, or set cluster-databases %d on all nodes, which shards them",
+			client.Suggest("skein cluster unshard", p.t.Login.Flags), last+1)
 	}
 	return fmt.Errorf("the source has keys in database %d, which the target lacks: %w. %s. To copy only one database, name it in a URL: redis://HOST:PORT/DB", last, err, advice)
 }

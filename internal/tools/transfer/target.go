@@ -85,7 +85,7 @@ func OpenTarget(ctx context.Context, login client.Login, addr string, nodes []cl
 		t.Primaries[len(t.Primaries)-1].Info = info
 	}
 	if assigned < hashslot.Count {
-		return nil, fmt.Errorf("%d slots of the target have no owner; run skein cluster fix %s", hashslot.Count-assigned, addr)
+		return nil, fmt.Errorf("%d slots of the target have no owner; run %s", hashslot.Count-assigned, client.Suggest("skein cluster fix", login.Flags, addr))
 	}
 	return t, nil
 }

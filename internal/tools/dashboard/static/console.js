@@ -66,7 +66,8 @@ async function suggest() {
   const { words, usage } = await completion.answer;
   if (line !== input.value) return [];
   $('console-usage').textContent = usage ?? '';
-  $('console-words').replaceChildren(...(words ?? []).slice(0, 40).map(word => make('button', { onclick: () => setLine(withLastWord(word + ' ')) }, word)));
+  $('console-words').replaceChildren(...(words ?? []).slice(0, 40).map(word => make('button', { onclick: () => setLine(withLastWord(word + ' ')) }, word)),
+    ...words?.length > 40 ? [make('small', {}, `and ${words.length - 40} more`)] : []);
   return words ?? [];
 }
 

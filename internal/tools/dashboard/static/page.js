@@ -205,7 +205,7 @@ function drawEvents() {
   $('events').replaceChildren(...lines.slice(-300).reverse().map(l => {
     const by = l.seen.size > 1 ? `${l.seen.size} nodes` : name(l.by);
     return entry(l, (l.alarm ? 'alarm ' : '') + (key.test(l.text) ? 'key' : ''), l.summary, by);
-  }));
+  }), ...lines.length > 300 ? [make('li', { textContent: 'Earlier events are not shown.' })] : []);
   $('slow-section').hidden = slow.length === 0;
   $('slow').replaceChildren(...slow.toReversed().map(e => entry(e, '', e.text + (e.other ? ` (client ${e.other})` : ''), name(e.by))));
 }
@@ -259,7 +259,7 @@ function details(n, d) {
       parts.push(make('h3', { textContent: `${title} in the last ${span(d.history.at(-1).at - d.history[0].at)}, peak ${what === 'ops' ? number(most) : bytes(most)}` }), line(d.history, what));
     }
   }
-  parts.push(...table('Latency since the server started', ['Command', 'p50', 'p99', 'p99.9'], d.latency.map(l => [l.command.toUpperCase(), micros(l.p50), micros(l.p99), micros(l.p999)]), 'No commands yet.'),
+  parts.push(...table('Slowest commands since the server started, by run time', ['Command', 'p50', 'p99', 'p99.9'], d.latency.map(l => [l.command.toUpperCase(), micros(l.p50), micros(l.p99), micros(l.p999)]), 'No commands yet.'),
     ...table('Recent slow commands', ['Command', 'Client', 'Time'], d.slow.sort((a, b) => b.micros - a.micros).map(s => [s.command, s.client, micros(s.micros)]), 'No slow commands.'),
     ...table(`Largest keys (${d.sampled} sampled)`, ['Key', 'Type', 'Memory'], d.big.map(k => [k.name, k.kind, bytes(k.bytes)]), 'No keys.'));
   const heat = h => h.micros ? `${(h.micros / 1000).toFixed(1)} ms` : `${h.share}% of commands`;
