@@ -20,6 +20,7 @@ type Repacker struct {
 
 	dirty, heapBytes int64        // at their last change
 	quiet            atomic.Int64 // ticks since one of them has changed
+	samples          allowance
 }
 
 const (
@@ -76,7 +77,7 @@ func (r *Repacker) Run(ctx context.Context) {
 		if time.Now().Before(pausedUntil) && r.quiet.Load() <= restingTicks && !r.tight() {
 			continue
 		}
-		if r.promising(firstSample) && r.promising(secondSample) {
+		if r.worthWalking(time.Now) {
 			began := time.Now()
 			r.walk(ctx)
 			pausedUntil = time.Now().Add(pauseFactor * time.Since(began))
@@ -87,7 +88,7 @@ func (r *Repacker) Run(ctx context.Context) {
 // PaceReplay holds commands back while exhausted reports that the process may run out of memory, and repacking can free
 // some. The caller holds no locks.
 func (r *Repacker) PaceReplay(ctx context.Context, exhausted func() bool) {
-	if exhausted() && r.promising(firstSample) && r.promising(secondSample) {
+	if exhausted() && r.worthWalking(time.Now) {
 		r.walk(ctx)
 	}
 }
@@ -101,6 +102,35 @@ func (r *Repacker) FinishLoad(ctx context.Context) {
 }
 
 func (r *Repacker) tight() bool { return r.memory().above(tight) }
+
+// worthWalking samples keys, and reports whether a walk would free enough. It returns false at once if samples have used up their time.
+func (r *Repacker) worthWalking(now func() time.Time) bool {
+	began := now()
+	if !r.samples.allows(began) {
+		return false
+	}
+
+	worth := r.promising(firstSample) && r.promising(secondSample)
+	if !worth {
+		r.samples.spend(began, now())
+	}
+	return worth
+}
+
+// allowance keeps samples that find nothing within a small part of the time. A load that is short of memory asks for one
+// before each of its writes. It is safe for concurrent use.
+type allowance struct{ next atomic.Pointer[time.Time] }
+
+func (a *allowance) allows(now time.Time) bool {
+	next := a.next.Load()
+	return next == nil || !now.Before(*next)
+}
+
+func (a *allowance) spend(began, ended time.Time) {
+	const pauseFactor, longestPause = 50, time.Second // a sample seems long if it had to wait for a processor
+	next := ended.Add(min(pauseFactor*ended.Sub(began), longestPause))
+	a.next.Store(&next)
+}
 
 // promising repacks n random keys, and reports whether doing that to all keys would free enough.
 func (r *Repacker) promising(n int) bool {

@@ -18,6 +18,11 @@ const (
 	// A walk takes a quarter of a processor, unless it is urgent.
 	workTime = 2 * time.Millisecond
 	restTime = 3 * workTime
+
+	// A walk compacts the heap when the holes have grown by this part of the data, and by minHoleBytes.
+	holesShareDuring, holesShareAfter = 10, 32
+	minHoleBytes                      = 1 << 20
+	compactionBudget                  = 500 // of ds.Mover, under one lock
 )
 
 // walker visits keys in the background, one walk at a time.
@@ -26,6 +31,8 @@ type walker struct {
 	// Making values smaller leaves holes in the heap, so a walk waits while holey reports that they endanger a memory limit.
 	holey    func() bool
 	restedAt atomic.Pointer[time.Time] // since when the walk has not advanced; nil while it does
+	// leastHoles is the fewest bytes of holes that the heap has had since the last compaction.
+	leastHoles int64
 }
 
 // job is what a walk does.
@@ -36,13 +43,57 @@ type job struct {
 }
 
 // visitAll visits each key of a database, including those of slots that are still arriving.
+//
+// Keys come in the order of their hashes, so the pages of the old values would all empty at the very end, and the new
+// values would need as many again. Therefore it compacts the heap on the way.
 func (w *walker) visitAll(ctx context.Context, db *store.DB, j job) {
-	st, turns := w.engine.Store, yield.New()
-	defer turns.End()
-	work, began := 0, time.Now()
+	work, pos := 0, uint64(0)
 	visit := func(o *store.Obj) { work += keyBytes + j.visit(o) }
+	step := func(slot uint16, first bool) (done bool) {
+		if first {
+			pos = 0
+		}
+		for work = 0; work < stepBytes && !done; {
+			pos = db.ScanSlot(slot, pos, 1, visit)
+			done = pos == 0
+		}
+		return done
+	}
 
-	pin, pos := db.Pin(), uint64(0)
+	w.eachSlot(ctx, db, j, step, func() { w.compact(ctx, j, holesShareDuring) })
+	w.compact(ctx, j, holesShareAfter)
+}
+
+// compact moves data out of sparse pages, at the pace of a job, if the holes have grown by a part of the data.
+func (w *walker) compact(ctx context.Context, j job, share int64) {
+	st := w.engine.Store
+	used := st.Heap.Booked()
+	holes := st.Heap.Taken() - used
+	w.leastHoles = min(w.leastHoles, holes)
+	if holes-w.leastHoles < max(used/share, minHoleBytes) {
+		return
+	}
+
+	var at store.Defrag
+	for _, db := range st.AllDBs() {
+		step := func(slot uint16, first bool) (done bool) {
+			if first {
+				at.Restart()
+			}
+			at.Budget = compactionBudget
+			return db.DefragStep(slot, &at)
+		}
+		w.eachSlot(ctx, db, j, step, func() {})
+	}
+	w.leastHoles = st.Heap.Taken() - st.Heap.Booked()
+}
+
+// eachSlot calls step under the lock of each occupied slot, until that is done with the slot. It calls between without locks.
+func (w *walker) eachSlot(ctx context.Context, db *store.DB, j job, step func(slot uint16, first bool) (done bool), between func()) {
+	turns := yield.New()
+	defer turns.End()
+
+	began, pin, first := time.Now(), db.Pin(), true
 	for slot := db.NextOccupied(0); slot < store.Slots && ctx.Err() == nil && j.wanted(); {
 		if (time.Since(began) > workTime && !j.urgent()) || w.holey() || !w.engine.LockOrSkip(uint16(slot)) {
 			now := time.Now()
@@ -53,19 +104,15 @@ func (w *walker) visitAll(ctx context.Context, db *store.DB, j job) {
 		}
 
 		w.restedAt.Store(nil)
-		for work = 0; work < stepBytes; {
-			pos = db.ScanSlot(uint16(slot), pos, 1, visit)
-			if pos == 0 {
-				break
-			}
-		}
-		st.Unlock(uint16(slot))
-		if pos == 0 {
+		first = step(uint16(slot), first)
+		w.engine.Store.Unlock(uint16(slot))
+		if first {
 			slot = db.NextOccupied(slot + 1)
 		}
 		if now := db.Pin(); now != pin { // the keys were gathered in one slot
-			pin, slot, pos = now, db.NextOccupied(0), 0
+			pin, slot, first = now, db.NextOccupied(0), true
 		}
+		between()
 		turns.Pass()
 	}
 }

@@ -8,7 +8,10 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/hash"
 	"github.com/skeindb/skein/internal/testkit/labtest"
 	"github.com/skeindb/skein/skeintest"
 )
@@ -116,6 +119,31 @@ func TestRepackingKeepsTheOrderOfAHash(t *testing.T) {
 		for i, value := range k.run.do("HVALS", "h").Elems {
 			if name := fields[i].Text(); strings.TrimRight(value.Text(), ".") != name || pairs.Elems[2*i].Text() != name {
 				t.Fatalf("%.30q: field %d was %s, and its value is %s", lines, i, name, value.Text())
+			}
+		}
+	}
+}
+
+// A table that repacking leaves alone needs no sorting, so it is listed in its own order.
+func TestMapsThatAreNeverRepackedAreNotSorted(t *testing.T) {
+	long := strings.Repeat(".", 70)
+	for _, lines := range [][]string{
+		{"16 HSET $key 1000000$i " + long},
+		{"15 HSET $key 1000000$i $i", "HSET $key 2000000 " + long},
+		{"16 HSET $key 1000000$i " + long, "HEXPIRE $key 100 FIELDS 1 10000001"},
+	} {
+		k := newKeyspace(t)
+		k.run(expand(lines, "h", 1)...)
+		var stored []string
+		k.each(func(o *store.Obj) {
+			hash.Each(&command.Ctx{Env: &command.Env{}}, o, func(field, _ ds.Elem) bool {
+				stored = append(stored, string(field.Text(nil)))
+				return true
+			})
+		})
+		for i, field := range k.run.do("HKEYS", "h").Elems {
+			if field.Text() != stored[i] {
+				t.Fatalf("%.30q: field %d is %s, but the table has the order %v", lines, i, field.Text(), stored)
 			}
 		}
 	}

@@ -9,21 +9,18 @@ import (
 // Repacking sorts a hash that looks like a table. Programs pair the replies of HKEYS and HVALS, so those commands and
 // HGETALL list such a hash in the sorted order beforehand.
 
-// mayBeReordered is true for each hash whose order Repack could change, and for few others. Of a table, it looks at one name only.
+// mayBeReordered is true for each hash whose order Repack could change, and for few others. No setting has a part in it,
+// so that a change of one leaves the order alone.
 func mayBeReordered(o *store.Obj) bool {
 	switch o.Layout() {
 	case packed:
 		return hashLen(o) <= maxSortedFields && mayShare(o.Bytes())
 	case hashtable:
-		t := hashTable(o)
-		if t.Len() > maxSortedFields || t.Marked() {
-			return false
-		}
-		for first := range t.Each {
-			return t.Len() <= maxPackedFields || isRecordName(first)
-		}
+		fits, _ := tableFitsBlock(hashTable(o), maxRepackedMapEntry)
+		return fits
 	case hashtableTTL:
-		return hashLen(o) <= maxPackedFields
+		fits, _ := ttlTableFitsBlock(ttlTable(o), maxRepackedMapEntry)
+		return fits
 	}
 	return false
 }
@@ -45,7 +42,7 @@ func eachAsRepacked(c *command.Ctx, o *store.Obj, visit func(field, value ds.Ele
 			return true
 		})
 	}
-	if l.bytes <= maxPackedBytes { // a larger one stays a table
+	if l.bytes <= maxPackedBytes { // a larger one keeps its layout
 		l.sort(!timed)
 	}
 

@@ -22,16 +22,9 @@ func (listpackLayout) Repack(o *store.Obj, _ *store.Limits) {
 // Repack implements store.RepackingLayout.
 func (tableLayout) Repack(o *store.Obj, l *store.Limits) {
 	t := hashTable(o)
-	n, size, recordNames := t.Len(), 0, true
-	if n > min(maxSortedFields, l.HashEntries) || t.Marked() {
+	fits, recordNames := tableFitsBlock(t, min(l.HashValue, maxRepackedMapEntry))
+	if !fits || t.Len() > l.HashEntries {
 		return
-	}
-	for field, value := range t.Each {
-		size += len(field) + len(value)
-		recordNames = recordNames && isRecordName(field)
-		if size > maxPackedBytes || (n > maxPackedFields && !recordNames) || len(field) > fieldnames.MaxNameBytes || isLongMapEntry(field, value, l.HashValue) {
-			return
-		}
 	}
 
 	d := row.NewDraft(true)
@@ -48,16 +41,9 @@ func (tableLayout) Repack(o *store.Obj, l *store.Limits) {
 // Repack implements store.RepackingLayout.
 func (tableTTLLayout) Repack(o *store.Obj, l *store.Limits) {
 	t := ttlTable(o)
-	n, size := t.Len(), 0
-	fits := n <= min(maxPackedFields, l.HashEntries)
-	t.Each(func(field, value []byte, at int64) bool {
-		size += len(field) + len(value)
-		// When only such entries are left, a load makes a table of them, which must not come as a surprise.
-		lastingMapEntry := at == 0 && isLongMapEntry(field, value, l.HashValue)
-		fits = fits && size <= maxPackedBytes && !lastingMapEntry
-		return fits
-	})
-	if !fits {
+	n := t.Len()
+	fits, size := ttlTableFitsBlock(t, min(l.HashValue, maxRepackedMapEntry))
+	if !fits || n > l.HashEntries {
 		return
 	}
 
@@ -74,6 +60,48 @@ func (tableTTLLayout) Repack(o *store.Obj, l *store.Limits) {
 	ttlpack.Sort(block.B)
 	copy(o.Reset(packedTTL, len(block.B)), block.B)
 	addSaved(o, saving(packedTTL, n, 0))
+}
+
+// maxRepackedMapEntry is the longest name or value with which a map is repacked, however high hash-max-listpack-value is.
+const maxRepackedMapEntry = 64
+
+// tableFitsBlock reports whether a table may become a block, and whether all its names pass isRecordName. It stops at the
+// first field that rules a block out, which in a map is usually its first.
+func tableFitsBlock(t ds.Table, maxShort int) (fits, recordNames bool) {
+	n, size := t.Len(), 0
+	if n > maxSortedFields || t.Marked() {
+		return false, false
+	}
+
+	recordNames = true
+	for field, value := range t.Each {
+		size += len(field) + len(value)
+		recordNames = recordNames && isRecordName(field)
+		if size > maxPackedBytes {
+			return false, false
+		}
+		if !recordNames && (n > maxPackedFields || len(field) > fieldnames.MaxNameBytes || isLongMapEntry(field, value, maxShort)) {
+			return false, false
+		}
+	}
+	return true, recordNames
+}
+
+// ttlTableFitsBlock is tableFitsBlock for fields that expire. size is that of the names and values.
+func ttlTableFitsBlock(t ds.TTLTable, maxShort int) (fits bool, size int) {
+	if t.Len() > maxPackedFields {
+		return false, 0
+	}
+
+	fits = true
+	t.Each(func(field, value []byte, at int64) bool {
+		size += len(field) + len(value)
+		// When only such entries are left, a load makes a table of them, which must not come as a surprise.
+		lastingMapEntry := at == 0 && isLongMapEntry(field, value, maxShort)
+		fits = size <= maxPackedBytes && !lastingMapEntry
+		return fits
+	})
+	return fits, size
 }
 
 // suspectMap makes a hash that has just begun to share take back its names at the next change of them, unless another hash
