@@ -3,6 +3,9 @@ package disk
 import (
 	"errors"
 	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"syscall"
 )
 
@@ -12,6 +15,21 @@ type MakeRoom func(full error) error
 
 // IsFull reports whether err says that a file system or a quota is full.
 func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// IsElsewhere reports whether err is about a file that is known to be on another file system than the directory dir.
+func IsElsewhere(err error, dir string) bool {
+	var path string
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		path = e.Path
+	} else if e, ok := errors.AsType[*os.LinkError](err); ok {
+		path = e.New
+	} else {
+		return false
+	}
+
+	var theirs, ours syscall.Stat_t // of directories, because the file may be gone or was never made
+	return syscall.Stat(filepath.Dir(path), &theirs) == nil && syscall.Stat(dir, &ours) == nil && theirs.Dev != ours.Dev
+}
 
 // Retry repeats op while it finds the disk full and room is made.
 func (m MakeRoom) Retry(op func() error) error {
