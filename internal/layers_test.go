@@ -142,7 +142,7 @@ const layers = `
 	snapshot: changelog engine gate rdb store
 	persist: command config disk engine gate rdb snapshot stats store
 	aof: textfile procs changelog command config disk engine gate clock persist rdb resp snapshot stats store
-	repl: compat ds upkeep client replclient changelog command engine gate insync clock rdb resp role snapshot stats store
+	repl: compat disk reasons ds upkeep client replclient changelog command engine gate insync clock rdb resp role snapshot stats store
 	aside: aof changelog config disk clock provenance rdb snapshot stats store
 	ack: aof engine repl
 

@@ -43,6 +43,10 @@ const (
 	MissedWrites // The replica has missed writes of its primary.
 	DataTooOld   // The replica has been disconnected for too long.
 	NotInSync    // The replica is not in the in-sync set.
+
+	// Why a sync has failed: the fields of INFO replication that end in error_code.
+	LinkFailed // The replica cannot connect to its primary, or is refused.
+	DiskFull   // The node that reports it has no room for a file.
 )
 
 var names = [...]string{
@@ -73,6 +77,8 @@ var names = [...]string{
 	MissedWrites:           "missed-writes",
 	DataTooOld:             "data-too-old",
 	NotInSync:              "not-in-sync",
+	LinkFailed:             "link-failed",
+	DiskFull:               "disk-full",
 }
 
 // String returns the published name. It is "" for None and for a code of a later release.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -56,6 +57,7 @@ func (f *follower) scheduleFullSync(fail *engine.Failure, up time.Time) {
 	}
 	f.hold(f.resyncWait)
 	f.lastFailure.Store(&failedCommand{name: fail.Name, retryAt: f.until})
+	f.failed(fmt.Errorf("the primary's command %s could not be applied", fail.Name), reasons.None)
 	f.r.slog.Warn(fmt.Sprintf("== CRITICAL == A command from the primary failed, so this replica lacks a write. A full sync will be requested in %v", f.resyncWait),
 		"command", fail.Name, "err", fail.Text, "offset", f.r.log.Offset())
 

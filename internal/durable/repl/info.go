@@ -85,6 +85,7 @@ func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 		}
 		s.Gauge("master_link_down_since_seconds", stats.Seconds(down), "Time since the link went down, -1: it was never up.")
 	}
+	f.collectFailure(s)
 	if failed := f.lastFailure.Load(); failed != nil {
 		s.Text("master_last_failed_command", failed.name)
 		if wait := failed.retryAt.Sub(now); wait > 0 && !st.LinkUp {
@@ -117,6 +118,8 @@ func (r *Repl) collectReplicas(s *stats.Set, now time.Time) {
 	for i, p := range tools {
 		s.Row("tool", strconv.Itoa(i), r.columnsLocked(p, now)...)
 	}
+
+	r.dropped.collect(s)
 
 	if r.e.Env.Valkey {
 		s.Gauge("replicas_waiting_psync", stats.Int(len(r.places)), "Replicas that get a snapshot and have not asked for the stream yet.")

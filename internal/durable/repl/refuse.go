@@ -94,6 +94,7 @@ func (m slowReplicas) left(name string, now streamPoint) (d time.Duration, first
 func (r *Repl) cutOffLocked(p *peer, lag int64, now time.Time) {
 	name := p.nameLocked()
 	r.Stats.CutOff.Add(1)
+	p.failLocked(fmt.Errorf("the replica was %d bytes behind, which is more than client-output-buffer-limit allows", lag))
 	text := fmt.Sprintf("Client %s scheduled to be closed ASAP for overcoming of output buffer limits. It lags %d bytes behind the stream.", name, lag)
 	if refused := r.slow.cut(name, streamPoint{now, r.log.Offset()}); refused > 0 {
 		text += fmt.Sprintf(" It was also disconnected earlier, before it was in sync: its full syncs are refused for %d seconds.", int(refused.Seconds()))

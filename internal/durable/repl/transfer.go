@@ -249,7 +249,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 		}()
 	}
 	if err != nil {
-		r.refuseWaiting()
+		r.refuseWaiting(err)
 		return err
 	}
 	// From here on the log keeps what these replicas will need.
@@ -257,6 +257,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 		if t.spool, err = r.o.NewSpool(); err != nil {
 			r.slog.Warn("Can't make a file for the snapshot of a full sync", "err", err)
 			for _, p := range t.sized {
+				p.fail(fmt.Errorf("no file can be made for the snapshot: %w", err))
 				p.close()
 			}
 			t.spool, t.sized = nil, nil
@@ -290,10 +291,16 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 			t.serve(p, rd, at)
 		})
 	}
-	unhook := context.AfterFunc(aborted, t.disconnect)
+	unhook := context.AfterFunc(aborted, func() {
+		t.fail(context.Cause(aborted))
+		t.disconnect()
+	})
 	err = t.write(snap, c, at, states, s)
 	if !unhook() {
 		err = context.Cause(aborted)
+	}
+	if err != nil {
+		t.fail(err)
 	}
 	t.err = err
 	close(t.done)
@@ -345,6 +352,15 @@ func (r *Repl) onlyBackupsWait() bool {
 	return !slices.ContainsFunc(r.peers, func(p *peer) bool { return p.state == peerWaitStart && !(p.observer && p.rdbOnly) })
 }
 
+// fail records an error of the snapshot for its replicas. Those that have left are the cause, and get none.
+func (t *transfer) fail(err error) {
+	for _, p := range slices.Concat(t.eof, t.sized) {
+		if !p.ended() {
+			p.fail(fmt.Errorf("the snapshot has failed: %w", err))
+		}
+	}
+}
+
 // disconnect closes the replicas that the snapshot is for, which ends a walk that waits for them.
 func (t *transfer) disconnect() {
 	for _, p := range slices.Concat(t.eof, t.sized) {
@@ -392,12 +408,13 @@ const noSnapshot = "-ERR BGSAVE failed, replication can't continue\r\n"
 
 // refuseWaiting tells the waiting replicas that no snapshot can be made, and disconnects
 // them.
-func (r *Repl) refuseWaiting() {
+func (r *Repl) refuseWaiting(cause error) {
 	for _, p := range r.allPeers() {
 		r.mu.Lock()
 		waits := p.state == peerWaitStart
 		r.mu.Unlock()
 		if waits {
+			p.fail(fmt.Errorf("no snapshot can be made: %w", cause))
 			p.conn.Write([]byte(noSnapshot))
 			p.close()
 		}
@@ -565,6 +582,7 @@ func (t *transfer) sendSized(p *peer) bool {
 		n, err := t.spool.ReadAt(buf[:min(int64(len(buf)), size-off)], off)
 		if n == 0 && err != nil && err != io.EOF {
 			t.r.slog.Warn("Read error sending the snapshot to a replica", "err", err)
+			p.fail(fmt.Errorf("the file of the snapshot cannot be read: %w", err))
 			return false
 		}
 		write := p.write

@@ -312,8 +312,10 @@ func (e *examination) replica(n *Node, outage bool) {
 		return
 	}
 	e.refusals(n, degraded, degraded)
-	switch {
+	switch failure := syncErrorOf(n, primary); {
 	case !n.Up, n.Loading, primary != nil && !primary.Running(): // reported already
+	case n.Syncing && failure.at != nil:
+		e.failedSync(n, failure)
 	case n.Syncing:
 		e.add(degraded, n, n.title()+" is receiving a full copy of its primary's data", "Wait until it has finished. To see the progress", e.cli(n, "INFO replication"))
 	case n.noPrimaryPort && primary != nil:
@@ -323,6 +325,8 @@ func (e *examination) replica(n *Node, outage bool) {
 		e.add(degraded, n, n.title()+" cannot log in to primary "+primary.Addr+": masterauth is not set",
 			"Add masterauth to the configuration of every node. To set it now", e.cli(n, "CONFIG SET masterauth PASSWORD"))
 	case !n.LinkUp && primary != nil && primary.withholdsData(): // reported already
+	case !n.LinkUp && failure.at != nil:
+		e.failedSync(n, failure)
 	case !n.LinkUp:
 		e.add(degraded, n, n.title()+" has no link to primary "+e.p.name(n.Primary), "Check masterauth and the network. To see why the link fails", e.cli(n, n.diagnosis()))
 	case n.linkSilent():
