@@ -17,7 +17,7 @@ import (
 const layerFolders = `
 	base: textfile pemfile rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem compress ds fieldnames store rdb
-	command: pubsub tracking watch monitor route hotkeys clientinfo gate upkeep writeorder engine expire evict defrag recompress tunables clientcmd function acl admin observe
+	command: pubsub tracking watch monitor route hotkeys clientinfo gate upkeep writeorder waits engine expire evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
 	search: search/*
 	durable: role insync provenance changelog snapshot persist aof aside repl ack
@@ -116,22 +116,23 @@ const layers = `
 	route: command clock store
 	hotkeys: command
 	clientinfo:
-	gate: command hashslot
+	waits: stats store
+	gate: command hashslot waits
 	upkeep: hashslot
 	writeorder: rawio
-	engine: writeorder upkeep procs outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield
+	engine: writeorder upkeep procs outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield waits
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	defrag: config engine gate stats store yield
 	recompress: compress engine gate stats store yield
 	expire: upkeep command engine store
-	evict: command engine gate resp store
+	evict: command engine gate resp store waits
 	tunables: command config
 	clientcmd: clientinfo command engine gate tracking
 	netio: procs connlimit engine clock stats uring alarm rawio progress yield
 	acl: command config engine glob clock
 	admin: command compat compress config engine gate glob rdb store
-	observe: procs resp command compat config engine gate hotkeys journal mem stats store
+	observe: procs resp command compat config engine gate hotkeys journal mem stats store waits
 	function: command compat engine gate glob lua lualib rdb resp stats store
 
 	# The packages below internal/search share one rule, and may import each other.
@@ -142,7 +143,7 @@ const layers = `
 	snapshot: changelog engine gate rdb store
 	persist: command config disk engine gate rdb snapshot stats store
 	aof: textfile procs changelog command config disk engine gate clock persist rdb resp snapshot stats store
-	repl: compat disk reasons ds upkeep client replclient changelog command engine gate insync clock rdb resp role snapshot stats store
+	repl: compat disk reasons ds upkeep client replclient changelog command engine gate insync clock rdb resp role snapshot stats store waits
 	aside: aof changelog config disk clock provenance rdb snapshot stats store
 	ack: aof engine repl
 
@@ -161,7 +162,7 @@ const layers = `
 	proxy/lease:
 	proxy/link: outage rawio proxy/lease client acl command config engine model nodelogin peers resp progress
 	proxy/owner: outage proxy/link courier clientinfo tracking acl command engine model peers pubsub resp
-	proxy: procs outage proxy/link proxy/lease courier client clientinfo tracking acl clock command config engine gate hashslot model peers pubsub resp store progress
+	proxy: procs outage proxy/link proxy/lease courier client clientinfo tracking acl clock command config engine gate hashslot model peers pubsub resp store progress waits
 	commands: migration/calledoff glob pubsub bus model command config engine gate insync journal peers nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	definitions/kinds: acl command config definitions definitions/legacy engine gate function model search/* unshard
@@ -198,7 +199,7 @@ const layers = `
 	network: config rawio netio tlsconf
 	web: client resp acl model config connlimit dashboard health network nodelogin observe peers
 	process: procs config connlimit logfmt netio
-	memlimit: command config engine gate evict mem clock netio stats store yield
+	memlimit: command config engine gate evict mem clock netio stats store yield waits
 	confcheck: search/* acl clientcmd command config engine types
 	dataload: aof aside changelog model config disk ondisk engine persist rdb repl
 	shutdown: admin aof bus config ondisk engine gate function persist repl stats store

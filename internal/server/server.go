@@ -492,6 +492,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	go s.watchScripts(ctx)
 	if !s.env.simulated() {
 		s.wg.Go(func() { s.watchLocks(ctx) })
+		s.wg.Go(func() { s.watchDelays(ctx) })
 	}
 	if !s.env.Guest {
 		s.wg.Go(func() { s.memory.ReleaseGarbage(ctx) })

@@ -45,6 +45,7 @@ const (
 	CommandStats Section = "commandstats"
 	ErrorStats   Section = "errorstats"
 	LatencyStats Section = "latencystats"
+	WaitStats    Section = "waitstats"
 	Cluster      Section = "cluster"
 	Keyspace     Section = "keyspace"
 	Debug        Section = "debug"

@@ -208,7 +208,7 @@ func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all 
 	if len(p) == 1 && p[v.Myself()] != nil {
 		return s.askEach(c, v, q, p)
 	}
-	engine.SessionOf(c).Wait(engine.ForOutside, func() { all, errText = s.askEach(c, v, q, p) })
+	engine.SessionOf(c).Wait(engine.AsWork, func() { all, errText = s.askEach(c, v, q, p) })
 	return all, errText
 }
 

@@ -94,7 +94,7 @@ func (c *Client) tryChannels(b engine.Batch, from, to int) (failure reply) {
 		})
 	}
 	if len(trials) > 0 {
-		c.Wait(engine.ForOutside, func() { failure, _ = c.settleAll(trials) })
+		c.Wait(engine.ForNode, func() { failure, _ = c.settleAll(trials) })
 	}
 	return failure
 }

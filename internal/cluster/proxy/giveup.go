@@ -7,6 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/waits"
 )
 
 // A forwarded write cannot keep its place among the client's later ones, so it is dropped if the client gives up
@@ -74,7 +75,11 @@ func (c *Client) overLinks(b engine.Batch, i int, run func()) {
 
 // awaitLinks is overLinks for a command that is sure to wait.
 func (c *Client) awaitLinks(b engine.Batch, i int, run func()) {
-	c.Wait(engine.ForOutside, func() { c.overLinks(b, i, run) })
+	c.round.Last.Store(nil)
+	c.Wait(engine.ForNode, func() {
+		c.Suspect(waits.Node, (*lastToAnswer)(c))
+		c.overLinks(b, i, run)
+	})
 }
 
 // inPlace runs a wait for links. If they all lead to this node, the client's input stays ahead of later writes.

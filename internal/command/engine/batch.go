@@ -165,8 +165,8 @@ const costlyCommand = int64(100 * time.Microsecond)
 // record reads the clock after a command, and adds the command to the statistics.
 func (r *batchRun) record(p *planned) {
 	s := r.s
-	end := max(s.meter.lap(), r.now)
-	took := end - r.now
+	end := max(s.meter.lap(), s.meter.runStart)
+	took := end - s.meter.runStart
 	if r.slotStats != nil && p.spec != nil && !s.blocked.arming {
 		s.countSlot(r.slotStats, p.spec, p.argv, r.reply, took)
 	}
@@ -182,13 +182,22 @@ func (r *batchRun) record(p *planned) {
 
 	r.throttled = s.meter.changes > r.changes && s.throttleWrite(end)
 	if r.dispatch != nil && s.rule().shared {
-		r.dispatch.worked += took
-	}
-	if took > costlyCommand && s.e.Store.LocksWanted() {
-		runtime.Gosched()
-		end = s.meter.now()
+		r.dispatch.worked += end - r.now
 	}
 	r.now = end
+	if took > costlyCommand {
+		r.afterCostly(took)
+	}
+}
+
+// afterCostly follows a command that has run for longer than costlyCommand.
+func (r *batchRun) afterCostly(took int64) {
+	s := r.s
+	s.noteHolder(s.batch[s.running].spec, time.Duration(took))
+	if s.e.Store.LocksWanted() {
+		runtime.Gosched()
+		r.now = s.meter.now()
+	}
 }
 
 // endCommand completes a command's reply, sends the replies if that is due, and reports whether the next command may follow.
@@ -267,6 +276,8 @@ func (s *Session) endBatch() {
 	}
 	if s.plans != nil {
 		s.heapCeiling = 0
+	} else { // within Feed, the batch may go on
+		s.meter.publishWaits()
 	}
 
 	s.countHeld()
@@ -283,7 +294,7 @@ func (s *Session) pauseBatch(wait func()) bool {
 	s.endBatch()
 	s.rest()
 	if wait != nil {
-		s.wait(ForOutside, wait)
+		s.wait(ForPause, wait)
 	}
 	if !s.begin() || s.replies.closing {
 		return false

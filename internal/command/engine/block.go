@@ -94,8 +94,9 @@ func (s *Session) park(b *command.Block) bool {
 	if s.e.monitors.Active() {
 		s.showCommand(c.Spec, c.Argv, false)
 	}
-	p.spent = time.Duration(s.e.nanos() - s.meter.began)
+	p.spent = time.Duration(s.meter.ran())
 	s.publishCounts()
+	s.meter.publishWaits()
 	s.shown.lastCmd.Store(c.Spec)
 	s.shown.active.Store(s.meter.began)
 	s.releasePushes()

@@ -94,6 +94,7 @@ func (s *Session) runInput(in []byte) (used int) {
 func (s *Session) runPlanned(in []byte, size, cmds int, last bool) (used int, goesOn bool) {
 	s.e.limitClients(s)
 	s.input = int64(size)
+	s.meter.beginBatch(cmds)
 	if s.IsImport() {
 		s.Link.Import.BeforeBatch()
 	}
@@ -114,6 +115,7 @@ func (s *Session) runPlanned(in []byte, size, cmds int, last bool) (used int, go
 	}
 
 	s.endBatch()
+	s.meter.publishWaits()
 	s.arm()
 	return size, !s.blocked.left && !suspended
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/hotkeys"
+	"github.com/skeindb/skein/internal/command/waits"
 )
 
 // meter times a session's commands and counts them. It adds its counts to Stats once for each batch, so that a command
@@ -22,8 +23,11 @@ type meter struct {
 
 	// began is when the running command, or else the last one, began.
 	began int64
-	// runStart is began, plus the time that the command has waited. Its run time counts from here.
+	// runStart is began, plus the time that the command has waited. Its run time counts from here. It is never before began.
 	runStart int64
+
+	// tab has the waits of the batch. It is nil until the first.
+	tab *waits.Tab
 
 	// These are the counts that Stats does not have yet.
 	calls    callCounts // of the last command, and the equal ones before it
@@ -45,15 +49,19 @@ type meter struct {
 	skipped bool
 	// waited says that the session has waited, or evicted keys, since admission last read the clock.
 	waited bool
+	// evicting says that the session is evicting keys.
+	evicting bool
+	// batch is the number of commands whose replies the waits in tab delay.
+	batch uint16
 }
 
 // callCounts holds the counts for one command.
 type callCounts struct {
 	spec          *command.Spec // nil: nothing is counted
-	calls, failed int32
+	calls, failed uint16
+	used          uint32 // which entries of hist are not 0
 	nanos         int64
 	hist          [32]uint16
-	used          uint32 // which entries of hist are not 0
 }
 
 // shortTime is a duration in nanoseconds that stops at about four seconds, which keeps sessions small.
@@ -84,9 +92,57 @@ func (m *meter) lap() int64 {
 // begin starts the time of a command.
 func (m *meter) begin(now int64) { m.began, m.runStart = now, now }
 
-// pause stops the command's run time before a wait. resume continues it.
-func (m *meter) pause() (ran int64) { return m.lap() - m.runStart }
-func (m *meter) resume(ran int64)   { m.runStart, m.waited = m.lap()-ran, true }
+// ranAt returns the run time of the command at a reading of the clock, and ran returns it now.
+func (m *meter) ranAt(now int64) int64 { return max(now-m.runStart, 0) }
+func (m *meter) ran() int64            { return m.ranAt(m.lap()) }
+
+// resume continues the run time after a wait, before which it was ran.
+func (m *meter) resume(now, ran int64) { m.runStart, m.waited = max(now-ran, m.runStart), true }
+
+// noteIdle records a wait that stays run time.
+func (m *meter) noteIdle(d time.Duration) {
+	m.openTab().Idle += d
+	m.waited = true
+}
+
+// beginEviction and endEviction keep an eviction out of the run time. took leaves out the waits within it.
+func (m *meter) beginEviction() (ran int64) {
+	m.evicting = true
+	return m.ran()
+}
+
+func (m *meter) endEviction(ran int64) (now, took int64) {
+	now = m.lap()
+	took = m.ranAt(now) - ran
+	m.runStart, m.evicting = max(now-ran, m.runStart), false
+	return now, took
+}
+
+// beginBatch notes the size of a batch.
+func (m *meter) beginBatch(commands int) { m.batch = uint16(commands) }
+
+func (m *meter) openTab() *waits.Tab {
+	if m.tab == nil {
+		m.tab = m.e.Waits.Open()
+	}
+	return m.tab
+}
+
+// publishWaits counts the waits of a batch that has ended.
+func (m *meter) publishWaits() {
+	if m.tab != nil {
+		m.closeTab()
+	}
+}
+
+//go:noinline
+func (m *meter) closeTab() {
+	if m.tab.Waiting() { // the proxy port runs commands within its waits
+		return
+	}
+	m.e.Waits.Close(m.tab, max(int(m.batch), 1))
+	m.tab = nil
+}
 
 // noteWaited is for other work between two attempts to admit a command.
 func (m *meter) noteWaited() { m.waited = true }
@@ -112,7 +168,7 @@ func (m *meter) lane() *lane         { return &m.e.Stats.lanes[m.laneIndex] }
 
 // turnTo makes t ready for a call of a command. If t holds the counts of another command, those go to the lane first.
 func (m *meter) turnTo(t *callCounts, spec *command.Spec) {
-	if t.spec != spec || t.calls == math.MaxUint16 { // the most that hist can count
+	if t.spec != spec || t.calls == math.MaxUint16 { // the most that it can count
 		m.fold(t, spec)
 	}
 }
@@ -188,7 +244,10 @@ func (m *meter) publish(c *command.Ctx) {
 
 // countWrite records the run time of a command that has changed data and has ended at the given time, and returns it.
 func (m *meter) countWrite(end int64) (ran time.Duration) {
-	ran = time.Duration(max(end-m.runStart, 0))
+	ran = time.Duration(m.ranAt(end))
+	if m.tab != nil {
+		ran, m.tab.Idle = max(ran-m.tab.Idle, 0), 0
+	}
 	m.ttlTime.add(ran)
 	return ran
 }

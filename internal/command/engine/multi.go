@@ -253,7 +253,7 @@ func execRun(c *command.Ctx) {
 	s.special &^= specialMulti
 	m.begin(s.replies.mark())
 	c.Array(len(queue))
-	began, tooLong := s.meter.lap(), false
+	began, tooLong := s.meter.ran(), false
 	for i := range queue {
 		q := &queue[i]
 		c.Reset(q.spec, q.argv)
@@ -287,7 +287,7 @@ func execRun(c *command.Ctx) {
 		if e.monitors.Active() {
 			s.showCommand(q.spec, q.argv, false)
 		}
-		now := max(s.meter.lap(), began)
+		now := max(s.meter.ran(), began)
 		if costs := e.Costs.Load(); costs != nil {
 			s.countCost(costs, q.argv, mark, now-began)
 		}

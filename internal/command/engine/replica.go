@@ -263,13 +263,18 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 	slots := s.e.slotStats.on.Load()
 	for i := range s.batch[:cmds] {
 		p := &s.batch[i]
+		s.meter.begin(t)
 		s.runOne(p)
 		end := max(s.meter.lap(), t)
+		took := s.meter.ranAt(end)
+		if took > costlyCommand {
+			s.noteHolder(p.spec, time.Duration(took))
+		}
 		if slots != nil && p.spec != nil {
-			s.countSlot(slots, p.spec, p.argv, 0, end-t)
+			s.countSlot(slots, p.spec, p.argv, 0, took)
 		}
 		if counts := s.meter.endCommand(); counts {
-			s.countCall(&s.meter.calls, p.spec, p.argv, time.Duration(end-t))
+			s.countCall(&s.meter.calls, p.spec, p.argv, time.Duration(took))
 		}
 		t = end
 		s.replies.drop()

@@ -16,14 +16,16 @@ func (r *Script) startClock() {
 	x, c := r.x, &r.x.ctx
 	r.pinned = x.locks.undeclared && x.locks.kind != heldGlobal && !r.nested
 	if !r.pinned {
-		r.last = x.meter.lap()
+		r.began = x.meter.lap()
+		r.last = x.meter.ranAt(r.began)
 		return
 	}
 	// The clock is read after scriptTime is stored, so a command that did not see scriptTime has an
 	// earlier time than the script.
 	x.e.scriptTime.Store(c.Now)
-	r.last = x.meter.lap()
-	if now := x.e.nowAt(r.last); now > c.Now {
+	r.began = x.meter.lap()
+	r.last = x.meter.ranAt(r.began)
+	if now := x.e.nowAt(r.began); now > c.Now {
 		c.Now = now
 		x.e.scriptTime.Store(now)
 	}

@@ -82,12 +82,12 @@ func (s *Session) awaitReplicas() (confirmed bool) {
 	}
 
 	if p.flags&(command.Global|command.Write) == command.Global|command.Write {
-		s.wait(ForOutside, func() { <-s.e.Confirmed() }) // a flush posts its invalidations without a session
+		s.wait(ForReplicas, func() { <-s.e.Confirmed() }) // a flush posts its invalidations without a session
 	} else if last := p.lastMail(); last != nil {
-		s.wait(ForOutside, func() { <-last.sent })
+		s.wait(ForReplicas, func() { <-last.sent })
 	}
 	if invalidations != nil && s.forwarded() { // see invalidations.go
-		s.wait(ForOutside, func() { <-invalidations.sent })
+		s.wait(ForReplicas, func() { <-invalidations.sent })
 	}
 	return s.e.generation.Load() == p.generation
 }
@@ -97,7 +97,7 @@ func (s *Session) awaitReplicas() (confirmed bool) {
 func (x *executor) awaitOtherNodes() {
 	b, p := &x.e.PubSub, &x.pending
 	for p.busReach != pubsub.ThisNode && b.Full != nil && b.Full(p.busReach) {
-		x.wait(ForOutside, func() { time.Sleep(roomPoll) })
+		x.wait(ForNode, func() { time.Sleep(roomPoll) })
 	}
 	if b.Cluster == nil || !p.hasMessages() {
 		return
@@ -105,7 +105,7 @@ func (x *executor) awaitOtherNodes() {
 
 	proxied, subscribed := x.Dispatcher() != nil, p.flags&command.RepliesByPush != 0
 	if proxied || subscribed || (x.rule().original && b.Cluster.Congested()) {
-		x.wait(ForOutside, func() { b.Cluster.Await(subscribed && !proxied) })
+		x.wait(ForNode, func() { b.Cluster.Await(subscribed && !proxied) })
 	}
 	if proxied && subscribed {
 		x.subscriber.Confirm()

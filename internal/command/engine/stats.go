@@ -82,6 +82,7 @@ func (st *Stats) Blocked() int64 { return st.blocked.Load() }
 // ResetStats zeroes the counters (CONFIG RESETSTAT).
 func (e *Engine) ResetStats() {
 	e.Stats.Reset()
+	e.Waits.Reset()
 	e.Store.ResetLazyfreed()
 	e.ResetSlotUsage(func(int) bool { return true })
 }

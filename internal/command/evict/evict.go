@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/waits"
 )
 
 // Settings choose the keys that make room when memory is over its limit.
@@ -20,6 +21,7 @@ type Settings struct {
 	Samples  int
 	Lazy     bool          // freed in the background, and reported as UNLINK instead of DEL
 	Budget   time.Duration // time for one Run; Tick frees what is then still over the limit. 0: no limit
+	Timed    bool          // each deletion is timed, for LATENCY
 
 	replica bool            // the node was one; a run ends when that changes
 	writer  *engine.Session // that waits for the run; may be nil
@@ -144,7 +146,9 @@ func (v *Evictor) run(set *Settings) (room int64) {
 	}
 	defer v.pools.Put(p)
 	defer p.report()
-	return v.makeRoom(p, set)
+	took := v.Engine.Evicting(set.writer, func() { room = v.makeRoom(p, set) })
+	v.Engine.Waits.Event("eviction-cycle", took)
+	return room
 }
 
 func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
@@ -169,9 +173,12 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 	for n := 1; n == 1 || over(); n++ {
 		if e.Store.LazyfreePending() > 0 { // memory is being freed in the background
 			set.writer.Wait(engine.ForMemory, func() {
+				set.writer.Suspect(waits.Memory, waits.Named(waits.Eviction))
+				began := time.Now()
 				for e.Store.LazyfreePending() > 0 && over() && (e.Store.FreeingAside() || !late()) {
 					runtime.Gosched()
 				}
+				e.Waits.Event("eviction-lazyfree", time.Since(began))
 			})
 			if !over() {
 				break

@@ -204,7 +204,7 @@ func (p *pool) take(c *victim, set *Settings) bool {
 	}
 	e.Stats.CountEvicted(p.lane, db.Index()) // first, so that INFO never shows freed memory without its evictions
 	e.Env.Removing(o)
-	db.DeleteIn(o, set.Lazy)
+	p.delete(db, set)
 	name := "DEL"
 	if set.Lazy {
 		name = "UNLINK"
@@ -214,6 +214,18 @@ func (p *pool) take(c *victim, set *Settings) bool {
 	e.Store.Publish(c.slot)
 	e.Carry(command.Change{DB: db.Index(), Slot: c.slot, Key: c.key, Event: "evicted"})
 	return true
+}
+
+// delete deletes the key at p.obj.
+func (p *pool) delete(db *store.DB, set *Settings) {
+	if !set.Timed {
+		db.DeleteIn(&p.obj, set.Lazy)
+		return
+	}
+
+	began := p.e.Clock.Now()
+	db.DeleteIn(&p.obj, set.Lazy)
+	p.e.Waits.Event("eviction-del", p.e.Clock.Since(began))
 }
 
 // report passes the deletions so far to the change log.

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/skeindb/skein/internal/command"
@@ -65,6 +66,7 @@ type Request struct {
 // Wait says how a command waits.
 type Wait struct {
 	Changed <-chan struct{} // closed when it is worth asking again; nil: ask again at once
+	Reason  Reason          // the first, if there are several; may be 0
 	Link    LinkAction
 	Drops   bool // drop the command if its client leaves
 	Blocked bool // count it in blocked_clients
@@ -72,6 +74,7 @@ type Wait struct {
 
 // add makes w follow the rule of one more reason.
 func (w *Wait) add(r Reason) {
+	w.Reason = cmp.Or(w.Reason, r)
 	w.Link = max(w.Link, rules[r].link)
 	w.Drops = w.Drops || rules[r].drops
 	w.Blocked = w.Blocked || rules[r].blocked

@@ -1,5 +1,7 @@
 package gate
 
+import "github.com/skeindb/skein/internal/command/waits"
+
 // Reason says why commands wait. Each has a row in rules.
 type Reason uint8
 
@@ -35,6 +37,7 @@ type rule struct {
 	drops   bool   // a waiting command is dropped if its client leaves
 	blocked bool   // a waiting command counts in blocked_clients
 	info    string // paused_reason
+	culprit string // of a delay
 }
 
 // none is the value of paused_reason and paused_actions without a pause.
@@ -42,14 +45,17 @@ const none = "none"
 
 // The rows have no field names, so that the compiler demands every column.
 var rules = [endOfReasons]rule{
-	ClientPause:        {writesPaused | replayPaused | forwardingPaused, LinkDeclinesPaused, true, true, "client_pause"},
-	PendingClientPause: {writesPaused, LinkWaits, true, true, "client_pause"},
-	Failover:           {writesPaused | watchesPaused | offsetFixed | roleUndecided, LinkWaits, true, true, "failover_in_progress"},
-	Shutdown:           {writesPaused | watchesPaused | offsetFixed, LinkDeclinesDown, true, true, "shutdown_in_progress"},
-	DatabasePause:      {databasePaused, LinkDeclinesPaused, true, true, "database_pause"},
-	KeyMigration:       {slotsPaused, LinkWaitsBriefly, false, false, none},
-	SlotMigration:      {slotsPaused, LinkWaitsBriefly, false, false, none}, // INFO asks package byslot about a handover
-	OpenWatches:        {watchesPaused, LinkWaits, true, false, none},
-	Definitions:        {dataPaused, LinkWaits, false, true, none},
-	ShortStart:         {loadingPostponed, LinkWaits, false, false, none},
+	ClientPause:        {writesPaused | replayPaused | forwardingPaused, LinkDeclinesPaused, true, true, "client_pause", waits.ClientPause},
+	PendingClientPause: {writesPaused, LinkWaits, true, true, "client_pause", waits.ClientPause},
+	Failover:           {writesPaused | watchesPaused | offsetFixed | roleUndecided, LinkWaits, true, true, "failover_in_progress", waits.Failover},
+	Shutdown:           {writesPaused | watchesPaused | offsetFixed, LinkDeclinesDown, true, true, "shutdown_in_progress", waits.Shutdown},
+	DatabasePause:      {databasePaused, LinkDeclinesPaused, true, true, "database_pause", waits.ClientPause},
+	KeyMigration:       {slotsPaused, LinkWaitsBriefly, false, false, none, waits.SlotMove},
+	SlotMigration:      {slotsPaused, LinkWaitsBriefly, false, false, none, waits.SlotMove}, // INFO asks package byslot about a handover
+	OpenWatches:        {watchesPaused, LinkWaits, true, false, none, waits.Handover},
+	Definitions:        {dataPaused, LinkWaits, false, true, none, waits.Start},
+	ShortStart:         {loadingPostponed, LinkWaits, false, false, none, waits.Start},
 }
+
+// Culprit implements waits.Suspect.
+func (r Reason) Culprit() waits.Culprit { return waits.Culprit{Name: rules[r].culprit} }

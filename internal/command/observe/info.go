@@ -40,6 +40,7 @@ var infoSections = []struct {
 	{stats.CommandStats, "Commandstats", inAll},
 	{stats.ErrorStats, "Errorstats", inDefault},
 	{stats.LatencyStats, "Latencystats", inAll},
+	{stats.WaitStats, "Waitstats", inAll},
 	{stats.Cluster, "Cluster", inDefault},
 	{stats.Keyspace, "Keyspace", inDefault},
 	{stats.Debug, "Debug", byNameOnly},
@@ -83,6 +84,7 @@ func (ob *Observer) askSources(s *stats.Set) {
 		source.Collect(s)
 	}
 	ob.collectModules(s)
+	ob.collectWaits(s)
 	compat.CollectConstants(s)
 }
 

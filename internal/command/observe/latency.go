@@ -184,7 +184,7 @@ func ago(seconds int64) string {
 	return fmt.Sprintf("%dd", seconds/86400)
 }
 
-// latencyDoctor puts the numbers of LATENCY LATEST into words.
+// latencyDoctor says what delays clients now, and puts the numbers of LATENCY LATEST into words.
 func (ob *Observer) latencyDoctor(c *command.Ctx) {
 	limit := ob.o.Config.LatencyMonitorThreshold.Get()
 	l := ob.Latency
@@ -192,6 +192,7 @@ func (ob *Observer) latencyDoctor(c *command.Ctx) {
 	names := l.names()
 	l.mu.Unlock()
 	var b strings.Builder
+	ob.explainDelays(&b)
 	switch {
 	case limit == 0:
 		b.WriteString("Latency monitoring is off. Switch it on with CONFIG SET latency-monitor-threshold <milliseconds>.\n")
@@ -221,6 +222,8 @@ func (ob *Observer) latencyDoctor(c *command.Ctx) {
 			b.WriteString("- Look for slow commands with SLOWLOG GET; a command locks its slots while it runs, so other commands on those slots wait.\n")
 		case "aof-fsync-always", "aof-write", "aof-fstat", "rdb-write":
 			b.WriteString("- The disk is slow: look for other processes that write to it, or relax appendfsync.\n")
+		case "eviction-cycle", "eviction-del":
+			b.WriteString("- Eviction takes long: raise maxmemory or, if keys are big, set lazyfree-lazy-eviction yes.\n")
 		case "expire-cycle":
 			b.WriteString("- Many keys expire at the same moment: add a random amount to their TTLs.\n")
 		}
@@ -301,7 +304,7 @@ func (ob *Observer) latencyHotkeys(c *command.Ctx) {
 
 func latencyHelp(c *command.Ctx) {
 	c.Help("DOCTOR",
-		"    Return a readable analysis of the latency samples.",
+		"    Say what clients wait for, and return a readable analysis of the latency samples.",
 		"GRAPH <event>",
 		"    Draw the samples of <event> as a text graph.",
 		"HISTOGRAM [<command> ...]",

@@ -32,8 +32,8 @@ func (m metric) appendTo(b []byte, samples ...string) []byte {
 
 // Metrics returns the statistics of INFO and CLUSTER INFO in Prometheus's text format.
 func (ob *Observer) Metrics() []byte {
-	// The percentiles are exported as a summary, straight from the histograms.
-	sections := slices.DeleteFunc(selectSections([]string{"everything"}), func(s stats.Section) bool { return s == stats.LatencyStats })
+	// The percentiles and the waits are exported straight from the histograms.
+	sections := slices.DeleteFunc(selectSections([]string{"everything"}), func(s stats.Section) bool { return s == stats.LatencyStats || s == stats.WaitStats })
 	set := ob.collect(append(sections, stats.ClusterInfo), 0, false)
 	addRefusalCounters(set)
 
@@ -54,7 +54,7 @@ func (ob *Observer) Metrics() []byte {
 		}
 		b = metric{m.name, kind, f.Help}.appendTo(b, " "+number(f.Value))
 	}
-	for _, m := range append(ob.others(), ob.availability()...) {
+	for _, m := range slices.Concat(ob.others(), ob.availability(), ob.waitMetrics()) {
 		b = m.appendTo(b, m.samples...)
 	}
 	for _, m := range rowMetrics {

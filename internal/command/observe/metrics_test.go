@@ -46,9 +46,8 @@ func TestMetricsAreWellFormed(t *testing.T) {
 			continue
 		}
 		m := form.FindStringSubmatch(line)
-		if m != nil && (strings.HasPrefix(m[1], "redis_commands_latencies_usec_") || strings.HasPrefix(m[1], "redis_latency_percentiles_usec_")) {
-			m[1] = m[1][:strings.Index(m[1], "_usec")] + "_usec"
-			m[2] += line[:strings.Index(line, "{")]
+		if m != nil && (m[1] == current+"_bucket" || m[1] == current+"_sum" || m[1] == current+"_count") {
+			m[1], m[2] = current, m[1]+m[2]
 		}
 		if m == nil || m[1] != current {
 			t.Errorf("line %q under %s", line, current)

@@ -6,7 +6,7 @@
 // but its own records.
 //
 // Read observe.go, info.go, order.go, metrics.go, sections.go, then the commands in slowlog.go,
-// latency.go, hotkeys.go and memory.go. Methods may be called from any goroutine.
+// latency.go, waits.go, hotkeys.go and memory.go. Methods may be called from any goroutine.
 package observe
 
 import (
@@ -85,6 +85,7 @@ type Observer struct {
 	peakAt   atomic.Int64 // Unix milliseconds
 	sample   sampler
 	notes    noteworthy
+	delays   delayEvents
 	hot      hotKeys
 	sources  []stats.Source
 	pages    sync.Pool // of *infoPage
@@ -108,6 +109,7 @@ func New(o Options) *Observer {
 func (ob *Observer) Attach(e *engine.Engine) {
 	ob.o.Engine, ob.hot.engine, ob.start = e, e, e.Started()
 	ob.peakAt.Store(e.Now())
+	e.Waits.OnEvent = ob.Recorder().Event
 }
 
 // Register adds sources of statistics, which are asked in this order. The engine is one

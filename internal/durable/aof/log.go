@@ -104,10 +104,9 @@ func (a *AOF) strict() bool {
 }
 
 // spared reports whether fsync is skipped now because a snapshot is being written.
-func (a *AOF) spared() bool {
-	if !a.noFsync.Load() {
-		return false
-	}
+func (a *AOF) spared() bool { return a.noFsync.Load() && a.writesSnapshot() }
+
+func (a *AOF) writesSnapshot() bool {
 	a.mu.Lock()
 	running := a.ctl.running
 	a.mu.Unlock()
@@ -136,7 +135,7 @@ func (a *AOF) EndTurn(s *engine.Session, wrote bool) (ok bool) {
 
 	kind := engine.ForFileWrite
 	if strict {
-		kind = engine.ForOutside
+		kind = engine.ForFsync
 	}
 	s.Wait(kind, func() { ok = a.wait(target, math.MaxInt64, strict, wrote) })
 	return ok
@@ -349,7 +348,9 @@ func (a *AOF) write() error {
 		return nil
 	}
 	a.keeper.Note()
+	began := time.Now()
 	n, err := a.f.Write(a.out)
+	a.noteWrite(time.Since(began))
 	if err == nil && n < len(a.out) {
 		err = fmt.Errorf("short write of %d bytes", n)
 	}
@@ -375,6 +376,23 @@ func (a *AOF) write() error {
 	return nil
 }
 
+// noteWrite reports a write to LATENCY. As in Redis, a second event says what else was using the disk.
+func (a *AOF) noteWrite(took time.Duration) {
+	if took < time.Millisecond {
+		return
+	}
+
+	event := "aof-write-alone"
+	switch {
+	case a.syncing.Load():
+		event = "aof-write-pending-fsync"
+	case a.writesSnapshot():
+		event = "aof-write-active-child"
+	}
+	a.e.Waits.Event(event, took)
+	a.e.Waits.Event("aof-write", took)
+}
+
 func (a *AOF) setOut(p []byte) {
 	a.out = p
 	a.mu.Lock()
@@ -389,8 +407,12 @@ func (a *AOF) syncFile(shared bool) error {
 		a.lend()
 	}
 	a.syncing.Store(true)
+	began := time.Now()
 	err := f.Sync()
 	a.syncing.Store(false)
+	if Fsync(a.fsync.Load()) == Always {
+		a.e.Waits.Event("aof-fsync-always", time.Since(began))
+	}
 	a.syncs.Add(1)
 	a.reclaim()
 	if a.f != f { // a client has given the log up

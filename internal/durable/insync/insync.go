@@ -156,23 +156,31 @@ func (t *Tracker) Present(end int64) (members int) {
 
 // Confirmed returns how much of the stream every node that counts has, -1 for nothing.
 func (t *Tracker) Confirmed() int64 {
+	_, confirmed := t.Slowest()
+	return confirmed
+}
+
+// Slowest is Confirmed, with the node that has no more than that. The ID is zero if there is none.
+func (t *Tracker) Slowest() (id [40]byte, confirmed int64) {
 	if !t.leads {
-		return -1
+		return id, -1
 	}
 	least := int64(1<<63 - 1)
 	for _, m := range t.must {
 		p := t.peers[m.ID]
 		if p == nil || p.life != m.Life {
-			return -1
+			return m.ID, -1
 		}
-		least = min(least, p.ack)
-	}
-	for _, p := range t.peers {
-		if p.joinAt != 0 {
-			least = min(least, p.ack)
+		if p.ack < least {
+			id, least = m.ID, p.ack
 		}
 	}
-	return least
+	for joining, p := range t.peers {
+		if p.joinAt != 0 && p.ack < least {
+			id, least = joining, p.ack
+		}
+	}
+	return id, least
 }
 
 // Tick looks at all replicas. end is the end of the stream. It returns true if there is a new

@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/upkeep"
+	"github.com/skeindb/skein/internal/command/waits"
 )
 
 // Writers work on all cores. A replica takes none of the stream while it receives a
@@ -102,7 +103,10 @@ func (r *Repl) Pace(s *engine.Session) {
 			break
 		}
 		waited = true
-		s.Wait(engine.ForOutside, func() { time.Sleep(d) })
+		s.Wait(engine.ForThrottle, func() {
+			s.Suspect(waits.Throttle, (*furthestBehind)(r))
+			time.Sleep(d)
+		})
 	}
 	if waited {
 		r.pace.waits.Add(1)

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/waits"
 	"github.com/skeindb/skein/internal/durable/insync"
 	"github.com/skeindb/skein/internal/durable/role"
 )
@@ -39,6 +40,8 @@ type safeWrites struct {
 	confirmed atomic.Int64       // a replica has it from its primary
 	links     map[[40]byte]*peer // the connection that counts for each replica; an earlier one may be half open
 	waits     []*safeWait        // by target
+	slowest   [40]byte           // the replica that holds back the first of them
+	tickEnd   int64              // the end of the stream at the last tick
 	told      int64              // replicas need no word about the stream up to here (tellConfirmed)
 	toldAll   bool               // they were told that nothing is held back
 }
@@ -47,7 +50,8 @@ type safeWrites struct {
 // to target.
 type safeWait struct {
 	target int64
-	over   chan bool // whether the answer may go
+	over   chan bool      // whether the answer may go
+	last   awaitedReplica // whose word it got last
 }
 
 var safeWaits = sync.Pool{New: func() any { return &safeWait{over: make(chan bool, 1)} }}
@@ -87,8 +91,11 @@ func (r *Repl) setSafe(s insync.State) {
 // r.safe.mu.
 func (r *Repl) updateConfirmed() {
 	w := &r.safe
+	last := w.slowest
 	if !r.IsReplica() {
-		w.confirmed.Store(w.t.Confirmed())
+		slowest, confirmed := w.t.Slowest()
+		w.slowest = slowest
+		w.confirmed.Store(confirmed)
 	}
 	upTo := w.confirmed.Load()
 	if !w.state.Load().Holds() {
@@ -96,6 +103,7 @@ func (r *Repl) updateConfirmed() {
 	}
 	n := 0
 	for ; n < len(w.waits) && w.waits[n].target <= upTo; n++ {
+		w.waits[n].last = awaitedReplica{r, last}
 		w.waits[n].over <- true
 	}
 	w.waits = slices.Delete(w.waits, 0, n)
@@ -147,7 +155,7 @@ func (r *Repl) AwaitConfirmed(s *engine.Session, write bool) bool {
 			return false
 		}
 
-		s.Wait(engine.ForOutside, func() { <-r.clock.After(tickEvery) })
+		s.Wait(engine.ForReplicas, func() { <-r.clock.After(tickEvery) })
 		if r.IsReplica() || r.ctx.Err() != nil {
 			return false
 		}
@@ -308,7 +316,15 @@ func (w *safeWrites) await(r *Repl, s *engine.Session, target int64) bool {
 	w.waits = slices.Insert(w.waits, i, c)
 	w.mu.Unlock()
 	var ok bool
-	s.Wait(engine.ForOutside, func() { ok = <-c.over })
+	kind := engine.ForReplicas
+	if r.IsReplica() { // it waits for the word of its primary
+		kind = engine.ForNode
+	}
+	s.Wait(kind, func() {
+		ok = <-c.over
+		s.Suspect(waits.Replica, &c.last)
+	})
+	c.last = awaitedReplica{}
 	safeWaits.Put(c)
 	return ok
 }
@@ -385,7 +401,12 @@ func (r *Repl) tickSafe() {
 		w.present.Store(int32(w.t.Present(end)))
 		w.unconfirmedMs.Store(w.t.Unconfirmed(now, end, stored))
 		r.updateConfirmed()
+		slowest, waited := awaitedReplica{r, w.slowest}, len(w.waits) > 0 && w.waits[0].target <= w.tickEnd
+		w.tickEnd = end
 		w.mu.Unlock()
+		if waited {
+			r.e.Waits.Blame(waits.Replica, slowest.Culprit(), tickEvery)
+		}
 	}
 	r.noteReadOnly(state.Holds() && state.Leads && r.e.Gates.Closed(gate.MinReplicas))
 	r.tellConfirmed()

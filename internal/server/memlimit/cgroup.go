@@ -61,7 +61,13 @@ func (g *cgroup) read(path string) (string, error) {
 }
 
 // limitFiles returns the files that may hold a limit, given /proc/self/cgroup and /proc/self/mountinfo.
-func limitFiles(member, mounts string) (files []string) {
+func limitFiles(member, mounts string) []string {
+	return groupFiles(member, mounts, "memory", []string{"memory.limit_in_bytes"}, []string{"memory.max", "memory.high"})
+}
+
+// groupFiles returns the paths of a controller's files, which have other names in versions 1 and 2, in the process's
+// groups and those above them.
+func groupFiles(member, mounts, wanted string, v1, v2 []string) (files []string) {
 	// Lines are "4:memory:/a/b" in version 1, "0::/a/b" in version 2.
 	groups := map[string]string{}
 	for line := range strings.Lines(member) {
@@ -78,10 +84,10 @@ func limitFiles(member, mounts string) (files []string) {
 		if len(mount) < 5 || len(kind) < 3 {
 			continue
 		}
-		controller, names := "", []string{"memory.max", "memory.high"}
+		controller, names := "", v2
 		switch {
-		case kind[0] == "cgroup" && strings.Contains(","+kind[2]+",", ",memory,"):
-			controller, names = "memory", []string{"memory.limit_in_bytes"}
+		case kind[0] == "cgroup" && strings.Contains(","+kind[2]+",", ","+wanted+","):
+			controller, names = wanted, v1
 		case kind[0] != "cgroup2":
 			continue
 		}

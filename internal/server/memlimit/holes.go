@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/waits"
 )
 
 // A deleted value leaves a hole, which takes memory but holds only values of about its size. Holes must
@@ -140,7 +141,10 @@ func (h *Holes) await(writer *engine.Session, replaying bool) (room int64, ok bo
 		return max(room, 0), ok
 	}
 	patience := ceilingPatience - writer.PatienceUsed()
-	writer.Wait(engine.ForMemory, func() { room, ok = h.outwait(patience) })
+	writer.Wait(engine.ForMemory, func() {
+		writer.Suspect(waits.Memory, waits.Named(waits.Defragmentation))
+		room, ok = h.outwait(patience)
+	})
 	return room, ok
 }
 

@@ -2,7 +2,7 @@
 // limit of its control group, and a limited address space. It decides what counts as used and when
 // the engine evicts, and it returns unused memory to the system.
 //
-// Read memlimit.go, container.go, cgroup.go, holes.go, headroom.go, snapshot.go, replicas.go, addressspace.go, goheap.go, processors.go.
+// Read memlimit.go, container.go, cgroup.go, holes.go, headroom.go, snapshot.go, replicas.go, addressspace.go, goheap.go, processors.go, cpuquota.go.
 package memlimit
 
 import (
@@ -137,7 +137,7 @@ func (l *Limiter) NewEvictor(awaitShrinking func(short func() bool)) *evict.Evic
 		limits := l.limits.Load()
 		p := limits.policy
 		set := evict.Settings{Limit: limits.max, Order: p.Order, Volatile: p.Volatile, Own: limits.own, Samples: int(c.MaxMemorySamples.Get()),
-			Lazy: c.LazyfreeLazyEviction.Get(), Budget: evictionBudget(c.MaxMemoryEvictionTenacity.Get())}
+			Lazy: c.LazyfreeLazyEviction.Get(), Timed: c.LatencyMonitorThreshold.Get() > 0, Budget: evictionBudget(c.MaxMemoryEvictionTenacity.Get())}
 		// With safe writes a replica that evicted would be elected without acknowledged keys.
 		v := l.engine.View()
 		keepsKeys := v.Replica && (limits.replicaIgnores || v.Cluster && c.ClusterSafeWrites.Get())

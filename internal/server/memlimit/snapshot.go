@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/waits"
 )
 
 // During a snapshot, a key that is changed or evicted is first copied to the snapshot's buffer. If the disk
@@ -31,7 +32,10 @@ func (l *Limiter) awaitSnapshot(writer *engine.Session) (ok bool) {
 		return true
 	}
 	patience := ceilingPatience - writer.PatienceUsed()
-	writer.Wait(engine.ForMemory, func() { ok = l.outwaitSnapshot(patience) })
+	writer.Wait(engine.ForMemory, func() {
+		writer.Suspect(waits.Memory, waits.Named(waits.Snapshot))
+		ok = l.outwaitSnapshot(patience)
+	})
 	return ok
 }
 

@@ -3,6 +3,7 @@ package link
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -15,7 +16,8 @@ type group struct {
 	calls []*Call
 	flags string // see CLUSTER FORWARD GROUP
 	done  *sync.WaitGroup
-	then  func() // runs on a new goroutine after done; usually nil
+	last  *atomic.Pointer[Link] // gets link when the group is done; may be nil
+	then  func()                // runs on a new goroutine after done; usually nil
 
 	since lease.Reading // of this node, from which the time limits of its calls count
 	limit time.Duration // see link.writeLimit
@@ -25,6 +27,9 @@ type group struct {
 // finish returns the group to its client.
 func (g *group) finish() {
 	p, then := g.link.p, g.then
+	if g.last != nil {
+		g.last.Store(g.link)
+	}
 	g.done.Done()
 	if then != nil {
 		p.Go(then)
@@ -51,6 +56,9 @@ type Attempt struct {
 	// Here waits for the group that goes to the client's own node, and Elsewhere for the others.
 	Here, Elsewhere sync.WaitGroup
 
+	// Last is the link whose group was done last. End keeps it.
+	Last atomic.Pointer[Link]
+
 	groups []group
 }
 
@@ -72,7 +80,7 @@ func (a *Attempt) Join(node *model.NodeID, one *Call) bool {
 func (a *Attempt) Open(l *Link, one *Call, here bool) {
 	a.groups = slices.Grow(a.groups, 1)[:len(a.groups)+1]
 	g := &a.groups[len(a.groups)-1]
-	*g = group{link: l, calls: append(g.calls[:0], one), done: &a.Elsewhere}
+	*g = group{link: l, calls: append(g.calls[:0], one), done: &a.Elsewhere, last: &a.Last}
 	if here {
 		g.done = &a.Here
 	}

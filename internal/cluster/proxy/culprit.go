@@ -1,0 +1,26 @@
+package proxy
+
+import (
+	"cmp"
+	"net"
+	"strconv"
+
+	"github.com/skeindb/skein/internal/command/waits"
+)
+
+// lastToAnswer is a client as the waits.Suspect of its own wait for links.
+type lastToAnswer Client
+
+// Culprit implements waits.Suspect.
+func (c *lastToAnswer) Culprit() waits.Culprit {
+	l := c.round.Last.Load()
+	if l == nil {
+		return waits.Culprit{}
+	}
+
+	n := c.p.o.View().Node(l.Key().Node)
+	if n == nil {
+		return waits.Culprit{}
+	}
+	return waits.Culprit{Name: net.JoinHostPort(n.Addr.IP, strconv.Itoa(int(cmp.Or(n.Addr.Port, n.Addr.TLSPort)))), Node: n.ID.String()}
+}

@@ -1,0 +1,83 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/waits"
+)
+
+// This file keeps waits out of the run time of commands, and reports them to Engine.Waits.
+
+// timeWait calls block, and counts its time under a cause. A wait within another belongs to the outer one. The waits of
+// replication and of slot moves are not counted, because no client sees them.
+func (x *executor) timeWait(cause waits.Cause, block func()) {
+	m := &x.meter
+	began := m.lap()
+	ran := m.ranAt(began)
+	if cause == waits.None || x.rule().node || m.openTab().Waiting() {
+		block()
+		m.resume(m.lap(), ran)
+		return
+	}
+
+	tab, slot := m.tab, waits.AnySlot
+	if cause == waits.Lock && x.locks.kind == heldSlot && !m.evicting {
+		slot = int(x.locks.slot)
+	}
+	tab.Begin(cause, began)
+	block()
+	end := m.lap()
+	tab.End(end, slot)
+	m.resume(end, ran)
+}
+
+// timeWork calls block, whose time stays run time.
+func (x *executor) timeWork(block func()) {
+	ran := x.meter.ran()
+	block()
+	x.meter.noteIdle(time.Duration(x.meter.ran() - ran))
+}
+
+// Suspect says who is behind the present wait, if that has the given cause. Call it within the block of Wait. s may be nil.
+func (s *Session) Suspect(cause waits.Cause, who waits.Suspect) {
+	if s != nil && s.meter.tab != nil {
+		s.meter.tab.Suspect(cause, who)
+	}
+}
+
+// shortestEviction is the time from which an eviction counts as a wait. A full cache evicts a key for nearly every
+// write, which takes less time than counting it would be worth.
+const shortestEviction = int64(50 * time.Microsecond)
+
+// Evicting calls evict, for which the writer waits, and returns how long that took. writer may be nil.
+func (e *Engine) Evicting(writer *Session, evict func()) time.Duration {
+	if writer == nil {
+		began := e.nanos()
+		evict()
+		return e.since(began)
+	}
+
+	m := &writer.meter
+	ran := m.beginEviction()
+	evict()
+	end, took := m.endEviction(ran)
+	if took >= shortestEviction && !writer.rule().node && !m.openTab().Waiting() {
+		m.tab.Add(waits.Memory, took, end, waits.AnySlot, waits.Named(waits.Eviction))
+	}
+	return time.Duration(took)
+}
+
+// noteHolder reports a command that has just ended, if it has run for so long that others may have noticed its locks.
+func (x *executor) noteHolder(spec *command.Spec, ran time.Duration) {
+	if ran < waits.LongHold || spec == nil || (x.locks.kind == heldNone && spec.Flags&command.OwnLocks == 0 && spec.Program == nil) {
+		return
+	}
+
+	h := waits.Holder{Command: spec.Full, Ran: ran, Slot: waits.AnySlot}
+	h.Client, _ = x.Origin()
+	if x.locks.kind == heldSlot && spec.Flags&command.OwnLocks == 0 && (spec.Program == nil || len(x.ctx.Keys) > 0) {
+		h.Slot = int(x.locks.slot)
+	}
+	x.e.Waits.NoteHolder(h)
+}

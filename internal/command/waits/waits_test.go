@@ -1,0 +1,156 @@
+package waits
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/stats"
+)
+
+const ms = time.Millisecond
+
+// lab is a ledger whose clock the test moves.
+type lab struct {
+	*Ledger
+	at time.Duration
+}
+
+func newLab() *lab {
+	l := &lab{at: time.Hour}
+	l.Ledger = New(2, func() int64 { return int64(l.at) })
+	return l
+}
+
+// wait lets so many clients wait at the same time.
+func (l *lab) wait(clients int, c Cause, d time.Duration, slot int, s Suspect) {
+	l.at += d
+	for range clients {
+		tab := l.Open()
+		tab.Add(c, int64(d), int64(l.at), slot, s)
+		l.Close(tab, 1)
+	}
+}
+
+func (l *lab) repeat(times int, c Cause, d time.Duration, s Suspect) {
+	for range times {
+		l.wait(1, c, d, 7, s)
+	}
+}
+
+func (l *lab) hold(command string, slot int, ran time.Duration) {
+	l.NoteHolder(Holder{Command: command, Client: "10.0.0.9:5", Slot: slot, Ran: ran})
+}
+
+func TestWaitsOfABatchCountOnceForEachCommand(t *testing.T) {
+	l := newLab()
+	tab := l.Open()
+	for _, c := range []Cause{Lock, Replica, Lock} {
+		tab.Begin(c, int64(l.at))
+		if got := l.Totals(c).Waiting; got != 1 {
+			t.Errorf("%d clients wait for %v", got, c)
+		}
+		l.at += 3 * ms
+		tab.End(int64(l.at), AnySlot)
+	}
+	l.Close(tab, 16)
+
+	lock, sum := l.Totals(Lock), l.All()
+	if lock.Calls != 16 || lock.Micros != 16*6000 || lock.Hist[13] != 16 {
+		t.Errorf("locks: %+v", lock)
+	}
+	if sum.Calls != 16 || sum.Micros != 16*9000 || sum.Hist[14] != 16 || sum.Waiting != 0 {
+		t.Errorf("all causes: %+v", sum)
+	}
+
+	l.Reset()
+	if l.All() != (Totals{}) {
+		t.Errorf("after a reset: %+v", l.All())
+	}
+}
+
+func TestWhatClientsNotice(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		happen func(*lab)
+		want   []string // a part of the text of each delay
+	}{
+		{"short waits are no delay, however many", func(l *lab) { l.repeat(1000, Replica, 10*ms, nil) }, nil},
+		{"one hiccup is none, however many clients it hits", func(l *lab) { l.wait(5000, AOF, 300*ms, AnySlot, nil) }, nil},
+		{"one very long wait is", func(l *lab) { l.wait(2, AOF, 600*ms, AnySlot, nil) }, []string{"2 commands wait 600 ms for its disk"}},
+		{"it ends with the window", func(l *lab) {
+			l.wait(1, AOF, time.Second, AnySlot, nil)
+			l.at += Window + time.Second
+		}, nil},
+		{"long waits that go on name their usual culprit", func(l *lab) {
+			l.repeat(2, Replica, 40*ms, Named("a"))
+			l.repeat(60, Replica, 30*ms, Named("b"))
+			l.repeat(5, Replica, 30*ms, Named("c"))
+		}, []string{"30 ms for replica b "}},
+		{"a wait that has not ended counts", func(l *lab) {
+			l.Open().Begin(Lock, int64(l.at))
+			l.at += 2 * time.Second
+			l.Open().Begin(Lock, int64(l.at))
+			l.at += time.Second
+		}, []string{"2 clients waiting for 2.0 s so far"}},
+		{"the holder has the lock, and has run during the wait", func(l *lab) {
+			l.hold("earlier", AnySlot, 5*time.Second)
+			l.wait(1, Lock, time.Second, 7, nil)
+			l.hold("elsewhere", 8, 2*time.Second)
+			l.hold("sort", 7, 900*ms)
+		}, []string{"for SORT from client 10.0.0.9:5, which ran for 900 ms"}},
+		{"a queue of slow commands", func(l *lab) {
+			l.wait(1, Lock, time.Second, 7, nil)
+			l.hold("eval", 7, 100*ms)
+		}, []string{"for slow commands such as EVAL"}},
+		{"a queue of quick commands", func(l *lab) {
+			l.repeat(50, Lock, 50*ms, nil)
+			l.hold("get", 7, 6*ms)
+		}, []string{"for the lock of slot 7"}},
+		{"a quota explains the waits that it prolongs", func(l *lab) {
+			l.repeat(40, Lock, 90*ms, nil)
+			l.NoteThrottled(40, 3600*ms)
+		}, []string{"its CPU quota has stopped it for 3.6 s of the last 10 s, 90 ms at a time"}},
+		{"a stall does not explain a much longer wait", func(l *lab) {
+			l.NoteStall(600 * ms)
+			l.wait(1, Pause, 3*time.Second, AnySlot, Named(ClientPause))
+		}, []string{"stood still for 600 ms", "the end of CLIENT PAUSE"}},
+		{"timers that are a little late are no stall", func(l *lab) {
+			for range 100 {
+				l.at += 100 * ms
+				l.NoteStall(30 * ms)
+			}
+		}, nil},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			l := newLab()
+			tt.happen(l)
+
+			var texts []string
+			for _, d := range l.Delays() {
+				texts = append(texts, d.Explain("It").Text)
+
+				s := stats.Set{}
+				d.AddTo(&s)
+				_, row, _ := strings.Cut(strings.TrimSpace(string(s.Fields[0].AppendLine(nil))), ":")
+				if got := ParseDelay(d.Cause, client.Pairs(row)).Explain("It"); got != d.Explain("It") {
+					t.Errorf("after INFO: %v, want %v", got, d.Explain("It"))
+				}
+			}
+			if !slices.EqualFunc(texts, tt.want, strings.Contains) {
+				t.Errorf("delays %q, want %q", texts, tt.want)
+			}
+		})
+	}
+}
+
+func FuzzParseDelay(f *testing.F) {
+	f.Add(uint8(Lock), "calls=3,mean_usec=5,max_usec=9,slot=7,command=keys,client=a:1,command_usec=8")
+	f.Fuzz(func(t *testing.T, cause uint8, row string) {
+		if w := ParseDelay(Cause(cause)%(CPU+1), client.Pairs(row)).Explain("It"); w.Text == "" || w.Advice == "" {
+			t.Errorf("%q is explained as %+v", row, w)
+		}
+	})
+}

@@ -1,0 +1,144 @@
+package waits
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Words explain a Delay to an operator.
+type Words struct {
+	Text    string // a sentence without its full stop
+	Advice  string // whole sentences. If there is a Command, the last leads to it and has no end.
+	Command string // for the node itself
+}
+
+// String returns the words as one paragraph.
+func (w Words) String() string {
+	if w.Command == "" {
+		return w.Text + ". " + w.Advice
+	}
+	return w.Text + ". " + w.Advice + ", run: " + w.Command
+}
+
+// Explain puts the delay into words. node is the subject of a sentence, such as "This node".
+func (d Delay) Explain(node string) Words {
+	if d.Cause == CPU {
+		return d.explainCPU(node)
+	}
+
+	w := d.explainCause()
+	switch {
+	case d.Waiting > 0:
+		w.Text = fmt.Sprintf("%s has kept %s waiting for %s so far. The wait is for %s", node, count(d.Waiting, "client"), round(d.Mean), w.Text)
+	case 2*d.Longest > 3*d.Mean:
+		w.Text = fmt.Sprintf("%s made %s wait %s (at most %s) for %s", node, count(d.Calls, "command"), round(d.Mean), round(d.Longest), w.Text)
+	default:
+		w.Text = fmt.Sprintf("%s made %s wait %s for %s", node, count(d.Calls, "command"), round(d.Mean), w.Text)
+	}
+	return w
+}
+
+// explainCause returns words whose Text names what is awaited.
+func (d Delay) explainCause() Words {
+	by := d.By.Name
+	switch d.Cause {
+	case Lock:
+		return d.explainLock()
+	case AOF:
+		return Words{"its disk to write the append-only file", "Look for other users of that disk, or move the node's dir to a faster one. To see the state of the file", "INFO persistence"}
+	case Replica:
+		if by == "" {
+			return Words{"its replicas to confirm writes", "Check their processors, disks and links. To see how far they are", "INFO replication"}
+		}
+		return Words{"replica " + by + " to confirm writes", "Check the processor, the disk and the link of that replica. To see how far it is", "INFO replication"}
+	case Throttle:
+		if by == "" {
+			return Words{"the target of a slot move, which cannot keep up with the writes", "The wait ends with the move. To see its progress", "CLUSTER GETSLOTMIGRATIONS"}
+		}
+		return Words{"replica " + by + ", which cannot keep up with the writes", "Check its processor and its link. If they are fine, spread the writes over more shards.", ""}
+	case Memory:
+		return explainMemory(by)
+	case Pause:
+		return explainPause(by)
+	}
+	if by == "" {
+		return Words{"other nodes", "Check that all nodes are up, and the network between them.", ""}
+	}
+	return Words{"node " + by, "Check that node, and the network between the two.", ""}
+}
+
+func (d Delay) explainLock() Words {
+	const slowLog = "A command keeps its locks until it ends. Split it up, or use SCAN and its relatives. To see its arguments"
+	h := d.Holder
+	command := fmt.Sprintf("%s from client %s, which ran for %s", strings.ToUpper(strings.ReplaceAll(h.Command, "|", " ")), h.Client, round(h.Ran))
+	switch {
+	case d.Waiting > 0:
+		return Words{"a command or script that is still running", "SCRIPT KILL or FUNCTION KILL ends a script that has not written. To see the command once it has ended", "SLOWLOG GET"}
+	case h.Command != "" && 2*h.Ran >= d.Longest:
+		return Words{command, slowLog, "SLOWLOG GET"}
+	case h.Command != "" && (h.Ran >= long || d.Slot == AnySlot):
+		return Words{"slow commands such as " + command, slowLog, "SLOWLOG GET"}
+	case d.Slot != AnySlot:
+		return Words{fmt.Sprintf("the lock of slot %d", d.Slot),
+			"The commands of one slot run one at a time. If a key is hot, split it, cache it in the clients, or use cheaper commands on it. To see the busiest keys", "LATENCY HOTKEYS"}
+	}
+	return Words{"the locks of other commands", "Look for transactions, scripts and commands with many keys. To see which commands take the time", "INFO commandstats"}
+}
+
+// HotSlot reports whether the wait is for one slot, and no slow command explains it.
+func (d Delay) HotSlot() bool {
+	return d.Cause == Lock && d.Slot != AnySlot && d.Holder.Ran < long && 2*d.Holder.Ran < d.Longest
+}
+
+func explainMemory(by string) Words {
+	switch by {
+	case Defragmentation:
+		return Words{"the defragmenter to free memory", "Raise the memory limit, or lower maxmemory so that there is room for fragmentation. To see the figures", "INFO memory"}
+	case Snapshot:
+		return Words{"a snapshot whose buffer has used up the free memory", "Check the disk or the replica that takes the snapshot, or raise the container's memory limit.", ""}
+	}
+	return Words{"the eviction of keys", "Raise maxmemory or add a shard. If keys are big, set lazyfree-lazy-eviction yes. To see the figures", "INFO memory"}
+}
+
+// pauses explains the culprits of pauses.
+var pauses = map[string]Words{
+	ClientPause: {"the end of CLIENT PAUSE", "Find out which tool pauses the node. To end a pause", "CLIENT UNPAUSE"},
+	Failover:    {"a planned failover", "The wait ends with the failover.", ""},
+	Shutdown:    {"its shutdown", "To cancel a shutdown", "SHUTDOWN ABORT"},
+	SlotMove:    {"a slot move", "The wait ends with the move. Big keys prolong it.", ""},
+	Handover:    {"watched transactions to end before a failover or a slot move", "The wait ends by itself.", ""},
+	Start:       {"the end of its start", "The wait ends by itself.", ""},
+}
+
+func explainPause(by string) Words {
+	if w, known := pauses[by]; known {
+		return w
+	}
+	return Words{"the end of a pause or an outage", "To see what has happened", "CLUSTER EVENTS COUNT 10"}
+}
+
+func (d Delay) explainCPU(node string) Words {
+	share := fmt.Sprintf("for %s of the last %d s", round(d.Covered), Window/time.Second)
+	if d.By.Name == Quota {
+		return Words{node + " is short of CPU time: its CPU quota has stopped it " + share + ", " + round(d.Mean) + " at a time",
+			"Raise or remove the CPU limit of its container or service.", ""}
+	}
+	return Words{node + " is short of CPU time: it stood still " + share + ", at most " + round(d.Longest) + " at a time",
+		"Look for other busy processes on its machine, for swapping, and for an overloaded hypervisor. If the node itself uses all cores, add cores or shards.", ""}
+}
+
+// round returns a duration as "180 ms" or "1.2 s".
+func round(d time.Duration) string {
+	if d < time.Second {
+		return fmt.Sprintf("%d ms", d.Milliseconds())
+	}
+	return fmt.Sprintf("%.1f s", d.Seconds())
+}
+
+func count(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
