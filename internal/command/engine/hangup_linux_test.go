@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -106,22 +107,54 @@ func TestStandstillAtALockDoesNotCarryOverToAWaitForMemory(t *testing.T) {
 }
 
 func TestWaitsForMemoryDoNotAddUpBehindAClaim(t *testing.T) {
-	for _, timesOut := range []bool{false, true} {
+	// A loader such as "cat file | nc" closes its side without having timed out.
+	for _, tt := range []struct{ closes, timesOut bool }{{false, false}, {true, false}, {true, true}} {
 		clk := new(clock.Clock)
 		l, short := newShortLab(t, func(o *engine.Options) { o.Clock = clk })
-		c, timeOut := l.dialSocket()
+		c, closeSide := l.dialSocket()
 		c.send("SET a 1", "SET b 1")
 		l.until("the write has a claim", l.WatchesForHangups)
-		if timesOut {
-			timeOut()
+		if tt.closes {
+			c.conn.gaveUp.Store(tt.timesOut)
+			closeSide()
 			l.until("the claim is in force", l.HasClaims)
 		}
 
 		clk.Move(time.Hour)
 		close(short.over)
 		c.want("+OK +OK")
-		if first, second := <-short.used, <-short.used; first != 0 || (second >= time.Hour) != timesOut {
-			t.Errorf("timed out %v: the writes have used %v and %v of their patience", timesOut, first, second)
+		if first, second := <-short.used, <-short.used; first != 0 || (second >= time.Hour) != tt.timesOut {
+			t.Errorf("%+v: the writes have used %v and %v of their patience", tt, first, second)
 		}
+	}
+}
+
+// longShortage is an engine.Evictor for which memory is short after each batch, and for longer than one wait.
+type longShortage struct {
+	gates *gate.Table
+	waits atomic.Int32 // that will be in vain
+}
+
+func (s *longShortage) Trim(*engine.Session) bool { return true }
+
+func (s *longShortage) Run(*engine.Session) (room int64) {
+	s.gates.Set(gate.OOM, s.waits.Add(-1) >= 0)
+	return 0
+}
+
+// A batch does not wait for the memory that it has used. That must not cost the next write its own time to wait.
+func TestWriteIsNotRefusedForTheWaitOfTheLastBatch(t *testing.T) {
+	l := newLab(t)
+	short := &longShortage{gates: &l.Gates}
+	l.Evictor = short
+	l.Gates.Set(gate.CheckOOM, true)
+	c := l.dial()
+	c.is("SET a 1", "+OK")
+
+	short.waits.Store(1)
+	c.is("SET b 1", "+OK")
+	short.waits.Store(2)
+	if got := c.do("SET c 1"); !strings.HasPrefix(got, "-OOM") {
+		t.Errorf("after two waits in vain, the write got %q", got)
 	}
 }

@@ -15,6 +15,9 @@ func (s *Session) evict() {
 	if e.Evictor != nil && !e.Gates.Load().LogPaused() {
 		// Only a part of the free memory counts, because buffers and fragmentation grow too.
 		before, room := e.Store.Heap.Booked(), e.Evictor.Run(s)
+		if s.flags&flagShortOfMemory != 0 && e.Gates.Closed(gate.OOM) && s.mayGrow(s.ctx.Spec) {
+			room = e.Evictor.Run(s) // the first wait was that of the last batch (trimMemory), and this is the write's own
+		}
 		if room > 0 {
 			s.heapCeiling = min(before, e.Store.Heap.Booked()) + min(room, max(room/64, 64<<10))
 		}
@@ -24,18 +27,24 @@ func (s *Session) evict() {
 
 // PatienceUsed returns how much of the time limit of a wait for memory has passed already. s may be nil.
 //
-// If the client has hung up, later writes wait for its batch, so the limit counts from the start of that batch, and such waits do
+// If the client has timed out, later writes wait for its batch, so the limit counts from the start of that batch, and such waits do
 // not add up. If the write adds no data, it waits only because of the last batch (trimMemory), so the limit counts from there.
 func (s *Session) PatienceUsed() time.Duration {
 	switch {
 	case s == nil || !s.rule().waitsInTurn:
 		return 0
-	case s.placed && s.place.HungUp():
+	case s.placed && s.place.HungUp() && s.timedOut():
 		return s.e.since(s.place.Since())
 	case s.flags&flagShortOfMemory != 0 && !s.mayGrow(s.ctx.Spec):
 		return s.Idle()
 	}
 	return 0
+}
+
+// timedOut tells a client that has waited and left from one that has closed its side after sending, and still reads.
+func (s *Session) timedOut() bool {
+	conn, ok := s.conn.(patientConn)
+	return ok && conn.GaveUp()
 }
 
 // trimMemory frees what a batch has used beyond maxmemory. It does not wait for memory, because the client's next write
