@@ -18,8 +18,8 @@ type belonging struct {
 	kind    string // of transfer.Definition
 	command []string
 	parse   func(resp.Reply) map[string]string // texts by name
-	// describe returns what the operator is told if the target has another text, or "".
-	describe func(name, origin, target string) string
+	// describe returns what the operator is told of one that the target lacks, or has with another text.
+	describe func(name, origin string, atTarget bool) string
 	advice   string
 }
 
@@ -29,10 +29,9 @@ func (r *round) reportLeftBehind(ctx context.Context, to *transfer.Target, plann
 	if r.from.isTarget {
 		return nil
 	}
-	known := config.New()
 	for _, b := range []belonging{
 		{"user", []string{"ACL", "LIST"}, parseUsers, describeUser, "Create those that your clients need with ACL SETUSER."},
-		{"setting", []string{"CONFIG", "GET", "*"}, resp.Reply.Fields, describeSetting(known), "Set those that you need at the target."},
+		{"setting", []string{"CONFIG", "GET", "*"}, parseSettings, describeSetting, "Set those that you need at the target."},
 	} {
 		left, err := r.leftBehind(ctx, to, b)
 		for _, d := range planned {
@@ -71,8 +70,8 @@ func (r *round) leftBehind(ctx context.Context, to *transfer.Target, b belonging
 			return nil, err
 		}
 		for name, text := range b.parse(v) {
-			if description := b.describe(name, text, target[name]); text != target[name] && description != "" {
-				left[name] = description
+			if theirs, ok := target[name]; !ok || theirs != text {
+				left[name] = b.describe(name, text, ok)
 			}
 		}
 	}
@@ -93,23 +92,34 @@ func parseUsers(v resp.Reply) map[string]string {
 	return users
 }
 
-func describeUser(name, _, target string) string {
-	if target != "" {
+func describeUser(name, _ string, atTarget bool) string {
+	if atTarget {
 		return fmt.Sprintf("%q (which has other passwords or rights at the target)", name)
 	}
 	return fmt.Sprintf("%q", name)
 }
 
-// describeSetting describes the directives that are not at their default, apart from secrets and those of one node.
-func describeSetting(known *config.Config) func(name, origin, target string) string {
-	return func(name, origin, _ string) string {
-		d := known.Directive(name)
-		switch {
-		case d == nil, d.Name != name, origin == d.Default(): // another name is an alias
-			return ""
-		case d.Has(config.NoEffect), d.Has(config.Sensitive), !d.Shared() && !d.Has(config.Uniform):
-			return ""
-		}
-		return fmt.Sprintf("%s %q", name, origin)
-	}
+// theirDefaults has the defaults of Redis and Valkey that differ from Skein's. Nobody has chosen them, so they are not missed.
+var theirDefaults = map[string]string{
+	"activedefrag": "no", "active-defrag-ignore-bytes": "104857600", "repl-backlog-size": "1048576", "repl-diskless-sync-delay": "5",
+	"lazyfree-lazy-eviction": "yes", "lazyfree-lazy-expire": "yes", "lazyfree-lazy-server-del": "yes", "lazyfree-lazy-user-del": "yes",
+	"lazyfree-lazy-user-flush": "yes", "replica-lazy-flush": "yes",
 }
+
+// parseSettings returns the directives in a reply to CONFIG GET that are not at a default, under their present names.
+// It leaves out secrets, directives of one node, and those that Skein does not act on.
+func parseSettings(v resp.Reply) map[string]string {
+	known, settings := config.New(), map[string]string{}
+	for name, value := range v.Fields() {
+		d := known.Directive(name)
+		if d == nil || d.Has(config.NoEffect) || d.Has(config.Sensitive) || (!d.Shared() && !d.Has(config.Uniform)) {
+			continue
+		}
+		if theirs, ok := theirDefaults[d.Name]; value != d.Default() && !(ok && value == theirs) {
+			settings[d.Name] = value
+		}
+	}
+	return settings
+}
+
+func describeSetting(name, origin string, _ bool) string { return fmt.Sprintf("%s %q", name, origin) }

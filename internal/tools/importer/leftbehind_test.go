@@ -13,7 +13,7 @@ func TestImportNamesTheUsersAndSettingsThatItLeavesBehind(t *testing.T) {
 	t.Parallel()
 	origin, target := servers(t)
 	do(t, origin, "SET k v; ACL SETUSER worker on >a ~* +@all; ACL SETUSER app on >a; ACL SETUSER same on >a; "+
-		"CONFIG SET notify-keyspace-events Ex maxmemory 1gb timeout 77 masterauth hidden hash-max-ziplist-value 32")
+		"CONFIG SET notify-keyspace-events Ex maxmemory 1gb timeout 77 masterauth hidden repl-backlog-size 1mb hash-max-ziplist-value 32")
 	do(t, target, "ACL SETUSER app on >b; ACL SETUSER same on >a; CONFIG SET timeout 77 slowlog-max-len 5")
 
 	out, err := importWith(nil, origin.Addr(), target.Addr())
