@@ -95,3 +95,19 @@ func TestStatusShowsARefusedLoginOnlyWhileItLasts(t *testing.T) {
 	awaitFinding(t, replica, "is receiving a full copy")
 	primary.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
 }
+
+// A replica that was frozen while it was in sync has had an outage. No sync has failed, so its next one is not blamed.
+func TestOutageOfAReplicaIsNoFailedSync(t *testing.T) {
+	t.Parallel()
+	primary, replica := proc.StartNode(t, proc.Skein(t)), proc.StartNode(t, proc.Skein(t))
+	replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
+	proc.WaitForSync(t, primary, replica)
+	logged(t, primary, "succeeded")
+	replica.Signal(syscall.SIGSTOP)
+	defer replica.Signal(syscall.SIGCONT)
+	primary.Must("CONFIG", "SET", "repl-timeout", 1)
+	logged(t, primary, " lost.")
+	if text := primary.Info("replication")["dropped_replica0_error"]; text != "" {
+		t.Errorf("the primary reports: %s", text)
+	}
+}
