@@ -172,7 +172,7 @@ const layers = `
 	terminal:
 	cmdline: client terminal
 	dbrule: client hashslot resp
-	health: hashslot config resp client terminal reasons
+	health: hashslot config resp client terminal reasons waits
 	status: client cmdline health terminal
 	prompt: resp terminal
 	saving: client compress mem

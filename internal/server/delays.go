@@ -43,3 +43,8 @@ func (s *Server) watchDelays(ctx context.Context) {
 		s.observer.NoteDelays(s.events, s.env.Clock.Now())
 	}
 }
+
+// scriptRunning reports whether a script has been running for at least so long.
+func (s *Server) scriptRunning(d time.Duration) bool {
+	return s.functions.Slow(s.engine.Elapsed(), d.Milliseconds(), false)
+}

@@ -328,6 +328,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	})
 	s.data.Progress.Pace = func(last bool) { s.strings.PaceSnapshot(s.ctx, last) }
 	s.engine.Hooks = s.hooks()
+	s.engine.Waits.ScriptRunning = s.scriptRunning
 	s.evict.Reclaim = s.expirer.Reclaim
 	s.followConfig()
 	s.startRole()

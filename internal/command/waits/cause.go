@@ -43,6 +43,8 @@ type Culprit struct {
 
 // Names of culprits that are no nodes.
 const (
+	Script          = "script"  // one that is still running
+	Primary         = "primary" // of this replica
 	Eviction        = "eviction"
 	Defragmentation = "defragmentation"
 	Snapshot        = "snapshot"

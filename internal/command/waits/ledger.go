@@ -11,6 +11,8 @@ import (
 type Ledger struct {
 	// OnEvent gets the events of LATENCY. It may be nil. Set it before the first command.
 	OnEvent func(name string, took time.Duration)
+	// ScriptRunning reports whether a script has been running for at least so long. The same holds for it.
+	ScriptRunning func(time.Duration) bool
 
 	now      func() int64
 	lanes    []lane

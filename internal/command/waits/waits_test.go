@@ -95,6 +95,11 @@ func TestWhatClientsNotice(t *testing.T) {
 			l.Open().Begin(Lock, int64(l.at))
 			l.at += time.Second
 		}, []string{"2 clients waiting for 2.0 s so far"}},
+		{"a script that has not ended is named", func(l *lab) {
+			l.ScriptRunning = func(time.Duration) bool { return true }
+			l.Open().Begin(Lock, int64(l.at))
+			l.at += time.Second
+		}, []string{"a script that is still running"}},
 		{"the holder has the lock, and has run during the wait", func(l *lab) {
 			l.hold("earlier", AnySlot, 5*time.Second)
 			l.wait(1, Lock, time.Second, 7, nil)

@@ -171,6 +171,9 @@ func (l *Ledger) Delays() (delays []Delay) {
 		}
 		if clients, age := l.present(c); age >= veryLong && (!d.noticeable() || age > 2*d.Longest) {
 			d = Delay{Cause: c, Waiting: clients, Mean: age, Longest: age, Covered: min(age, Window), By: d.By, Slot: AnySlot}
+			if c == Lock && l.ScriptRunning != nil && l.ScriptRunning(age/2) {
+				d.By.Name = Script
+			}
 		}
 		if d.noticeable() && !(cpu.noticeable() && cpu.explains(d)) {
 			delays = append(delays, d)

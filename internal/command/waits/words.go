@@ -62,10 +62,17 @@ func (d Delay) explainCause() Words {
 	case Pause:
 		return explainPause(by)
 	}
-	if by == "" {
-		return Words{"other nodes", "Check that all nodes are up, and the network between them.", ""}
+	return explainNode(by)
+}
+
+func explainNode(by string) Words {
+	switch by {
+	case "":
+		return Words{"other nodes", "Check that all nodes are up, and look for slow commands that go to all shards, such as KEYS.", ""}
+	case Primary:
+		return Words{"its primary to confirm recent writes", "With safe writes, a replica's reads without keys, such as SCAN, wait for that. Send them to the primary.", ""}
 	}
-	return Words{"node " + by, "Check that node, and the network between the two.", ""}
+	return Words{"node " + by, "Look for slow commands in the SLOWLOG of that node, and check the network between the two.", ""}
 }
 
 func (d Delay) explainLock() Words {
@@ -73,8 +80,10 @@ func (d Delay) explainLock() Words {
 	h := d.Holder
 	command := fmt.Sprintf("%s from client %s, which ran for %s", strings.ToUpper(strings.ReplaceAll(h.Command, "|", " ")), h.Client, round(h.Ran))
 	switch {
+	case d.By.Name == Script:
+		return Words{"a script that is still running", "The slow log will name it when it ends. To end it, unless it has written or is a function", "SCRIPT KILL"}
 	case d.Waiting > 0:
-		return Words{"a command or script that is still running", "SCRIPT KILL or FUNCTION KILL ends a script that has not written. To see the command once it has ended", "SLOWLOG GET"}
+		return Words{"the locks of a command that is still running", "To see the command once it has ended", "SLOWLOG GET"}
 	case h.Command != "" && 2*h.Ran >= d.Longest:
 		return Words{command, slowLog, "SLOWLOG GET"}
 	case h.Command != "" && (h.Ran >= long || d.Slot == AnySlot):

@@ -36,7 +36,8 @@ type furthestBehind Repl
 // Culprit implements waits.Suspect. It names nobody if only a slot move slows the writers.
 func (f *furthestBehind) Culprit() (c waits.Culprit) {
 	r := (*Repl)(f)
-	if !r.pace.on.Load() && r.e.Brake.Share(upkeep.NoSlot) == upkeep.Unlimited {
+	forMemory := r.pace.on.Load() // then any follower may be the cause, and otherwise only one that applies the stream
+	if !forMemory && r.e.Brake.Share(upkeep.NoSlot) == upkeep.Unlimited {
 		return c
 	}
 
@@ -44,7 +45,8 @@ func (f *furthestBehind) Culprit() (c waits.Culprit) {
 	defer r.mu.Unlock()
 	var last *peer
 	for _, p := range r.peers {
-		if last == nil || p.ackOff.Load() < last.ackOff.Load() {
+		suspect := forMemory || (p.state == peerOnline && p.isCopyLocked())
+		if suspect && (last == nil || p.ackOff.Load() < last.ackOff.Load()) {
 			last = p
 		}
 	}

@@ -323,6 +323,7 @@ func (w *safeWrites) await(r *Repl, s *engine.Session, target int64) bool {
 	s.Wait(kind, func() {
 		ok = <-c.over
 		s.Suspect(waits.Replica, &c.last)
+		s.Suspect(waits.Node, waits.Named(waits.Primary))
 	})
 	c.last = awaitedReplica{}
 	safeWaits.Put(c)

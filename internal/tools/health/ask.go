@@ -120,7 +120,8 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 	if err := s.askMasterAuth(); err != nil || s.brief {
 		return err
 	}
-	for _, ask := range []func() error{s.askMetrics, s.askExports, s.askEvents, s.askDefinitions} {
+	askDelays := func() error { return s.askDelays(o.NameKeys) }
+	for _, ask := range []func() error{s.askMetrics, askDelays, s.askExports, s.askEvents, s.askDefinitions} {
 		if err := ask(); err != nil {
 			return err
 		}

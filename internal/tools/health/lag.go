@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/skeindb/skein/internal/command/waits"
 )
 
 // lateMillis is the lag from which a replica is reported. Slowed writers keep it below that, and it is half of the
@@ -41,7 +43,7 @@ func (e *examination) lateReplica(n, primary *Node) {
 
 // slowedWriters reports a primary whose writers wait for its replicas.
 func (e *examination) slowedWriters(n *Node) {
-	if cores, _ := strconv.ParseFloat(n.info["repl_write_limit_cores"], 64); cores > 0 {
+	if cores, _ := strconv.ParseFloat(n.info["repl_write_limit_cores"], 64); cores > 0 && !n.waitsFor(waits.Throttle) {
 		e.add(remark, n, n.title()+" slows its writers, because its replicas cannot apply the writes any faster", "If that lasts, add shards.", "")
 	}
 }

@@ -16,6 +16,9 @@ type refusal struct {
 	writes  bool   // only writes are refused
 	advice  string
 	command string // for the node itself; "" if none helps
+
+	// These say that it also explains why clients wait.
+	holdsLocks, pauses bool
 }
 
 // maxClientsCode stands for the refusal of connections, which has no error code of its own.
@@ -62,12 +65,12 @@ func busy(function bool) *refusal {
 	if function {
 		kill = "FUNCTION KILL"
 	}
-	return &refusal{state: "busy", text: "refuses clients with BUSY: a script has exceeded busy-reply-threshold",
+	return &refusal{state: "busy", holdsLocks: true, text: "refuses clients with BUSY: a script has exceeded busy-reply-threshold",
 		advice: "A script that has already written can only be stopped by SHUTDOWN NOSAVE. To stop any other", command: kill}
 }
 
 func stuck() *refusal {
-	return &refusal{state: "stuck", text: "leaves some commands without a reply: a lock has been held for longer than stuck-lock-threshold",
+	return &refusal{state: "stuck", holdsLocks: true, text: "leaves some commands without a reply: a lock has been held for longer than stuck-lock-threshold",
 		advice: "If no slow command explains that, send it SIGALRM, which logs what it is doing. Then fail over to a replica or restart it, and report the log."}
 }
 
@@ -140,7 +143,7 @@ func (s *source) loading() bool { return s.info["loading"] == "1" }
 // notePause notes pauses that last until somebody ends them. Those of a slot migration and of
 // CLUSTER FAILOVER end by themselves within moments.
 func (s *source) notePause() {
-	r := refusal{state: "writes paused", writes: true}
+	r := refusal{state: "writes paused", writes: true, pauses: true}
 	switch reason, failover := s.info["paused_reason"], s.info["master_failover_state"]; {
 	case reason == "client_pause":
 		what := "writes"

@@ -48,7 +48,10 @@ func (p *Picture) Faultless() bool { return len(p.Findings) == 0 || p.Findings[0
 // that the recommended commands need to reach the nodes.
 func (p *Picture) judge(flags string) {
 	p.Unsharded = p.databases()
-	found := (&examination{p: p, flags: flags}).run()
+	e := &examination{p: p, flags: flags}
+	e.run()
+	slow := e.delays()
+	found := e.found
 	slices.SortStableFunc(found, func(a, b Finding) int { return int(b.severity - a.severity) })
 	p.Findings, p.Advice, p.Notes = found, nil, slices.Concat(p.gaps(), p.hiddenErrors(), p.certificates(), p.notes(), p.setAside())
 	for _, f := range found {
@@ -65,6 +68,9 @@ func (p *Picture) judge(flags string) {
 	}
 	if len(found) == 0 {
 		p.Level, p.Verdict = OK, p.healthy()
+		if slow {
+			p.Verdict += " But it is slow."
+		}
 		return
 	}
 	p.Level, p.Verdict, p.Unserved = found[0].Level, found[0].Text, found[0].severity >= notServed

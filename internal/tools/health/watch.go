@@ -33,6 +33,8 @@ type Options struct {
 	Flags string
 	// Brief leaves out events, metrics and running migrations.
 	Brief bool
+	// NameKeys lets findings contain the names of keys.
+	NameKeys bool
 	// Name, if set, is the client name of the connections.
 	Name string
 	// Table, if set, returns the nodes that the first seed knows, or nil. It is used if no node lets the watcher ask for them.

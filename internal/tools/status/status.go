@@ -52,6 +52,8 @@ REDISCLI_AUTH before you paste the command.
 The exit code is 0 if all is healthy, 1 if something needs attention, 2 if reads
 or writes are refused, and 3 if the state could not be determined.
 
+If clients wait noticeably, it says for what. That does not change the exit code.
+
 A layout in which failover is not automatic (fewer than three voters, or
 cluster-replica-no-failover) is reported, but gives 1 only with --strict.`,
 		Example: `  skein status 10.0.0.1:7000
@@ -88,7 +90,7 @@ func (o *options) run(seeds []string, stdout io.Writer) error {
 		return err
 	}
 	watch := func() *health.Watcher {
-		return health.New(health.Options{Seeds: seeds, Auth: func() (string, string) { return o.user, o.password }, Dial: dial, Flags: client.Flags(o.user, o.tls)})
+		return health.New(health.Options{Seeds: seeds, NameKeys: true, Auth: func() (string, string) { return o.user, o.password }, Dial: dial, Flags: client.Flags(o.user, o.tls)})
 	}
 	w := watch()
 	defer func() { w.Close() }()
