@@ -143,6 +143,15 @@ groups:
           summary: "The replica {{ $labels.replica }} is more than 5 seconds behind {{ $labels.instance }}"
           description: A failover to it would lose writes. Check its processor and its link, or add shards.
           runbook: docs/guides/alerts.md#replicalagging
+      - alert: ClientsWait
+        # The average also catches a cause that lets up now and then.
+        expr: avg_over_time(redis_skein_delayed[5m]) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clients of {{ $labels.instance }} wait noticeably ({{ $labels.cause }})"
+          description: Run `skein status`, which says for how long, who or what causes it, and what to do.
+          runbook: docs/guides/alerts.md#clientswait
       - alert: PrimaryUnreachable
         expr: redis_cluster_slots_pfail > 0 or redis_master_last_io_seconds_ago > 20
         for: 20s

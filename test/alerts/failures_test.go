@@ -185,6 +185,7 @@ var nodeFailures = []failure{
 		c.Nodes[1].WaitSet(firstShardKey, 1)
 		r.record(lasting, shows("redis_cluster_safe_gaps_total", "1", c.Nodes[1]), served(c.Nodes[1]))
 	}},
+	{"a client that waits behind a script", nil, names("ClientsWait"), func(r *recording) { waitBehindAScript(r, r.standalone(), longest) }},
 	{"nearly full memory", nil, names("MemoryNearlyUsed"), func(r *recording) {
 		n := r.standalone()
 		fillMemory(r, n)

@@ -1,10 +1,7 @@
 package alerts
 
 import (
-	"encoding/json"
 	"os"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -183,16 +180,7 @@ func TestGrafanaCountsEachKeyOnce(t *testing.T) {
 	primary.Must("MSET", "a", 1, "b", 2, "c", 3)
 	r.record(time.Minute, shows(`redis_db_keys{db="db0"}`, "3", primary, replica))
 
-	type panel struct {
-		Title   string
-		Targets []struct{ Expr string }
-	}
 	for _, path := range []string{"../../deploy/grafana.json", "../../deploy/chart/files/grafana.json"} {
-		var board struct{ Panels []panel }
-		text, err := os.ReadFile(path)
-		r.must(err)
-		r.must(json.Unmarshal(text, &board))
-		keys := board.Panels[slices.IndexFunc(board.Panels, func(p panel) bool { return p.Title == "Keys" })]
-		r.evaluate(check{strings.ReplaceAll(keys.Targets[0].Expr, "$instance", ".*"), map[string]float64{"{}": 3}})
+		r.evaluate(check{r.grafanaQuery(path, "Keys", 0), map[string]float64{"{}": 3}})
 	}
 }

@@ -135,7 +135,12 @@ func (r *recording) series(text string) map[string]string {
 	notation := map[string]string{}
 	for series, byPhase := range values {
 		for i, value := range byPhase {
-			notation[series] += strings.Repeat(" "+value, int(r.phases[i].length/interval))
+			scrapes := int(r.phases[i].length / interval)
+			if strings.HasPrefix(series, "redis_skein_delayed{") && value == "1" && !r.delaysLast {
+				notation[series] += " 1"
+				value, scrapes = "0", scrapes-1
+			}
+			notation[series] += strings.Repeat(" "+value, scrapes)
 		}
 	}
 	return notation

@@ -52,6 +52,10 @@ type recording struct {
 	targets map[*proc.Node]int // the metrics port of each
 	phases  []phase
 	groups  []string // of release-alerts.yml that apply
+
+	// delaysLast says that clients wait throughout the phase in which they were seen to. Otherwise only its first
+	// scrape shows that, because a moment's stall of this machine must not become one of minutes.
+	delaysLast bool
 }
 
 func newRecording(t *testing.T) *recording {

@@ -16,6 +16,7 @@ type counters struct {
 	at                             time.Time
 	calls, hits, misses, evictions int64
 	latency                        histogram
+	spent                          timeSpent
 }
 
 // activity is what one or more nodes did in an interval, per second.
@@ -23,11 +24,12 @@ type activity struct {
 	known                          bool
 	calls, hits, misses, evictions float64
 	latency                        histogram
+	spent                          timeSpent
 }
 
 // askActivity reads the counters for a point of the history.
-func (s *source) askActivity(calls int64) error {
-	now := counters{runID: strings.Clone(s.runID), at: time.Now(), calls: calls,
+func (s *source) askActivity(calls int64, spent timeSpent) error {
+	now := counters{runID: strings.Clone(s.runID), at: time.Now(), calls: calls, spent: spent,
 		hits: number(s.info["keyspace_hits"]), misses: number(s.info["keyspace_misses"]), evictions: number(s.info["evicted_keys"])}
 	now.latency = s.counters.latency
 	if !s.noHistogram {
@@ -51,7 +53,7 @@ func (c counters) since(old counters) activity {
 	}
 	seconds := c.at.Sub(old.at).Seconds()
 	a := activity{known: true, calls: float64(c.calls-old.calls) / seconds, hits: float64(c.hits-old.hits) / seconds,
-		misses: float64(c.misses-old.misses) / seconds, evictions: float64(c.evictions-old.evictions) / seconds}
+		misses: float64(c.misses-old.misses) / seconds, evictions: float64(c.evictions-old.evictions) / seconds, spent: c.spent.perSecond(old.spent, seconds)}
 	for i := range a.latency {
 		a.latency[i] = max(c.latency[i]-old.latency[i], 0) / seconds
 	}
@@ -64,12 +66,13 @@ func (a *activity) add(b activity) {
 	a.hits += b.hits
 	a.misses += b.misses
 	a.evictions += b.evictions
+	a.spent.add(b.spent)
 	for i, n := range b.latency {
 		a.latency[i] += n
 	}
 }
 
-// histogram counts commands by execution time. Bucket i ends at about 2^i microseconds.
+// histogram counts commands by how long they ran or waited. Bucket i ends at about 2^i microseconds.
 type histogram [32]float64
 
 // histogramOf adds up the commands of applications in a reply to LATENCY HISTOGRAM.
@@ -88,12 +91,16 @@ func histogramOf(v resp.Reply) (h histogram) {
 	return h
 }
 
+func (h *histogram) count() (n float64) {
+	for _, inBucket := range h {
+		n += inBucket
+	}
+	return n
+}
+
 // quantile returns microseconds, interpolated within a bucket, or NaN if there were no commands.
 func (h *histogram) quantile(q float64) float64 {
-	rank := 0.0
-	for _, n := range h {
-		rank += q * n
-	}
+	rank := q * h.count()
 	for i, n := range h {
 		if n > 0 && rank <= n {
 			high := int64(1) << i

@@ -17,8 +17,10 @@ const (
 	keepMarks    = 300
 )
 
-// seriesNames are the values that a point has for the cluster and for each shard, in order.
-var seriesNames = [...]string{"ops", "p50", "p99", "memory", "maxMemory", "hitRate", "evictions", "clients", "lag"}
+// seriesNames are the values that a point has for the cluster and for each shard, in order. From "run" on, they split
+// the mean latency into the run time and the waits for each waits.Cause.
+var seriesNames = [...]string{"ops", "p50", "p99", "memory", "maxMemory", "hitRate", "evictions", "clients", "lag",
+	"run", "wait-lock", "wait-aof", "wait-replica", "wait-throttle", "wait-memory", "wait-pause", "wait-node"}
 
 // nodeValues is the number of values that a point has for each node: those of a Point.
 const nodeValues = 3
@@ -93,7 +95,7 @@ func (h *history) record(p *Picture, at map[string]*source, now time.Time) time.
 	}
 	f.values = slices.Clone(values)
 	f.bytes = 4 * cap(f.values)
-	wait := max(pointEvery, historySpan*time.Duration(f.bytes)/historyBytes)
+	wait := max(pointEvery, historySpan/time.Duration(max(historyBytes/f.bytes-1, 1)))
 	if last := len(h.frames) - 1; last >= 0 && slices.Equal(f.shards, h.frames[last].shards) && slices.Equal(f.nodes, h.frames[last].nodes) {
 		f.shards, f.nodes = h.frames[last].shards, h.frames[last].nodes
 	} else {
@@ -158,11 +160,11 @@ func appendSeries(values []float32, nodes []*Node, at map[string]*source) []floa
 	if !primaries.known {
 		primaries.calls, primaries.evictions = unknown, unknown
 	}
-	for _, v := range [len(seriesNames)]float64{primaries.calls, primaries.latency.quantile(0.5), primaries.latency.quantile(0.99),
+	for _, v := range []float64{primaries.calls, primaries.quantile(0.5), primaries.quantile(0.99),
 		memory, limit, all.hits / (all.hits + all.misses), primaries.evictions, clients, lag} {
 		values = append(values, float32(v))
 	}
-	return values
+	return primaries.appendMeans(values)
 }
 
 // mark notes the failovers and migrations since the last picture.

@@ -52,7 +52,7 @@ func TestSeries(t *testing.T) {
 		for _, s := range at {
 			s.activity = now.since(old)
 		}
-		if got := fmt.Sprintf("%.3g", appendSeries(nil, pictureFrom(at).Nodes, at)); got != want {
+		if got := fmt.Sprintf("%.3g", appendSeries(nil, pictureFrom(at).Nodes, at)[:9]); got != want {
 			t.Errorf("%v = %s, want %s", seriesNames, got, want)
 		}
 		now.runID = "restarted"

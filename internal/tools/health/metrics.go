@@ -39,13 +39,19 @@ func housekeeping(command string) bool {
 func (s *source) askMetrics() error {
 	hits := number(s.info["keyspace_hits"])
 	s.hitRate.update(hits, hits+number(s.info["keyspace_misses"]))
-	v, err := s.tell("INFO", "commandstats")
-	calls, micros := CommandTotals(client.Fields(v.Text()))
-	s.latency.update(micros, calls)
+	request := []string{"INFO", "commandstats"}
+	if s.info["skein_version"] != "" { // Redis before 7 takes only one section
+		request = append(request, "waitstats")
+	}
+	v, err := s.tell(request...)
+	fields := client.Fields(v.Text())
+	calls, micros := CommandTotals(fields)
+	spent := timeSpentOf(fields, micros)
+	s.latency.update(int64(spent.atThisNode()), calls)
 	if err != nil || !s.pointDue {
 		return err
 	}
-	return s.askActivity(calls)
+	return s.askActivity(calls, spent)
 }
 
 // CommandTotals adds up the commands of applications in the fields of INFO commandstats.

@@ -18,17 +18,18 @@ const timeOfDay = seconds => new Date(1000 * seconds).toLocaleTimeString('en-GB'
 const tickLabel = (seconds, step) => step >= 86400 ? new Date(1000 * seconds).toLocaleDateString('en-CA')
   : step < 1 ? clock(Math.round(1000 * seconds)) : timeOfDay(seconds).slice(0, step < 60 ? 8 : 5);
 
-// Returns a chart of one or two lines. It shows the values under the pointer, or else the latest. The
-// arrow keys move the pointer.
-function chart({ title, labels, format, axisFormat = format, height = 112, range, sync, when = timeOfDay }) {
-  const readout = make('div', { className: 'readout' }), inks = ['accent', 'second'];
+// Returns a chart of up to eight lines. It shows the values under the pointer, or else the latest. The
+// arrow keys move the pointer. If it is sparse, the lines after the first appear only if they are above zero somewhere.
+function chart({ title, labels, format, axisFormat = format, height = 112, range, sync, sparse, when = timeOfDay }) {
+  const readout = make('div', { className: 'readout' }), inks = ['accent', 'second', 'warning', 'alarm', 'ok', 'teal', 'text', 'soft'];
   const element = make('div', { className: 'chart', tabIndex: 0, role: 'group', ariaLabel: title }, readout);
   let marks = [];
   const index = u => Math.min(u.cursor.idx ?? Infinity, u.data[0].length - 1);
   const read = u => {
     const at = index(u);
     if (at < 0) return;
-    readout.replaceChildren(...labels.map((label, i) => {
+    readout.replaceChildren(...labels.flatMap((label, i) => {
+      if (!u.series[i + 1].show) return [];
       const value = u.data[i + 1][at], item = make('span', {}, `${label} ${value == null ? '–' : format(value)}`);
       item.style.color = `var(--${inks[i]})`;
       return item;
@@ -57,7 +58,11 @@ function chart({ title, labels, format, axisFormat = format, height = 112, range
   darkMode.addEventListener('change', redraw);
   return {
     element,
-    show(data, newMarks = []) { marks = newMarks; plot.setData(data); },
+    show(data, newMarks = []) {
+      marks = newMarks;
+      if (sparse) data.forEach((values, i) => { if (i > 1) plot.series[i].show = values.some(v => v > 0); });
+      plot.setData(data);
+    },
     destroy() { sizes.disconnect(); darkMode.removeEventListener('change', redraw); plot.destroy(); },
   };
 }
@@ -82,14 +87,16 @@ const percent = share => `${+(100 * share).toFixed(1)}%`;
 
 const historyCharts = [
   ['Operations per second', { ops: 'On primaries' }, number],
-  ['Latency', { p50: 'p50', p99: 'p99' }, micros],
+  ['Latency, with waits', { p50: 'p50', p99: 'p99' }, micros],
+  ['Mean latency by cause', { run: 'Running', 'wait-lock': 'Locks', 'wait-aof': 'Disk', 'wait-replica': 'Replicas', 'wait-throttle': 'Slowed writes',
+    'wait-memory': 'Memory', 'wait-pause': 'Pauses', 'wait-node': 'Other nodes' }, micros],
   ['Memory of primaries', { memory: 'Used', maxMemory: 'Limit' }, bytes],
   ['Hit rate', { hitRate: 'Found' }, percent, [0, 1]],
   ['Evictions per second', { evictions: 'Keys' }, number],
   ['Clients', { clients: 'Connected' }, number],
   ['Replication lag', { lag: 'Largest' }, bytes],
 ].map(([title, lines, format, range = (u, min, max) => [0, Math.max(1.1 * max, 3)]]) => {
-  const c = chart({ title, labels: Object.values(lines), format, range, sync: 'history' });
+  const c = chart({ title, labels: Object.values(lines), format, range, sync: 'history', sparse: 'run' in lines });
   $('marks').parentNode.before(make('div', { className: 'card' }, make('h3', {}, title), c.element));
   return { ...c, series: Object.keys(lines) };
 });

@@ -144,7 +144,7 @@ function metrics(n) {
   const item = (label, title, value, className = '') => make('div', { title }, make('dt', { textContent: label }), make('dd', { textContent: n.up && value || '–', className }));
   return make('dl', { className: 'metrics' },
     item('Ops/s', 'Commands per second', number(n.ops)),
-    item('Mean latency', 'Execution time of recent commands, without the network', n.latencyMicros !== undefined && micros(n.latencyMicros)),
+    item('Mean latency', 'How long recent commands ran and waited at this node, without the network', n.latencyMicros !== undefined && micros(n.latencyMicros)),
     item('Hit rate', 'Share of recent lookups that found their key', n.hitRate !== undefined && `${Math.round(100 * n.hitRate)}%`),
     item('Persistence', 'State of the append-only file, or of snapshots if there is none', n.persistence, /fail/.test(n.persistence) ? 'trouble' : ''));
 }
