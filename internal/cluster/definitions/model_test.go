@@ -13,7 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
 
-// ruleModel is the rule in docs/reference/definitions.md for one setting that guards no access. It sees all nodes at
+// ruleModel is the rule in docs/reference/definitions.md and docs/dev/catalog.md for one setting that guards no access. It sees all nodes at
 // once, and has no versions or messages. The value "" is a missing line. For users and passwords, see edit_test.go and
 // TestRevokedAccessStaysRevoked in test/e2e.
 type ruleModel struct {

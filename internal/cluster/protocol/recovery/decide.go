@@ -6,7 +6,7 @@ import (
 )
 
 // This file decides whose data wins when a primary has restarted. It reads no clock and changes nothing.
-// The table in docs/reference/cluster.md follows its rows.
+// The table in docs/dev/restart.md and the drawing docs/reference/restart.svg follow its rows.
 
 // restarted is what a restarted primary knows about itself.
 type restarted struct {
