@@ -124,7 +124,7 @@ const layers = `
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	defrag: config engine gate stats store yield
-	recompress: compress engine gate stats store yield
+	recompress: clock compress engine gate stats store yield
 	expire: upkeep command engine store
 	evict: command engine gate resp store waits
 	tunables: command config
@@ -175,7 +175,10 @@ const layers = `
 	health: hashslot config resp client terminal reasons waits
 	status: client cmdline health terminal
 	prompt: resp terminal
-	saving: client compress mem
+	archive: textfile hashslot resp
+	s3store: archive progress
+	dataset: disk search/* compress glob hashslot resp mem store rdb command engine gate clientcmd config tunables types aof archive client
+	saving: client compress mem store dataset
 	balance: saving config client health resp terminal
 	explorer: saving client hashslot health prompt resp terminal
 	dashboard: balance client explorer health
@@ -183,9 +186,6 @@ const layers = `
 	libcopy: client resp rdb
 	clusteradmin: libcopy config balance dbrule resp client cmdline health terminal
 	indexcopy: client resp search/*
-	archive: textfile hashslot resp
-	s3store: archive progress
-	dataset: disk search/* compress glob hashslot resp mem store rdb command engine gate clientcmd config tunables types aof archive client
 	keywriter: client hashslot resp
 	transfer: keywriter saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
 	importer: keywriter libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer rdb

@@ -85,7 +85,7 @@ func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 		return
 	}
 	key := append([]byte(nil), o.Key()...)
-	slot, db := o.Slot(), o.DB()
+	slot, db, compressed := o.Slot(), o.DB(), o.IsCompressed()
 	db.Write(o)
 	layout := o.Impl().(store.ExpiringLayout)
 	del, event := layout.ReapNames()
@@ -100,6 +100,9 @@ func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 			c.NEffects++
 		}
 	})
+	if compressed && !empty {
+		o.CompressAgain()
+	}
 	if n == 0 {
 		return
 	}

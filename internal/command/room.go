@@ -112,6 +112,9 @@ func ClaimArguments(specs []*Spec) {
 		}
 		spec.Run = func(c *Ctx) {
 			n := int64(0)
+			if len(c.Keys) > 1 { // any write may copy one record, for which the heap keeps a spare
+				n = c.expansionBytes()
+			}
 			for _, arg := range c.Argv {
 				n += int64(len(arg) + len(arg)/4 + ElementBytes) // with the slack of values that grow
 			}

@@ -15,6 +15,7 @@ import (
 
 // followConfig applies the configuration's initial values, and later its changes.
 func (s *Server) followConfig() {
+	s.prepareIdleCompression()
 	c := s.Config
 	follow := func(apply func() error, names ...string) {
 		if err := apply(); err != nil {
@@ -90,6 +91,8 @@ func (s *Server) enforceLimits() {
 	c := s.Config
 	c.Settled(func() {
 		s.memory.Refresh()
+		s.store.SetRoomToExpand(0, 0) // until the repacker has seen the new limit
+		s.store.SetIdleAfter(c.CompressIdleAfter.Get())
 		s.strings.SetEnabled(c.StringCompression.Get())
 		s.store.Reach(int(c.ClusterDatabases.Get()) - 1)
 		s.engine.Tracking.SetMaxKeys(c.TrackingTableMaxKeys.Get())

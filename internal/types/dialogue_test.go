@@ -67,6 +67,10 @@ func newHarness(t testing.TB) *harness {
 		t.Fatal(err)
 	}
 	w := &harness{t: t, heap: heap, st: store.New(heap, Table(), 16), table: command.NewTable(Specs())}
+	if strings.HasPrefix(t.Name(), "TestWithEveryRecordCompressed") {
+		w.st.CompressAll()
+		command.CompressAll(w.table)
+	}
 	w.limits = *command.DefaultLimits()
 	w.c = command.Ctx{Writer: &resp.Writer{}, Env: &command.Env{Table: w.table}, LogOn: true, Now: 1_700_000_000_000}
 	w.c.Env.SetLimits(&w.limits)
@@ -103,6 +107,12 @@ func (w *harness) run(args ...[]byte) []byte {
 			w.st.UnlockGlobal()
 		}
 		spec.Run(c)
+		if c.Unsettled() {
+			c.Settle()
+		}
+		if w.st.IdleAfter() != 0 {
+			w.compressKeys()
+		}
 	}
 	return c.Buf
 }
@@ -204,6 +214,7 @@ func (w *harness) answer(s *dialogue.Step) []string {
 			w.c.PlanKeys()
 			w.c.Retry = true
 			w.c.Spec.Run(&w.c)
+			w.c.Settle()
 			return []string{w.outcome(false)}
 		}
 		if err := w.directive(s.Directive); err != nil {

@@ -38,6 +38,18 @@ func (w *harness) drawSettings(rnd *rand.Rand, without testsettings.Trait) {
 	w.c.Env.SetLimits(&w.limits)
 	w.st.SetLazyDelete(limits.LazyServerDel)
 	w.st.SetCompression(c.StringCompression.Get())
+	w.st.SetIdleAfter(c.CompressIdleAfter.Get())
+	w.st.SetRoomToExpand(int64(rnd.IntN(2))<<30, int64(rnd.IntN(2))<<30)
+}
+
+// compressKeys stands in for the background walk: it takes the keys of the last command for idle.
+func (w *harness) compressKeys() {
+	c := &w.c
+	for _, k := range c.Keys {
+		if o := c.Obj(0); c.DB.Find(k.Slot, k.Hash, c.Argv[k.Arg], o) {
+			o.CompressIdle()
+		}
+	}
 }
 
 // Goal: a value is what its client wrote, whatever the settings are and whenever they change.

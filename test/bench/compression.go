@@ -60,31 +60,34 @@ func goSource(size, total int) (values []string) {
 
 // debianPackages returns the entries of this machine's package index as JSON arrays of so many. It returns none without apt.
 func debianPackages(perValue, total int) (values []string) {
-	index, err := exec.Command("apt-cache", "dumpavail").Output()
-	if err != nil {
-		return nil
-	}
-
-	entries := strings.Split(strings.TrimSpace(string(index)), "\n\n")
-	for group := range slices.Chunk(entries, perValue) {
-		if total <= 0 || group[0] == "" {
+	for packages := range slices.Chunk(debianIndex(), perValue) {
+		if total <= 0 {
 			break
-		}
-		var packages []map[string]string
-		for _, entry := range group {
-			fields := map[string]string{}
-			for line := range strings.Lines(entry) {
-				name, value, ok := strings.Cut(line, ": ")
-				if ok && !strings.HasPrefix(name, " ") {
-					fields[name] = strings.TrimSpace(value)
-				}
-			}
-			packages = append(packages, fields)
 		}
 		value := rig.Must(json.Marshal(packages))
 		values, total = append(values, string(value)), total-len(value)
 	}
 	return values
+}
+
+// debianIndex returns the fields of each entry of this machine's package index.
+func debianIndex() (packages []map[string]string) {
+	index, err := exec.Command("apt-cache", "dumpavail").Output()
+	if err != nil || len(index) == 0 {
+		return nil
+	}
+
+	for entry := range strings.SplitSeq(strings.TrimSpace(string(index)), "\n\n") {
+		fields := map[string]string{}
+		for line := range strings.Lines(entry) {
+			name, value, ok := strings.Cut(line, ": ")
+			if ok && !strings.HasPrefix(name, " ") {
+				fields[name] = strings.TrimSpace(value)
+			}
+		}
+		packages = append(packages, fields)
+	}
+	return packages
 }
 
 func itemKey(i int) string { return fmt.Sprintf("cache:item:%09d", i) }

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -33,18 +34,25 @@ var roomy = testsettings.Set{
 	{Name: "list-max-listpack-size", Value: "-5"},
 }
 
-// inRounds runs a test with the roomy settings, and then *rounds times with drawn ones, or under -short quick times.
+// allCompressed keeps every record compressed, and makes a node crash if it changes an expanded copy.
+var allCompressed = testsettings.Set{{Name: "debug-compress-all", Value: "yes"}}
+
+// inRounds runs a test with the roomy settings, again with every record compressed, and then *rounds times with drawn
+// settings, or under -short quick times.
 func inRounds(t *testing.T, quick int, test func(r *round)) {
 	seed, drawn := testseed.Get(t), *rounds
 	if testing.Short() {
 		drawn = quick
 	}
-	for i := range 1 + drawn {
+	for i := range 2 + drawn {
 		t.Run(fmt.Sprint("round ", i), func(t *testing.T) {
 			r := &round{t: t, rnd: rand.New(rand.NewPCG(seed, uint64(i)))}
 			r.values = allValues(r.rnd)
-			if i == 0 {
-				r.fixed = roomy
+			switch i {
+			case 0:
+				r.fixed = roomy.With(testsettings.Set{{Name: "debug-compress-all", Value: "no"}})
+			case 1:
+				r.fixed = allCompressed
 			}
 			test(r)
 		})
@@ -61,7 +69,11 @@ type server struct {
 var commonArgs = []string{"--repl-diskless-sync-delay", "0", "--auto-aof-rewrite-percentage", "0"}
 
 func (r *round) draw(without testsettings.Trait) testsettings.Set {
-	return testsettings.Draw(r.rnd, without).With(r.fixed).Without("auto-aof-rewrite-percentage")
+	drawn := testsettings.Draw(r.rnd, without)
+	fixed := slices.DeleteFunc(slices.Clone(r.fixed), func(x testsettings.Setting) bool {
+		return !slices.ContainsFunc(drawn, func(d testsettings.Setting) bool { return d.Name == x.Name })
+	})
+	return drawn.With(fixed).Without("auto-aof-rewrite-percentage")
 }
 
 // skein starts a node of ours. It keeps its settings over a restart.
@@ -72,14 +84,14 @@ func (r *round) skein(more ...string) server {
 	return s
 }
 
-// retune gives a running node other settings. Other programs than Skein may refuse some.
+// retune gives a running node other settings. Other programs and older releases may refuse some.
 func (s server) retune() {
 	var accepted testsettings.Set
 	for _, x := range s.r.draw(testsettings.StartupOnly) {
 		_, err := s.Do("CONFIG", "SET", x.Name, x.Value)
 		if err == nil {
 			accepted = append(accepted, x)
-		} else if s.Program.Skein {
+		} else if s.Program.Path == proc.Binary(s.r.t) {
 			s.r.t.Fatalf("%s: CONFIG SET %s %s: %v", s, x.Name, x.Value, err)
 		}
 	}

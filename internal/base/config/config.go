@@ -165,6 +165,8 @@ type Config struct {
 	LazyfreeLazyServerDel, LazyfreeLazyUserDel                  Bool
 	LazyfreeLazyUserFlush, ReplicaLazyFlush                     Bool
 	ActiveRehashing, ActiveDefrag, StringCompression            Bool
+	CompressIdleAfter                                           Int
+	DebugCompressAll                                            Bool
 	ActiveDefragCycleMin, ActiveDefragCycleMax                  Int
 	ActiveDefragIgnoreBytes, ActiveDefragMaxScanFields          Int
 	ActiveDefragThresholdLower, ActiveDefragThresholdUpper      Int

@@ -86,6 +86,9 @@ func (x *executor) invoke(site callSite) {
 	if c.Dirty != 0 || len(c.Changes) != 0 || len(c.Effects) != 0 || site == byExec {
 		x.passOnChanges()
 	}
+	if c.Unsettled() {
+		c.Settle()
+	}
 	if site == byClient {
 		x.pending.postNotices(x.e)
 	}

@@ -1,9 +1,10 @@
 // Package recompress compresses existing strings in the background: all of them when string-compression is
 // switched on, and later those that were written before their database had a dictionary that suits them.
 // It has useless dictionaries retired, and moves their values to others. It also reports on compression in INFO.
-// With or without compression, it repacks the keys that commands have left larger than a load would.
+// With or without compression, it repacks the keys that commands have left larger than a load would, and the same walk
+// compresses the records of idle keys.
 //
-// Read walk.go and recompress.go, then squeeze.go for data that does not fit, load.go for how a load waits, and repack.go.
+// Read walk.go and recompress.go, then squeeze.go for data that does not fit, load.go for how a load waits, repack.go and idle.go.
 package recompress
 
 import (
@@ -39,7 +40,7 @@ func New(e *engine.Engine, memory func() Memory, holey func() bool) *Converter {
 // SetEnabled applies the setting. One goroutine at a time may call it.
 func (v *Converter) SetEnabled(on bool) {
 	st := v.engine.Store
-	was := st.Strings.Enabled()
+	was := st.CompressesStrings()
 	st.SetCompression(on)
 	if on != was {
 		v.switchedOn.Store(on)
@@ -49,6 +50,7 @@ func (v *Converter) SetEnabled(on bool) {
 
 // Tick makes the converter check whether it has work. It does not block.
 func (v *Converter) Tick() {
+	v.engine.Store.UpdateDictionaries()
 	if v.engine.Store.Strings.Enabled() {
 		v.measure()
 		v.rouse()
@@ -123,21 +125,18 @@ func (v *Converter) convert(ctx context.Context) {
 	}
 }
 
-// walk converts the strings of a database.
+// walk converts the strings and compressed records of a database.
 func (v *Converter) walk(ctx context.Context, db *store.DB, which compress.Revisit) {
 	st := v.engine.Store
 	defer v.restedAt.Store(nil)
 	var storedBytes, freedBytes int64
 	dictionaryBytes := st.Strings.Stats().Memory
 	visit := func(o *store.Obj) (work int) {
-		if layout := o.Layout(); layout != store.Raw && layout != store.Compressed {
-			return 0
-		}
-		before := len(o.Bytes())
+		before := o.StoredLen()
 		work = o.Recompress(which)
-		if o.Layout() == store.Compressed {
+		if o.CompressedForm() != nil {
 			storedBytes += int64(before)
-			freedBytes += int64(before - len(o.Bytes()))
+			freedBytes += int64(before - o.StoredLen())
 		}
 		return work
 	}
@@ -163,10 +162,11 @@ func (v *Converter) Collect(s *stats.Set) {
 	if !s.Begin(stats.Memory) {
 		return
 	}
-	set := v.engine.Store.Strings
+	st, set := v.engine.Store, v.engine.Store.Strings
 	converting := v.switchedOn.Load() || v.walking.Load() || v.squeeze.pending() || len(set.Revisits()) > 0
-	now := set.Stats()
-	s.Gauge("string_compression_enabled", stats.Flag(set.Enabled()), "Whether new string values are compressed.")
+	now, records := set.Stats(), st.IdleStats()
+	now.Values, now.Saved = max(now.Values-records.Values, 0), max(now.Saved-records.Saved, 0)
+	s.Gauge("string_compression_enabled", stats.Flag(st.CompressesStrings()), "Whether new string values are compressed.")
 	s.Gauge("string_compression_converting", stats.Flag(converting), "Whether existing string values are being compressed in the background.")
 	s.Gauge("string_compression_values", stats.Int(now.Values), "String values that are compressed.")
 	s.Gauge("string_compression_saved_bytes", stats.Bytes(now.Saved), "How much more memory the compressed values would take without compression.")

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
@@ -12,7 +13,13 @@ import (
 
 // Repacker makes keys that commands have written as small as a load would (store.Obj.Repack), so that the same data takes
 // the same memory on each node. After changes it tries some random keys, and walks all keys if that promises enough.
+// It also compresses idle keys, and expands them when that is switched off (idle.go).
 type Repacker struct {
+	// These must be set before compress-idle-after is. IsCache reports whether the node, as a primary, evicts keys at its
+	// limit instead of refusing writes.
+	IsCache func() bool
+	Clock   *clock.Clock
+
 	walker
 	memory func() Memory
 	tick   chan struct{}
@@ -20,7 +27,9 @@ type Repacker struct {
 
 	dirty, heapBytes int64        // at their last change
 	quiet            atomic.Int64 // ticks since one of them has changed
+	idleAfterSec     int64        // the setting at the last tick
 	samples          allowance
+	shortage         shortage
 }
 
 const (
@@ -30,6 +39,8 @@ const (
 	// Each tick tries firstSample keys, until sampledTicks have passed without a change. secondSample confirms a promise.
 	firstSample, secondSample = store.MaxDraws, 1024
 	sampledTicks              = 50
+	// Keys become idle without a change, so with compress-idle-after, one in so many later ticks tries some too.
+	ticksPerIdleSample = 10
 
 	// The pause after a walk is so many times as long as the walk. It ends if memory is tight, or after restingTicks without a change.
 	pauseFactor  = 4
@@ -44,14 +55,15 @@ func NewRepacker(e *engine.Engine, memory func() Memory, holey func() bool) *Rep
 
 // Tick makes the repacker check whether it has work. It does not block. One goroutine at a time may call it.
 func (r *Repacker) Tick() {
-	dirty, heapBytes := r.engine.Dirty(), r.engine.Store.Heap.Used()
+	r.grantRoom()
+	dirty, heapBytes, idleAfterSec := r.engine.Dirty(), r.engine.Store.Heap.Used(), r.idleAfter()
 	// The samples themselves change the heap a little, which must not keep them going.
-	if dirty != r.dirty || max(heapBytes-r.heapBytes, r.heapBytes-heapBytes) > heapBytes/minGainShare {
-		r.dirty, r.heapBytes = dirty, heapBytes
+	if dirty != r.dirty || idleAfterSec != r.idleAfterSec || max(heapBytes-r.heapBytes, r.heapBytes-heapBytes) > heapBytes/minGainShare {
+		r.dirty, r.heapBytes, r.idleAfterSec = dirty, heapBytes, idleAfterSec
 		r.quiet.Store(0)
 	}
 	quiet := r.quiet.Add(1)
-	if quiet > sampledTicks {
+	if quiet > sampledTicks && (!r.hasIdleWork() || quiet%ticksPerIdleSample != 0) {
 		return
 	}
 
@@ -70,6 +82,7 @@ func (r *Repacker) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-loading.C:
+			r.grantRoom()
 		case <-r.tick:
 			loading.Stop()
 		}
@@ -77,44 +90,63 @@ func (r *Repacker) Run(ctx context.Context) {
 		if time.Now().Before(pausedUntil) && r.quiet.Load() <= restingTicks && !r.tight() {
 			continue
 		}
-		if r.worthWalking(time.Now) {
-			began := time.Now()
-			r.walk(ctx)
-			pausedUntil = time.Now().Add(pauseFactor * time.Since(began))
+		began := time.Now()
+		if r.worthExpanding() {
+			r.expand(ctx)
+		} else if unusedSec, ok := r.worthWalking(time.Now); ok {
+			r.walk(ctx, unusedSec)
+		} else {
+			continue
 		}
+		pausedUntil = time.Now().Add(pauseFactor * time.Since(began))
 	}
 }
 
 // PaceReplay holds commands back while exhausted reports that the process may run out of memory, and repacking can free
 // some. The caller holds no locks.
 func (r *Repacker) PaceReplay(ctx context.Context, exhausted func() bool) {
-	if exhausted() && r.worthWalking(time.Now) {
-		r.walk(ctx)
+	if !exhausted() {
+		return
+	}
+	if unusedSec, ok := r.worthWalking(time.Now); ok {
+		r.walk(ctx, unusedSec)
 	}
 }
 
 // FinishLoad repacks if memory is tight, so that replayed commands do not make a starting node evict keys or refuse
 // writes. The caller holds no locks.
 func (r *Repacker) FinishLoad(ctx context.Context) {
-	if r.tight() && r.promising(secondSample) {
-		r.walk(ctx)
+	if !r.tight() {
+		return
+	}
+	if r.promising(secondSample, notIdle) {
+		r.walk(ctx, notIdle)
+	}
+	if r.isScarce() {
+		r.walk(ctx, 0)
 	}
 }
 
 func (r *Repacker) tight() bool { return r.memory().above(tight) }
 
-// worthWalking samples keys, and reports whether a walk would free enough. It returns false at once if samples have used up their time.
-func (r *Repacker) worthWalking(now func() time.Time) bool {
+// worthWalking samples keys, and reports whether a walk would free enough. That walk compresses the keys that have been
+// unused for unusedSec. It returns false at once if samples have used up their time.
+func (r *Repacker) worthWalking(now func() time.Time) (unusedSec int64, worth bool) {
 	began := now()
 	if !r.samples.allows(began) {
-		return false
+		return 0, false
 	}
 
-	worth := r.promising(firstSample) && r.promising(secondSample)
+	if r.isScarce() {
+		unusedSec, worth = r.longestWorthwhile()
+	} else {
+		unusedSec = r.idleAfter()
+		worth = (r.promising(firstSample, unusedSec) || r.lacksSamples()) && r.promising(secondSample, unusedSec)
+	}
 	if !worth {
 		r.samples.spend(began, now())
 	}
-	return worth
+	return unusedSec, worth
 }
 
 // allowance keeps samples that find nothing within a small part of the time. A load that is short of memory asks for one
@@ -132,9 +164,9 @@ func (a *allowance) spend(began, ended time.Time) {
 	a.next.Store(&next)
 }
 
-// promising repacks n random keys, and reports whether doing that to all keys would free enough.
-func (r *Repacker) promising(n int) bool {
-	st, limits := r.engine.Store, &r.engine.Env.Limits().Limits
+// promising shrinks n random keys, and reports whether doing that to all keys would free enough.
+func (r *Repacker) promising(n int, unusedSec int64) bool {
+	st := r.engine.Store
 	if st.Heap.Used() < minHeapBytes {
 		return false
 	}
@@ -151,7 +183,7 @@ func (r *Repacker) promising(n int) bool {
 				continue
 			}
 			if st.DB(d.DB).Random(d.Slot, d.Rnd, &o) {
-				freed += o.Repack(limits)
+				freed += r.shrink(&o, unusedSec)
 			}
 			st.Unlock(d.Slot)
 		}
@@ -167,19 +199,34 @@ func (r *Repacker) promising(n int) bool {
 	return int64(freed)*int64(keys)/int64(n) > st.Heap.Used()/minGainShare
 }
 
-// walk repacks all keys. It gives up if holes in the heap keep it waiting.
-func (r *Repacker) walk(ctx context.Context) {
+// walk shrinks all keys. It compresses those that are not idle only while memory is tight.
+func (r *Repacker) walk(ctx context.Context, unusedSec int64) {
+	early, tight := unusedSec < r.idleAfter(), r.tight()
+	r.walkAll(ctx, job{
+		visit: func(o *store.Obj) int {
+			seconds := unusedSec
+			if early && !tight {
+				seconds = r.idleAfter()
+			}
+			freed := r.shrink(o, seconds)
+			return max(freed, 0) + min(o.StoredLen(), stepBytes/16)
+		},
+		wanted: func() bool {
+			tight = early && r.tight()
+			return true
+		},
+		urgent: func() bool { return r.tight() || r.engine.Gates.Closed(gate.Loading) },
+	})
+}
+
+// walkAll does a job in all databases. It gives up if holes in the heap keep it waiting.
+func (r *Repacker) walkAll(ctx context.Context, j job) {
 	r.turn <- struct{}{}
 	defer func() { <-r.turn }()
 
+	wanted := j.wanted
+	j.wanted = func() bool { return wanted() && (!r.stalled() || !r.holey()) }
 	for _, db := range r.engine.Store.AllDBs() {
-		r.visitAll(ctx, db, job{
-			visit: func(o *store.Obj) int {
-				freed := o.Repack(&r.engine.Env.Limits().Limits)
-				return max(freed, 0) + min(len(o.Bytes()), stepBytes/16)
-			},
-			wanted: func() bool { return !r.stalled() || !r.holey() },
-			urgent: func() bool { return r.tight() || r.engine.Gates.Closed(gate.Loading) },
-		})
+		r.visitAll(ctx, db, j)
 	}
 }

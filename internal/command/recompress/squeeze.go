@@ -11,6 +11,17 @@ import (
 // Memory is the bytes that a node uses, and those that it may use as a primary. A Limit of 0 is none.
 type Memory struct{ Used, Limit int64 }
 
+// unlimited is more room than can be used up.
+const unlimited = 1 << 62
+
+// roomBelow returns how many bytes are left below a share of the limit, which may be negative.
+func (m Memory) roomBelow(percent int64) int64 {
+	if m.Limit == 0 {
+		return unlimited
+	}
+	return m.Limit/100*percent - m.Used
+}
+
 func (m Memory) above(percent int64) bool { return m.Limit > 0 && m.Used > m.Limit/100*percent }
 
 // Shares of the limit, in percent.

@@ -1,4 +1,4 @@
-// Package compress keeps string values small in memory. One value hardly compresses alone, but the values
+// Package compress keeps values small in memory. One value hardly compresses alone, but the values
 // of a database resemble each other, so each is encoded with a dictionary of sampled values.
 //
 // A Set holds the dictionaries of a server, and expands values. A Compressor belongs to one database, and
@@ -88,6 +88,31 @@ func (c *Compressor) Revise(text []byte, keyHash uint64, which Revisit) *Buffer 
 		return c.encode(text, c.set.effortFrom(OnReceived))
 	}
 	return c.compress(text, keyHash, storedValue, c.set.effortFrom(OnAll))
+}
+
+// Again is Compress for a value that was compressed until a command changed it. It teaches nothing, and is always tried.
+func (c *Compressor) Again(text []byte) *Buffer {
+	if !Eligible(text) {
+		return nil
+	}
+	return c.encode(text, c.set.effortFrom(OnReceived))
+}
+
+// Force is Compress for tests. It takes any text that is not empty, even if that grows.
+func (c *Compressor) Force(text []byte, keyHash uint64) *Buffer {
+	b := c.Compress(text, keyHash)
+	if b == nil {
+		b = NewBuffer()
+		c.set.empty.encode(b, text, search{step: quickStep})
+		c.set.Retain(b.Bytes)
+	}
+	return b
+}
+
+// Eager reports whether the Compressor has begun to learn, and samples every value that it gets.
+func (c *Compressor) Eager() bool {
+	left := c.hurry.Load()
+	return left > 0 && left < hurryBytes
 }
 
 // Walked takes the result of a walk over AllValues: the bytes of the values before it, and how many it has freed, less
@@ -209,6 +234,11 @@ func (c *Compressor) Outdated(value []byte) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return len(value) > MinLen/2 && (len(c.active) == 0 || c.set.of(value) != c.active[len(c.active)-1])
+}
+
+// WorthRevising reports whether a walk over some values may make a compressed one smaller.
+func (c *Compressor) WorthRevising(value []byte, which Revisit) bool {
+	return which == LooseValues || (which == AllValues && c.Outdated(value))
 }
 
 // Reset forgets the samples, and retires the dictionaries, which then go with their last values.

@@ -89,6 +89,7 @@ func (b *Builder) Create(db *store.DB, slot uint16, hash uint64, key []byte, exp
 	o.Index()
 	b.owns = false
 	b.unclaim()
+	o.CompressLoaded()
 }
 
 // Claim makes sure that n bytes can be allocated, in the place of the claim before. If they

@@ -1,6 +1,9 @@
 package store
 
 import (
+	"sync"
+	"sync/atomic"
+
 	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/mem"
 )
@@ -9,14 +12,33 @@ import (
 // returns its compressed form; Obj.Text and Obj.Len work for every string. A change between the two forms is no
 // change of the value, so no snapshot needs to know.
 
+// dictionaryUse says whether strings use the dictionaries, which they share with compressed records.
+type dictionaryUse struct {
+	strings  atomic.Bool
+	updating sync.Mutex // comes before the locks of package compress
+}
+
 // SetCompression sets whether new strings are compressed. It changes no existing value.
 func (st *Store) SetCompression(on bool) {
-	was := st.Strings.Enabled()
-	st.Strings.SetEnabled(on)
-	if was == on {
+	st.dictionaries.strings.Store(on)
+	st.UpdateDictionaries()
+}
+
+// CompressesStrings returns what SetCompression has set.
+func (st *Store) CompressesStrings() bool { return st.dictionaries.strings.Load() }
+
+// UpdateDictionaries keeps the dictionaries in use while some setting needs them, or a compressed record is left, which a
+// write has to compress again. Call it now and then, so that they go after the last such record.
+func (st *Store) UpdateDictionaries() {
+	st.dictionaries.updating.Lock()
+	defer st.dictionaries.updating.Unlock()
+
+	on := st.CompressesStrings() || st.CompressesIdle() || st.IdleStats().Values > 0
+	if on == st.Strings.Enabled() {
 		return
 	}
 
+	st.Strings.SetEnabled(on)
 	for _, db := range st.AllDBs() {
 		if on {
 			db.strings.Resume()
@@ -30,7 +52,7 @@ func (st *Store) SetCompression(on bool) {
 func (db *DB) Compressor() *compress.Compressor { return db.strings }
 
 // Compresses reports whether new Raw strings are to be offered to the Compressor.
-func (db *DB) Compresses() bool { return db.st.Strings.Enabled() }
+func (db *DB) Compresses() bool { return db.st.CompressesStrings() }
 
 // Text returns the text of a string. If that had to be expanded, it lies in b. The caller releases b, which may be nil.
 func (o *Obj) Text() (text []byte, b *compress.Buffer) {
@@ -65,15 +87,20 @@ func (st *Store) ImportDictionary(field []byte) (c *compress.Compressor) {
 }
 
 // Recompress stores a string again if its dictionary is to go. With AllValues, it also compresses one that is plain or has an
-// outdated dictionary, if that saves memory, and with LooseValues any string. It leaves other values alone, and returns how many bytes it has worked on.
+// outdated dictionary, if that saves memory, and with LooseValues any string. A compressed record is treated like a compressed string.
+// It leaves other values alone, and returns how many bytes it has worked on.
 func (o *Obj) Recompress(which compress.Revisit) (work int) {
+	if o.IsCompressed() {
+		return o.reviseRecord(which)
+	}
+
 	var try, must bool
 	switch c := o.db.Compressor(); o.Layout() {
 	case Raw:
 		try = which != compress.StrandedValues && compress.Eligible(o.Bytes())
 	case Compressed:
 		must = c.Stranded(o.Bytes())
-		try = must || which == compress.LooseValues || (which == compress.AllValues && c.Outdated(o.Bytes()))
+		try = must || c.WorthRevising(o.Bytes(), which)
 	}
 	if !try || !o.db.Compresses() || o.Reader() != nil {
 		return 0

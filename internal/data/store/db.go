@@ -103,6 +103,7 @@ func (db *DB) Delete(o *Obj) { db.DeleteIn(o, db.st.lazyDelete.Load()) }
 func (db *DB) DeleteIn(o *Obj, background bool) {
 	db.beforeWrite(o)
 	o.release(background)
+	o.freeCompressed()
 	o.freeApart()
 	db.drop(o)
 }
@@ -112,7 +113,7 @@ func (db *DB) DeleteIn(o *Obj, background bool) {
 // where it is. The new key must not exist, and the caller holds the locks of both slots.
 // o is on no key afterwards, to is on the new one.
 func (db *DB) MoveTo(o *Obj, dst *DB, slot uint16, hash uint64, key []byte, to *Obj) {
-	db.beforeWrite(o)
+	db.Write(o)
 	inline := o.rec[o.valOff:]
 	dst.create(slot, hash, key, o.Layout(), len(inline), o.valLen() >= longValue, o.ExpireAt(), 0, to)
 	copy(to.rec[to.valOff:], inline)
@@ -155,7 +156,13 @@ func (db *DB) drop(o *Obj) {
 
 // Write declares that the record which o is on is about to change. Whoever changes an
 // existing record must call Write or Delete first: this keeps snapshots exact.
-func (db *DB) Write(o *Obj) { db.beforeWrite(o) }
+// A compressed record is expanded, and so moves.
+func (db *DB) Write(o *Obj) {
+	if db.st.snap.cur.Load() != nil || o.rec[offFlags]&(flagReading|flagCompressed) != 0 {
+		db.beforeWrite(o)
+		o.Expand()
+	}
+}
 
 // WriteDependsOn declares that a write command has read the record which o is on. A snapshot
 // of some slots is applied together with the commands that follow its cut, so it has to
@@ -325,6 +332,7 @@ func (db *DB) ClearSlot(slot uint16, before func(o *Obj)) int {
 			db.beforeWrite(&o)
 			db.countLayout(o.Layout(), -1)
 			o.release(true)
+			o.freeCompressed()
 			o.freeApart()
 			h.Free(a.Shard, ref, mem.Records)
 		}

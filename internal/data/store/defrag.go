@@ -54,7 +54,7 @@ func (db *DB) DefragStep(slot uint16, d *Defrag) (done bool) {
 			for _, ref := range refs {
 				o.open(db, slot, 0, ref)
 				moved := o.relocateRecord(&d.Mover)
-				if o.has(ownsMemory) && o.Type() != String { // dictionaries do not move
+				if o.ownsMovableMemory() {
 					d.unfinished = append(d.unfinished, unfinishedKey{append([]byte(nil), o.Key()...), moved})
 				} else {
 					d.count(moved)
@@ -85,11 +85,17 @@ func (db *DB) defragValue(slot uint16, d *Defrag, o *Obj) {
 		}
 	}
 	d.Resume()
-	if found && o.Layout() == d.current && o.has(ownsMemory) && o.Reader() == nil && !o.Impl().Relocate(o.Arena(), o.Bytes(), &d.Mover) {
+	if found && o.Layout() == d.current && o.ownsMovableMemory() && o.Reader() == nil && !o.Impl().Relocate(o.Arena(), o.Bytes(), &d.Mover) {
 		return
 	}
 	d.count(key.moved || d.Moved > d.movedWas)
 	d.unfinished, d.current = d.unfinished[1:], 0
+}
+
+// ownsMovableMemory reports whether Layout.Relocate has work. Dictionaries do not move, nor does what a compressed
+// record refers to, because the new place would have to be written into it.
+func (o *Obj) ownsMovableMemory() bool {
+	return o.has(ownsMemory) && o.Type() != String && !o.IsCompressed()
 }
 
 // relocateRecord offers the record and its long string, and reports whether either has moved.

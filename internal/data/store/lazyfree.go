@@ -178,6 +178,7 @@ func (l *lazyFreer) run(j lazyJob) (objects int) {
 				if o.has(ownsMemory) {
 					o.Impl().Free(a, o.Bytes())
 				}
+				o.freeCompressed()
 				o.freeApart()
 				h.Free(a.Shard, ref, mem.Records)
 			})

@@ -11,7 +11,7 @@ import (
 
 // A record is one key with its value, little endian:
 //
-//	| layout u8  | keyLen u8 | epoch 13 bits, flags 3 | access u24 | valLen u8 |
+//	| layout u8  | keyLen u8 | epoch 12 bits, flags 4 | access u24 | valLen u8 |
 //	0            1           2                        4            7           8
 //	| expireAt i64? | valLen u32? | keyLen u32? | key | value |
 //
@@ -20,7 +20,7 @@ import (
 // so written for any length. epoch is the last snapshot that wrote the record out
 // (snapshot.go). access is when, or how often, the key was used (access.go). The value is
 // what the layout keeps inline: the whole value, or a header that refers to more memory. A
-// long string lies outside the record (apart.go).
+// long string lies outside the record (apart.go). The value of an idle key may be compressed (idle.go).
 const (
 	offKeyLen = 1
 	offEpoch  = 2
@@ -29,7 +29,7 @@ const (
 	offValLen = 7
 	headSize  = 8
 
-	epochMask   = 1<<13 - 1
+	epochMask   = 1<<12 - 1
 	flagExpire  = 1 << 5
 	flagReading = 1 << 6 // a snapshot may be reading the value in pieces (reading.go)
 	longKey     = 255
@@ -51,6 +51,8 @@ type Obj struct {
 	valOff uint32
 	keyOff uint32
 	slot   uint16
+	copied bool  // copy belongs to this record
+	copy   *byte // the expanded value of a compressed record
 }
 
 var _ ds.Buf = (*Obj)(nil)
@@ -104,6 +106,9 @@ func (o *Obj) FieldTime() int64 {
 	if !o.FieldsExpire() {
 		return 0
 	}
+	if o.IsCompressed() {
+		return int64(binary.LittleEndian.Uint64(o.rec[o.valOff:]))
+	}
 	return o.Impl().(ExpiringLayout).NextExpiry(o.Arena(), o.Bytes())
 }
 
@@ -155,13 +160,19 @@ func (o *Obj) setEpoch(e uint16) {
 	binary.LittleEndian.PutUint16(b, binary.LittleEndian.Uint16(b)&^epochMask|e)
 }
 
-// Bytes returns a view of the value, be it inline or a long string.
+// Bytes returns a view of the value, be it inline or a long string. Only after DB.Write may the caller change it.
 func (o *Obj) Bytes() []byte {
-	if o.rec[offFlags]&flagApart != 0 {
-		return o.db.st.Heap.At(o.apart(), o.valLen())
+	if o.rec[offFlags]&(flagApart|flagCompressed) != 0 {
+		return o.bytesElsewhere()
 	}
-	end := int(o.valOff) + o.valLen()
-	return o.rec[o.valOff:end:end]
+	return o.rec[o.valOff:len(o.rec):len(o.rec)]
+}
+
+func (o *Obj) bytesElsewhere() []byte {
+	if o.IsCompressed() {
+		return o.expandedCopy()
+	}
+	return o.db.st.Heap.At(o.apart(), o.valLen())
 }
 
 // ExpireAt returns when the key expires, 0 for never.
@@ -238,7 +249,7 @@ func (o *Obj) open(db *DB, slot uint16, hash uint64, ref mem.Ref) {
 		end += apartBytes
 	}
 	o.db, o.rec, o.ref, o.hash, o.slot = db, rec[:end:end], ref, hash, slot
-	o.keyOff, o.valOff = keyOff, keyOff+keyLen
+	o.keyOff, o.valOff, o.copied = keyOff, keyOff+keyLen, false
 }
 
 // keyHash returns the hash of the key in record ref.
@@ -281,7 +292,8 @@ func (o *Obj) setLen(n int) {
 	} else {
 		o.rec[offValLen] = byte(n)
 	}
-	if o.rec[offFlags]&flagApart != 0 {
+	if o.rec[offFlags]&(flagApart|flagCompressed) != 0 {
+		o.mustBePlain()
 		return
 	}
 	o.rec = o.db.st.Heap.At(o.ref, int(o.valOff)+n)
@@ -325,7 +337,8 @@ func (o *Obj) reshape(expireAt int64, valLen int, keep bool, slack int) {
 	if valLen > MaxValue {
 		panic("store: value over 4 GiB")
 	}
-	if o.rec[offFlags]&flagApart != 0 || valLen >= apartFrom && o.Type() == String {
+	if o.rec[offFlags]&(flagApart|flagCompressed) != 0 || (valLen >= apartFrom && o.Type() == String) {
+		o.mustBePlain()
 		o.reshapeApart(expireAt, valLen, keep, slack)
 		return
 	}
@@ -365,6 +378,7 @@ func (o *Obj) rewrite(expireAt int64, valLen, slack int, long bool) {
 
 // move is rewrite, but does not free the old record.
 func (o *Obj) move(expireAt int64, valLen, slack int, long bool) {
+	o.mustBePlain()
 	old, oldRec := o.ref, o.rec
 	key := oldRec[o.keyOff:o.valOff]
 	size := headerLen(len(key), expireAt != 0, long) + len(key) + valLen + slack
@@ -543,5 +557,5 @@ func trailingZeros(w uint64) int { return bits.TrailingZeros64(w) }
 
 // sameShape reports whether a new plain string of n bytes only has to be written over the present one.
 func (o *Obj) sameShape(id LayoutID, n int) bool {
-	return len(o.rec)-int(o.valOff) == n && o.Layout() == id && id-Raw < Compressed-Raw && o.rec[offFlags]&(flagApart|flagReading) == 0
+	return len(o.rec)-int(o.valOff) == n && o.Layout() == id && id-Raw < Compressed-Raw && o.rec[offFlags]&(flagApart|flagReading|flagCompressed) == 0
 }

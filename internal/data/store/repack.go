@@ -21,6 +21,9 @@ func (o *Obj) Repack(lim *Limits) (freed int) {
 	if o.apart() != 0 {
 		return o.repackApart()
 	}
+	if o.IsCompressed() {
+		return 0
+	}
 	layout, repacks := o.Impl().(RepackingLayout)
 	if (!repacks && !o.loose(o.capacity(), len(o.rec))) || len(o.rec) > maxRepackBytes || o.Reader() != nil {
 		return 0

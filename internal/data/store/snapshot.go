@@ -208,6 +208,9 @@ func (s *Snapshot) walkSome(db int, slot uint16, pos uint64, sc *scanner) uint64
 
 // weight guesses how many bytes it takes to write o out, without a look at what its value owns.
 func (o *Obj) weight() int {
+	if o.IsCompressed() {
+		return 2 * int(o.ExpandedBytes()) // with the names that it may share
+	}
 	if o.has(oneBlock) {
 		const nameBytes = 16
 		return len(o.Key()) + o.valLen() + nameBytes*o.Len()

@@ -10,7 +10,7 @@
 // Read store.go, stripes.go, lock.go, global.go and deferred.go (locks), record.go and apart.go (one key), layout.go and
 // types.go (what a value type supplies), db.go
 // (slots), count.go, sample.go, expire.go, scan.go, ttl.go, hidden.go, snapshot.go, turn.go,
-// reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go, pin.go, gather.go, compressed.go.
+// reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go, pin.go, gather.go, compressed.go, idle.go.
 //
 // # Locks
 //
@@ -82,6 +82,8 @@ type Store struct {
 	lazy   lazyFreer
 	access accessSettings
 
+	dictionaries dictionaryUse
+
 	dueKeys sync.Pool // of *dueKeys
 
 	published  published
@@ -89,6 +91,8 @@ type Store struct {
 	farLinks   atomic.Bool
 
 	byPlace []*DB
+
+	idle idleRecords
 }
 
 // New returns a store of n empty databases in heap, for values of the given types.
@@ -121,7 +125,10 @@ func tablesOf(heap *mem.Heap, n int) [][Slots]slot {
 }
 
 // Close stops the background freeing. The heap remains the caller's to close.
-func (st *Store) Close() { st.lazy.stop() }
+func (st *Store) Close() {
+	st.lazy.stop()
+	st.VerifyCopies()
+}
 
 // DBs returns the number of databases.
 func (st *Store) DBs() int { return int(st.seen.Load()) }

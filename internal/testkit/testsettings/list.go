@@ -24,6 +24,7 @@ func All() []Directive {
 		directive("zset-max-listpack-entries", entries, 0),
 		directive("zset-max-listpack-value", lengths, 0),
 		directive("string-compression", onOff, NotInRedis),
+		directive("compress-idle-after", "0 1 2 300 3600", NotInRedis),
 		directive("hll-sparse-max-bytes", "0 1 16 20 100 3000 16000 1048576", Recorded),
 		directive("stream-node-max-bytes", "0 1 64 128 1024 4096 16384 1048576", Recorded),
 		directive("stream-node-max-entries", "0 1 2 10 100 127 128 1000 100000", Recorded),
@@ -46,6 +47,7 @@ func All() []Directive {
 		directive("active-defrag-threshold-upper", "0 1 100 1000", 0),
 		directive("huge-pages", onOff, StartupOnly|NotInRedis),
 		directive("io-uring", onOff, StartupOnly|NotInRedis),
+		directive("debug-compress-all", onOff, StartupOnly|NotInRedis),
 
 		// These count something at each command or change. Redis cannot turn the first two on at run time.
 		directive("key-memory-histograms", onOff, NotInRedis),

@@ -145,7 +145,7 @@ type Memory struct {
 	Used    int64 `json:"used"`
 	Indexes int64 `json:"indexes,omitempty"` // of Skein's search indexes
 	// Data is what Skein's keys and values took, with any dictionaries. Saved is how much more they would have
-	// taken without string-compression. Used includes both.
+	// taken without string-compression. Used includes both, and what compress-idle-after saved.
 	Data  int64 `json:"data,omitempty"`
 	Saved int64 `json:"saved,omitempty"`
 }

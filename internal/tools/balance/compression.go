@@ -9,19 +9,16 @@ import (
 	"github.com/skeindb/skein/internal/tools/saving"
 )
 
-// Strings change their size when they move between nodes that differ in string-compression. Hashes grow on a node
-// that does not pack them.
+// Values change their size when they move between nodes that differ in string-compression or compress-idle-after
+// (idle.go). Hashes grow on a node that does not pack them.
 
-func expands(from, to *health.Node) bool { return from.Saved > 0 && !to.Compresses() }
+func expands(from, to *health.Node) bool { return from.StringsSaved() > 0 && !to.Compresses() }
 func shrinks(from, to *health.Node) bool { return !from.Compresses() && to.Compresses() }
 
 // meanGrowth returns the factor by which all data of a move's source would grow at its target.
 func meanGrowth(p *health.Picture, m Move) float64 {
 	from, to := p.ByID(m.From), p.ByID(m.To)
-	growth := from.HashGrowth(to)
-	if expands(from, to) {
-		growth += from.Saved
-	}
+	growth := from.HashGrowth(to) + from.Expansion(to)
 	return 1 + float64(growth)/float64(max(from.CountedMemory(), 1))
 }
 
@@ -32,6 +29,7 @@ type stringUsage struct {
 	sample       saving.Sample
 	share        float64 // of compressible that compression would save
 	hashes       Weights // the memory of hashes
+	idle         idleUsage
 }
 
 // addStrings adds the strings and hashes among some keys, whose memory is in sizes.
@@ -52,10 +50,11 @@ func (p *probe) addStrings(db int, keys, sizes []resp.Reply) error {
 			u.hashes[p.slotOf(db, key.Str)] += float64(sizes[i].Int)
 			p.hashBytes += float64(sizes[i].Int)
 		}
+		p.addShort(db, key.Str, types[i].Text() == "string", sizes[i].Int)
 		if types[i].Text() != "string" {
 			continue
 		}
-		if p.shrinks && u.sample.Add(key.Str, nil, sizes[i].Int, 1) {
+		if (p.shrinks || p.shrinksIdle) && u.sample.Add(key.Str, nil, sizes[i].Int, 1) {
 			u.compressible[p.slotOf(db, key.Str)] += float64(sizes[i].Int)
 		}
 		if p.expands {
@@ -81,7 +80,10 @@ func (p *probe) estimateShare(u *stringUsage) error {
 	if err == nil {
 		u.share, err = u.sample.Share()
 	}
-	u.sample = saving.Sample{}
+	if err == nil {
+		err = u.idle.estimateShares(p.conn, u.share)
+	}
+	u.sample, u.idle.sample, u.idle.leaving = saving.Sample{}, saving.Sample{}, saving.Sample{}
 	if err != nil && !client.Refused(err) {
 		return fmt.Errorf("estimating compression: %w", err)
 	}
@@ -89,8 +91,8 @@ func (p *probe) estimateShare(u *stringUsage) error {
 }
 
 // arriving returns the memory that the keys of a move take at its target, and that of those with a TTL.
-// hashBytes is the memory of all hashes of the source.
-func (u *usage) arriving(p *health.Picture, m Move, hashBytes float64) (all, expiring float64) {
+// source has measured them.
+func (u *usage) arriving(p *health.Picture, m Move, source *probe) (all, expiring float64) {
 	before := u.all.sum(m.Slots)
 	all = before
 	switch from, to := p.ByID(m.From), p.ByID(m.To); {
@@ -99,8 +101,11 @@ func (u *usage) arriving(p *health.Picture, m Move, hashBytes float64) (all, exp
 	case shrinks(from, to):
 		all -= u.strings.share * u.strings.compressible.sum(m.Slots)
 	}
-	if growth := p.ByID(m.From).HashGrowth(p.ByID(m.To)); growth > 0 && hashBytes > 0 {
-		all += float64(growth) * u.strings.hashes.sum(m.Slots) / hashBytes
+	if u.strings != nil {
+		all += u.strings.idle.growth(p.ByID(m.From), p.ByID(m.To), m, source.shortBytes)
+	}
+	if growth := p.ByID(m.From).HashGrowth(p.ByID(m.To)); growth > 0 && source.hashBytes > 0 {
+		all += float64(growth) * u.strings.hashes.sum(m.Slots) / source.hashBytes
 	}
 	if u.names != nil && p.ByID(m.To).PacksHashes() {
 		all += min(u.names.growth(m.Slots), float64(p.ByID(m.From).NameListBytes()))

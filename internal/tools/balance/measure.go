@@ -1,5 +1,5 @@
 // Package balance estimates the keys, memory or load of each slot (measure.go, usage.go), plans the moves
-// that even them out (plan.go), and finds targets without room (intake.go, room.go, compression.go, names.go).
+// that even them out (plan.go), and finds targets without room (intake.go, room.go, compression.go, idle.go, names.go).
 // It only reads: the dashboard shows a plan, and
 // "skein cluster rebalance" carries one out.
 package balance
@@ -115,6 +115,10 @@ type probe struct {
 	unpacks   bool    // some of its keys go to a node that does not pack hashes
 	hashBytes float64 // the memory of its hashes, if unpacks is set
 	names     bool    // count its lists of field names
+
+	expanding   map[int]bool // slots that go to nodes without compress-idle-after, which has compressed some of its keys
+	shrinksIdle bool         // some go to a node with that setting, which it lacks
+	shortBytes  float64      // the memory of the keys that are small enough for it, in those two cases
 }
 
 func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error) {
@@ -167,7 +171,7 @@ func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error)
 // scanDatabase adds the memory of every key of the selected database to its usage.
 func (p *probe) scanDatabase(db int, ttls bool) error {
 	u := p.usage[db]
-	if p.expands || p.shrinks || p.unpacks {
+	if p.expands || p.shrinks || p.unpacks || len(p.expanding) > 0 || p.shrinksIdle {
 		u.strings = new(stringUsage)
 	}
 	if p.names {
@@ -217,7 +221,7 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 		}
 		cursor = page.Elems[0].Text()
 	}
-	if p.shrinks {
+	if p.shrinks || p.shrinksIdle || len(p.expanding) > 0 {
 		return p.estimateShare(u.strings)
 	}
 	return nil

@@ -15,16 +15,16 @@ import (
 // Shortage is a node that moves would take past its memory limit.
 type Shortage struct {
 	Node          *health.Node
-	Added, Excess int64 // bytes
-	Evictable     int64 // the bytes that it can free
-	Databases     []int // where those are
-	expanded      bool  // some of the keys are compressed at their source
+	Added, Excess int64  // bytes
+	Evictable     int64  // the bytes that it can free
+	Databases     []int  // where those are
+	lacks         string // a setting by which some of the keys are compressed at their source
 }
 
 func (s Shortage) String() string {
 	added := terminal.Size(s.Added)
-	if s.expanded {
-		added += " (uncompressed, because it does not have string-compression on)"
+	if s.lacks != "" {
+		added += " (uncompressed, because it does not have " + s.lacks + " on)"
 	}
 	return fmt.Sprintf("%s uses %s and would receive about %s, which exceeds its %s of %s",
 		s.Node.Addr, terminal.Size(s.Node.CountedMemory()), added, LimitName(s.Node), terminal.Size(s.Node.MemoryLimit()))
@@ -32,17 +32,21 @@ func (s Shortage) String() string {
 
 // overfilled returns the targets that have no room for moves of the given sizes.
 func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all []Shortage) {
-	added, expanded := map[string]int64{}, map[string]bool{}
+	added, lacks := map[string]int64{}, map[string]string{}
 	for _, m := range moves {
 		added[m.To] += int64(size(m))
-		expanded[m.To] = expanded[m.To] || expands(p.ByID(m.From), p.ByID(m.To))
+		if from, to := p.ByID(m.From), p.ByID(m.To); expands(from, to) {
+			lacks[m.To] = "string-compression"
+		} else if expandsIdle(from, to) {
+			lacks[m.To] = "compress-idle-after"
+		}
 	}
 	for _, n := range p.Nodes {
 		in := NewIntake(n)
 		in.Added = added[n.ID]
 		if in.Added > 0 && in.Limit > 0 && in.Excess() > 0 {
 			s := in.Shortage()
-			s.expanded = expanded[n.ID]
+			s.lacks = lacks[n.ID]
 			all = append(all, s)
 		}
 	}
@@ -87,7 +91,7 @@ func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []
 	}
 	all := overfilled(p, moves, func(m Move) (bytes float64) {
 		for _, u := range s.probes[m.From].usage {
-			size, _ := u.arriving(p, m, s.probes[m.From].hashBytes)
+			size, _ := u.arriving(p, m, s.probes[m.From])
 			bytes += size
 		}
 		return bytes
@@ -120,10 +124,16 @@ func (s *survey) add(ctx context.Context, ids []string) error {
 		if s.probes[id] != nil {
 			continue
 		}
-		pr := &probe{node: s.p.ByID(id), slotOf: s.p.Pins().Slot, ttls: true}
+		pr := &probe{node: s.p.ByID(id), slotOf: s.p.Pins().Slot, ttls: true, expanding: map[int]bool{}}
 		for _, m := range s.moves {
 			if to := s.p.ByID(m.To); m.From == id {
 				pr.expands = pr.expands || expands(pr.node, to)
+				if expandsIdle(pr.node, to) {
+					for _, slot := range m.Slots {
+						pr.expanding[slot] = true
+					}
+				}
+				pr.shrinksIdle = pr.shrinksIdle || shrinksIdle(pr.node, to)
 				pr.unpacks = pr.unpacks || pr.node.HashGrowth(to) > 0
 				pr.shrinks = pr.shrinks || shrinks(pr.node, to)
 				pr.names = pr.names || s.namesMatter(m)
@@ -151,7 +161,7 @@ func (s *survey) findEvictable(short *Shortage) {
 	for _, m := range s.moves {
 		for db, u := range s.probes[m.From].usage {
 			if _, pinned := pins[db]; m.To == in.Node.ID && !pinned {
-				all, expiring := u.arriving(s.p, m, s.probes[m.From].hashBytes)
+				all, expiring := u.arriving(s.p, m, s.probes[m.From])
 				in.addKeys(db, all, expiring)
 			}
 		}

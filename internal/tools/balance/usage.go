@@ -12,7 +12,7 @@ import (
 type usage struct {
 	all, expiring Weights // expiring is known only with probe.ttls
 	indexes       []*searchIndex
-	strings       *stringUsage // only with probe.expands or probe.shrinks
+	strings       *stringUsage // only if values may change their size at a target
 	names         *nameUsage   // only with probe.names
 }
 

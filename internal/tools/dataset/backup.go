@@ -157,10 +157,11 @@ func RevisionOf(info map[string]string) uint8 {
 	return uint8(n)
 }
 
-// MemoryOf returns the memory of a server from its INFO. Strings and hashes count at full size, as they are in a snapshot.
+// MemoryOf returns the memory of a server from its INFO. Values count at full size, as they are in a snapshot.
 func MemoryOf(info map[string]string) (m archive.Memory) {
 	if m.Used = client.Number(info, "used_memory"); info["skein_version"] != "" {
-		m.Used += client.Number(info, "string_compression_saved_bytes") + client.Number(info, "hash_packing_saved_bytes")
+		m.Used += client.Number(info, "string_compression_saved_bytes") + client.Number(info, "hash_packing_saved_bytes") +
+			client.Number(info, "idle_compression_saved_bytes")
 		m.Indexes = client.Number(info, "search_used_memory_indexes")
 		m.Data = max(client.Number(info, "used_memory_dataset")-m.Indexes, 0)
 		m.Saved = max(client.Number(info, "string_compression_saved_bytes")-client.Number(info, "string_compression_dictionary_bytes"), 0)

@@ -20,7 +20,9 @@ type Scale struct {
 	store  *store.Store
 	values rdb.Payloads
 	obj    store.Obj
-	text   []byte
+
+	text     []byte // see Compressible
+	isString bool
 }
 
 // NewScale returns a scale for a server with these settings. Those that Skein does not accept keep their defaults.
@@ -61,7 +63,8 @@ func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, si
 	db, outside := s.store.DB(0), s.heap.Used()-heldBefore
 	s.values.Create(db, 0, store.Hash(name), name, expireAtMs, 0, &s.obj)
 	defer db.DeleteIn(&s.obj, false)
-	if s.obj.Type() == store.String && compress.Eligible(s.obj.Bytes()) {
+	s.isString = s.obj.Type() == store.String
+	if (s.isString || s.obj.Compressible()) && compress.Eligible(s.obj.Bytes()) {
 		s.text = append(s.text, s.obj.Bytes()...)
 	}
 	if s.obj.Impl().Info().OneBlock {
@@ -86,6 +89,6 @@ func (s *Scale) measureBlock(newNameBytes int64) int64 {
 	return record + newNameBytes
 }
 
-// Compressible returns the value that was measured last, if it is a string that a server may compress. Otherwise the
+// Compressible returns the value that was measured last, as it lies in memory, if a server may compress it. Otherwise the
 // result is empty. It is valid until the next Measure.
-func (s *Scale) Compressible() []byte { return s.text }
+func (s *Scale) Compressible() (value []byte, isString bool) { return s.text, s.isString }

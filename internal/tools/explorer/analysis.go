@@ -35,9 +35,13 @@ type Analysis struct {
 	Measured int64    `json:"measured"`       // keys whose size was read, sampled or not
 	Used     int64    `json:"used,omitempty"` // used_memory of the primaries, with their other databases, indexes and buffers
 
-	Saved       int64  `json:"saved,omitempty"`       // by string-compression on the primaries, in all databases
-	Saving      *int64 `json:"saving,omitempty"`      // estimated for this database on the primaries that have it switched off
+	Saved       int64  `json:"saved,omitempty"`       // by compression on the primaries, in all databases
+	Saving      *int64 `json:"saving,omitempty"`      // by string-compression, estimated for this database on the primaries that have it switched off
 	SavingError string `json:"savingError,omitempty"` // why that estimate is missing or incomplete
+
+	// The same for compress-idle-after, if all keys were idle.
+	IdleSaving      *int64 `json:"idleSaving,omitempty"`
+	IdleSavingError string `json:"idleSavingError,omitempty"`
 }
 
 // Group is an estimate for the keys that have something in common.
@@ -106,7 +110,7 @@ func (u *User) Analyze(ctx context.Context, q AnalysisQuery, report func(Analysi
 		a.Warnings = append(a.Warnings, fmt.Sprintf("Large keys may be missing or overstated. To measure every key, choose a sample of at least %d.", (a.Keys+sweepFactor-1)/sweepFactor))
 	}
 	for i, n := range nodes {
-		a.strings = saving.Sample{}
+		a.strings, a.records = saving.Sample{}, saving.Sample{}
 		var err error
 		if samples[i] < sizes[i] && sweeps {
 			err = a.sweep(l, n, samples[i], sizes[i])
@@ -132,7 +136,7 @@ type analyzer struct {
 	Analysis
 	depth                 int
 	prefixes, types, ttls groups
-	strings               saving.Sample // of the present node
+	strings, records      saving.Sample // of the present node; records are those of all other types
 	report                func(Analysis)
 	reported              time.Time
 }
@@ -234,6 +238,8 @@ func (a *analyzer) add(keys []Key, weight float64) {
 		a.Largest = append(a.Largest, k)
 		if k.Type == "string" {
 			a.strings.Add(k.ID, nil, *k.Bytes, weight)
+		} else if saving.IsShort(k.ID, *k.Bytes) {
+			a.records.Add(k.ID, nil, *k.Bytes, weight)
 		}
 	}
 	a.Largest = keepLargest(a.Largest)

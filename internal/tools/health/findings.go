@@ -67,6 +67,7 @@ func (e *examination) run() []Finding {
 		if n.Up {
 			e.resources(n)
 			e.switchedOff(n)
+			e.compressedInUse(n)
 		}
 	}
 	e.logins()

@@ -38,10 +38,7 @@ func (e *examination) packing(replica *Node) bool {
 		return false
 	}
 	growth, limit := primary.HashGrowth(replica), replica.MemoryLimit()
-	need := primary.CountedMemory() + growth
-	if !replica.Compresses() {
-		need += primary.Saved
-	}
+	need := primary.CountedMemory() + growth + primary.Expansion(replica)
 
 	amount := "at least"
 	if replica.LinkUp && !replica.Syncing && !replica.Loading { // it has the data, so it shows what that takes

@@ -58,7 +58,7 @@ type Node struct {
 	Keys      int64  `json:"keys"`
 	Memory    int64  `json:"memory"`
 	MaxMemory int64  `json:"maxMemory"`
-	Saved     int64  `json:"compressionSaved,omitempty"` // bytes, by string-compression
+	Saved     int64  `json:"compressionSaved,omitempty"` // bytes, by string-compression and compress-idle-after
 	Clients   int64  `json:"clients"`
 	Uptime    int64  `json:"uptime"` // seconds
 	Loading   bool   `json:"loading"`
@@ -515,7 +515,7 @@ func (n *Node) fill(info map[string]string) {
 	case info["valkey_version"] != "":
 		n.Kind = "valkey " + info["valkey_version"]
 	}
-	n.Saved = num("string_compression_saved_bytes")
+	n.Saved = n.StringsSaved() + n.IdleSaved()
 	n.Ops, n.Memory, n.MaxMemory, n.Clients, n.Uptime = num("instantaneous_ops_per_sec"), num("used_memory"), num("maxmemory"), num("connected_clients"), num("uptime_in_seconds")
 	n.Loading, n.LinkUp, n.Syncing = info["loading"] == "1", info["master_link_status"] == "up", info["master_sync_in_progress"] == "1"
 	n.Offset = num("master_repl_offset")

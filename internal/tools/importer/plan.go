@@ -146,7 +146,7 @@ func (r *round) weigh(ctx context.Context, s *shard, scale *dataset.Scale, from 
 // a few large keys do not make an import seem impossible.
 func sample(l *link, db int, n int64, scale *dataset.Scale, d *transfer.Database) error {
 	var sizes []int64
-	var texts []sampledString
+	var texts []sampledValue
 	read := 0
 	err := scan(l, db, func(names []string) error {
 		for _, name := range names {
@@ -159,8 +159,8 @@ func sample(l *link, db int, n int64, scale *dataset.Scale, d *transfer.Database
 			size := int64(len(name) + len(v.Str))
 			if scale != nil {
 				_, size, _ = scale.Measure([]byte(name), v.Str, 0) // 0 if the key has gone
-				if text := scale.Compressible(); len(text) > 0 {
-					texts = append(texts, sampledString{[]byte(name), slices.Clone(text), size})
+				if text, isString := scale.Compressible(); len(text) > 0 {
+					texts = append(texts, sampledValue{[]byte(name), slices.Clone(text), size, isString})
 				}
 			}
 			d.Bytes[int(hashslot.Slot([]byte(name)))] += size
@@ -171,12 +171,12 @@ func sample(l *link, db int, n int64, scale *dataset.Scale, d *transfer.Database
 		return nil
 	})
 	if !errors.Is(err, errEnough) {
-		addStrings(d, texts, nil, 0)
+		addCompressible(d, texts, nil, 0)
 		return err
 	}
 	slices.Sort(sizes)
 	typical, others := sizes[:len(sizes)*98/100], float64(max(n-int64(len(sizes)), 0))/float64(len(sizes))
-	addStrings(d, texts, sizes[len(typical):], others)
+	addCompressible(d, texts, sizes[len(typical):], others)
 	var sum float64
 	for _, size := range typical {
 		sum += float64(size)
@@ -188,19 +188,20 @@ func sample(l *link, db int, n int64, scale *dataset.Scale, d *transfer.Database
 	return nil
 }
 
-type sampledString struct {
+type sampledValue struct {
 	name, value []byte
 	size        int64
+	isString    bool
 }
 
-// addStrings tells d of sampled strings. Each also stands for some others, apart from one for each of the largest sizes.
-func addStrings(d *transfer.Database, texts []sampledString, largest []int64, others float64) {
+// addCompressible tells d of sampled values. Each also stands for some others, apart from one for each of the largest sizes.
+func addCompressible(d *transfer.Database, texts []sampledValue, largest []int64, others float64) {
 	for _, s := range texts {
 		weight := 1 + others
 		if i := slices.Index(largest, s.size); i >= 0 {
 			weight, largest = 1, slices.Delete(largest, i, i+1)
 		}
-		d.AddString(int(hashslot.Slot(s.name)), s.name, s.value, s.size, weight)
+		d.AddCompressible(int(hashslot.Slot(s.name)), s.name, s.value, s.isString, s.size, weight)
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package saving estimates from a sample how much memory string-compression would save. It runs the
-// server's own compressor.
+// Package saving estimates from a sample how much memory string-compression and compress-idle-after would save. It
+// runs the server's own compressor.
 package saving
 
 import (
@@ -15,19 +15,21 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
-// Sample is a random choice of the string keys of one database. The zero value is empty.
+// Sample is a random choice of the strings of one database, or of its other keys. The zero value is empty.
 type Sample struct {
 	keys   []key
 	bytes  int64   // memory of keys
 	cutoff float64 // the lowest rank that was dropped; 0: none yet
 
 	count, memory float64 // of all keys that the sample stands for
+	shortMemory   float64 // of those that are small enough for compress-idle-after
 }
 
 type key struct {
 	name   string
 	value  []byte
 	memory int64
+	plain  int64   // the memory without compression, after ReadRecords
 	rank   float64 // the sample has the keys with the lowest ranks
 }
 
@@ -43,20 +45,23 @@ func PlainSize(name []byte, length int64) int64 {
 	return int64(len(name)) + length + length/32 + keyOverhead // size classes waste up to a sixteenth
 }
 
-// Add offers a string key that takes some memory now, and stands for weight keys. value is nil if Read is to
+// Add offers a key that takes some memory now, and stands for weight keys. value is nil if Read or ReadRecords is to
 // fetch it. Add returns false if the key is too small or too large to be compressed.
 func (s *Sample) Add(name, value []byte, memory int64, weight float64) bool {
-	if memory < int64(len(name))+compress.MinLen || memory > PlainSize(name, compress.MaxLen) {
+	if !IsLongEnough(name, memory) || memory > PlainSize(name, compress.MaxLen) {
 		return false
 	}
 	s.count += weight
 	s.memory += weight * float64(memory)
+	if IsShort(name, memory) {
+		s.shortMemory += weight * float64(memory)
+	}
 	rank := rand.ExpFloat64() / weight
 	if s.cutoff != 0 && rank >= s.cutoff {
 		return true
 	}
 	at, _ := slices.BinarySearchFunc(s.keys, rank, func(k key, rank float64) int { return cmp.Compare(k.rank, rank) })
-	s.keys = slices.Insert(s.keys, at, key{string(name), bytes.Clone(value), memory, rank})
+	s.keys = slices.Insert(s.keys, at, key{string(name), bytes.Clone(value), memory, 0, rank})
 	s.bytes += memory
 	for n := len(s.keys); n > maxKeys || s.bytes > maxBytes; n-- {
 		s.bytes -= s.keys[n-1].memory
@@ -69,15 +74,22 @@ func (s *Sample) Add(name, value []byte, memory int64, weight float64) bool {
 // Memory returns the present memory of the keys that Add has accepted, with their weights.
 func (s *Sample) Memory() float64 { return s.memory }
 
-// Read fetches the sampled values from the database that conn has selected. That does not count as a use of
+// ShortShare returns the share of Memory that is in values which compress-idle-after takes.
+func (s *Sample) ShortShare() float64 { return s.shortMemory / max(s.memory, 1) }
+
+// Read fetches the sampled strings from the database that conn has selected. That does not count as a use of
 // the keys, if the user may run CLIENT NO-TOUCH. Keys that have gone or changed their type are left out.
 func (s *Sample) Read(conn *client.Conn, limit time.Duration) error {
+	return s.read(conn, limit, func(name string) []string { return []string{"GETRANGE", name, "0", strconv.Itoa(compress.MaxLen)} })
+}
+
+func (s *Sample) read(conn *client.Conn, limit time.Duration, command func(name string) []string) error {
 	var read []key
 	size := 0
 	for batch := range slices.Chunk(s.keys, 32) {
 		commands := [][]string{{"CLIENT", "NO-TOUCH", "ON"}}
 		for _, k := range batch {
-			commands = append(commands, []string{"GETRANGE", k.name, "0", strconv.Itoa(compress.MaxLen)})
+			commands = append(commands, command(k.name))
 		}
 		replies, err := conn.Pipeline(limit, commands)
 		if err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/dbrule"
-	"github.com/skeindb/skein/internal/tools/saving"
 )
 
 // Database is a database of the source.
@@ -24,9 +23,7 @@ type Database struct {
 	IndexBytes    int64 // as at the source
 	KnownSaving   int64 // what string-compression saved at the source, at least
 
-	strings     saving.Sample
-	stringBytes map[int]int64 // of the keys that were offered to strings, by slot
-	saving      int64         // the part of Bytes that string-compression would save
+	strings, records compressible // records are those of all other types
 }
 
 // Database returns a database, and adds it if it is new.
@@ -35,7 +32,7 @@ func (c *Contents) Database(db int) *Database {
 		c.Databases = map[int]*Database{}
 	}
 	if c.Databases[db] == nil {
-		c.Databases[db] = &Database{Bytes: map[int]int64{}, stringBytes: map[int]int64{}}
+		c.Databases[db] = &Database{Bytes: map[int]int64{}}
 	}
 	return c.Databases[db]
 }

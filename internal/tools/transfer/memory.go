@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/dbrule"
+	"github.com/skeindb/skein/internal/tools/saving"
 )
 
 func (p Primary) limit() int64 { return client.Number(p.Info, "maxmemory") }
@@ -58,8 +59,11 @@ func (d *Database) size() int64 { return d.keyBytes() + d.IndexBytes }
 // place chooses a slot for each database that becomes unsharded, and adds it to that primary.
 func (p *Plan) place(rooms []*room) error {
 	t := p.t
-	compressed := !slices.ContainsFunc(rooms, func(r *room) bool { return !r.compresses })
-	size := func(db int) int64 { return p.from.Databases[db].sizeAt(compressed) + 1 } // empty ones are spread too
+	everywhere := saving.Settings{Strings: true, Idle: true}
+	for _, r := range rooms {
+		everywhere = saving.Settings{Strings: everywhere.Strings && r.compression.Strings, Idle: everywhere.Idle && r.compression.Idle}
+	}
+	size := func(db int) int64 { return p.from.Databases[db].sizeAt(everywhere) + 1 } // empty ones are spread too
 	slices.SortStableFunc(p.unshard, func(a, b int) int { return cmp.Compare(size(b), size(a)) })
 	var sizes, free []int64
 	for _, db := range p.unshard {
@@ -86,7 +90,7 @@ func (p *Plan) place(rooms []*room) error {
 		}
 		p.Pins[db], i = uint16(slot), t.Owners[slot]
 		d := p.from.Databases[db]
-		rooms[i].add(db, d, d.keyBytes(), d.saving)
+		rooms[i].add(db, d, d.keyBytes(), d.savings())
 		note(&p.Steps, "Database %d becomes unsharded, as in the source. It goes to %s", db, t.Primaries[i].Addr)
 	}
 	return nil

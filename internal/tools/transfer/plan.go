@@ -81,7 +81,7 @@ type Plan struct {
 	unshard          []int
 	databases        int                     // the value to which cluster-databases is raised, or 0
 	tight            bool                    // a primary gets close to its memory limit
-	needsCompression bool                    // a primary would get close to it without string-compression
+	needsCompression bool                    // a primary would get close to it without compression
 	needsLoan        bool                    // a primary that is flushed could not take the data without LendRoom
 	victims          map[int]bool            // see Victims
 	policies         config.DatabasePolicies // all that the target will have; nil: as before

@@ -100,7 +100,7 @@ func (p *Plan) policy(n *health.Node, db int) config.EvictionPolicy {
 // Policy returns the eviction policy that a database has at a primary while the keys are written.
 func (p *Plan) Policy(at Primary, db int) config.EvictionPolicy { return p.policy(at.node(), db) }
 
-// SetPolicies gives the target its eviction policies, and string-compression. It comes before any key is deleted or written. A refusal
+// SetPolicies gives the target its eviction policies, and compression. It comes before any key is deleted or written. A refusal
 // is an error only if the check for room has relied on them.
 func (p *Plan) SetPolicies(out *terminal.Progress) error {
 	for _, d := range p.early {

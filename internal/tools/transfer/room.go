@@ -10,26 +10,27 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/tools/balance"
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/saving"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 // room is a primary in the check for room, which is that of slot moves (balance.Intake).
 type room struct {
 	balance.Intake
-	indexes    int64                // the part of Added that is only estimated
-	arriving   map[int]balance.Size // by database
-	lent       bool                 // an interrupted restore has raised its limit
-	compresses bool
-	saving     int64 // by string-compression; Added is without it if the primary compresses
+	indexes     int64                // the part of Added that is only estimated
+	arriving    map[int]balance.Size // by database
+	lent        bool                 // an interrupted restore has raised its limit
+	compression saving.Settings
+	savings     savings // Added is without those that its settings achieve
 }
 
 // add counts some bytes of the keys of a database, with their share of its indexes. Compression would save some of them.
-func (r *room) add(db int, d *Database, bytes, saving int64) {
+func (r *room) add(db int, d *Database, bytes int64, saved savings) {
 	share := float64(bytes) / float64(max(d.keyBytes(), 1))
 	indexes := int64(share * float64(d.IndexBytes))
-	r.saving += saving
-	if r.compresses {
-		bytes = max(bytes-saving, 0)
+	r.savings = r.savings.plus(saved)
+	if r.compression.Any() {
+		bytes = max(bytes-saved.with(r.compression), 0)
 		share = float64(bytes) / float64(max(d.keyBytes(), 1))
 	}
 	r.Added, r.indexes = r.Added+bytes+indexes, r.indexes+indexes
@@ -59,7 +60,7 @@ func (p *Plan) planMemory() error {
 	}
 	err := p.place(rooms)
 	for _, r := range rooms {
-		p.needsCompression = p.needsCompression || r.compresses && !r.ample(r.saving)
+		p.needsCompression = p.needsCompression || (r.compression.Any() && !r.ample(r.savings.with(r.compression)))
 		if r.Added > 0 && !r.ample(0) {
 			err = errors.Join(err, p.judge(r))
 		}
@@ -71,7 +72,7 @@ func (p *Plan) planMemory() error {
 func (p *Plan) rooms() (rooms []*room) {
 	t := p.t
 	for _, primary := range t.Primaries {
-		r := &room{Intake: balance.NewIntake(primary.node()), arriving: map[int]balance.Size{}, compresses: p.compresses(primary)}
+		r := &room{Intake: balance.NewIntake(primary.node()), arriving: map[int]balance.Size{}, compression: p.compression(primary)}
 		r.Policy = func(db int) config.EvictionPolicy { return p.policy(r.Node, db) }
 		if earlier, ok := p.earlierLoan(primary); ok {
 			r.Limit, r.lent, p.lent = earlier.limit, true, append(p.lent, earlier)
@@ -81,14 +82,14 @@ func (p *Plan) rooms() (rooms []*room) {
 	}
 	for db, d := range p.from.Databases {
 		if slot, pinned := t.Pins[db]; pinned {
-			rooms[t.Owners[slot]].add(db, d, d.keyBytes(), d.saving)
+			rooms[t.Owners[slot]].add(db, d, d.keyBytes(), d.savings())
 		} else if !slices.Contains(p.unshard, db) {
 			byPrimary := make([]int64, len(rooms))
 			for slot, bytes := range d.Bytes {
 				byPrimary[t.Owners[slot]] += bytes
 			}
 			for i, bytes := range byPrimary {
-				rooms[i].add(db, d, bytes, d.savingAt(func(slot int) bool { return t.Owners[slot] == i }))
+				rooms[i].add(db, d, bytes, d.savingsAt(func(slot int) bool { return t.Owners[slot] == i }))
 			}
 		}
 	}
@@ -107,7 +108,7 @@ func (p *Plan) weigh(r *room) error {
 		}
 		same := p.o.Overwrites(db, key)
 		if d := p.from.Databases[db]; same && d != nil && p.keeps(db) { // the key stays, and that of the source is left out
-			r.Added = max(r.Added-d.sizeAt(r.compresses)/max(d.Keys, 1), 0)
+			r.Added = max(r.Added-d.sizeAt(r.compression)/max(d.Keys, 1), 0)
 			return false
 		}
 		return same
@@ -146,8 +147,8 @@ func (p *Plan) judge(r *room) error {
 	if excess > short.Evictable && p.o.AssumeRoom {
 		overruled = true
 	} else if excess > short.Evictable {
-		if !r.compresses && r.Node.CanCompress() && excess-r.saving <= short.Evictable {
-			limit += ", or switch string-compression on, which would save about " + terminal.Size(r.saving)
+		if setting, saved := r.compressionAdvice(excess - short.Evictable); setting != "" {
+			limit += ", or switch " + setting + " on, which would save about " + terminal.Size(saved)
 		}
 		return fmt.Errorf("%s; raise its %s. If you know that the data fits, add --assume-room", facts, limit)
 	}

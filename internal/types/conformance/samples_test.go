@@ -11,7 +11,7 @@
 //	inspect                       optional: the next lines show state that the digest leaves out
 //	XINFO GROUPS $key
 //
-// $text is 20 kB of text. Strings are compressed in all tests.
+// $text is 20 kB of text. Strings are compressed in all tests, and compressed_test.go repeats them with every record compressed.
 //
 // The samples must cover every layout of the type, and one must be big enough for a snapshot to read
 // it in pieces if a layout owns memory.

@@ -49,10 +49,18 @@ func connect(t *testing.T, n *skeintest.Node) server {
 	}
 }
 
+func commonSettings(t *testing.T) skeintest.Settings {
+	settings := skeintest.Settings{"enable-debug-command": "yes", "string-compression": "yes"}
+	if compressesAll(t) {
+		settings["debug-compress-all"] = "yes"
+	}
+	return settings
+}
+
 func start(t *testing.T, settings skeintest.Settings) (*skeintest.Node, server) {
 	t.Helper()
 	t.Parallel()
-	n := skeintest.Server(t, skeintest.Settings{"enable-debug-command": "yes", "string-compression": "yes"}, settings)
+	n := skeintest.Server(t, commonSettings(t), settings)
 	return n, connect(t, n)
 }
 
@@ -153,7 +161,7 @@ func TestAppendOnlyFile(t *testing.T) {
 // Values reach another primary with their whole slot, go back key by key, and reach the replicas.
 func TestSlotMigration(t *testing.T) {
 	t.Parallel()
-	c := skeintest.Cluster(t, 2, 1, skeintest.Settings{"enable-debug-command": "yes", "string-compression": "yes"})
+	c := skeintest.Cluster(t, 2, 1, commonSettings(t))
 	all := samples(t)
 	keys := []string{}
 	for _, s := range all {

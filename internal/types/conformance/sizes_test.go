@@ -11,8 +11,8 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/types/hash"
 	"github.com/skeindb/skein/internal/testkit/labtest"
+	"github.com/skeindb/skein/internal/types/hash"
 	"github.com/skeindb/skein/skeintest"
 )
 

@@ -41,6 +41,10 @@ func newKeyspace(t *testing.T) *keyspace {
 		heap.Close()
 	})
 	table := command.NewTable(types.Specs())
+	if compressesAll(t) {
+		st.CompressAll()
+		command.CompressAll(table)
+	}
 	c := &command.Ctx{Writer: &resp.Writer{}, Env: &command.Env{Table: table}, DB: st.DB(0), Now: 1_700_000_000_000}
 	c.Env.SetLimits(command.DefaultLimits())
 	return &keyspace{st, func(commands ...[]string) resp.Reply {
@@ -53,7 +57,9 @@ func newKeyspace(t *testing.T) *keyspace {
 			c.Buf = c.Buf[:0]
 			c.Reset(table.Lookup(argv), argv)
 			c.PlanKeys()
-			if c.Spec.Run(c); c.Failed {
+			c.Spec.Run(c)
+			c.Settle()
+			if c.Failed {
 				t.Fatalf("%q: %s", words, c.ErrorText)
 			}
 		}
@@ -170,7 +176,8 @@ func TestRelocate(t *testing.T) {
 	k, undisturbed, all := newKeyspace(t), newKeyspace(t), samples(t)
 	k.fill(all)
 	undisturbed.fill(all)
-	if moved, used := k.relocate(nil), k.Heap.Used(); moved < used*99/100 {
+	_, names := k.Names.Size() // which stay in place if compressed records have them
+	if moved, used := k.relocate(nil), k.Heap.Used(); moved < used*99/100 && (!compressesAll(t) || moved < (used-int64(names)-k.Strings.Stats().Memory)*99/100) {
 		t.Errorf("%d of %d bytes have moved", moved, used)
 	}
 	sameStates(t, k.states(all), undisturbed.states(all))

@@ -6,7 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// A source sends each dictionary of string-compression ahead of the first key that has it, so that the keys take the
+// A source sends each dictionary of compressed values ahead of the first key that has it, so that the keys take the
 // same memory at the target and its replicas:
 //
 //	CLUSTER SYNCSLOTS CAPA skein-dictionary bytes
@@ -25,12 +25,13 @@ func (x *exporter) dictionaryMessage() string {
 	return "CAPA"
 }
 
-// addDictionary adds the dictionary of a compressed string, unless it has been sent. The caller holds r.mu.
+// addDictionary adds the dictionary of a compressed value, unless it has been sent. The caller holds r.mu.
 func (r *records) addDictionary(db int, o *store.Obj) {
-	if r.dictionaryMessage == "" || o.Layout() != store.Compressed {
+	value := o.CompressedForm()
+	if r.dictionaryMessage == "" || value == nil {
 		return
 	}
-	field := r.dictionaries.Next(o.DB().Store().Strings, db, o.Bytes())
+	field := r.dictionaries.Next(o.DB().Store().Strings, db, value)
 	if field != nil {
 		r.buf = resp.AppendCommandStrings(r.buf, "CLUSTER", "SYNCSLOTS", r.dictionaryMessage, dictionaryWord, string(field))
 	}

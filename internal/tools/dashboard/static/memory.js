@@ -43,10 +43,13 @@ function drawAnalysis(a, db) {
 }
 
 function compressionNotes(a, total) {
-  const notes = a.saved ? [`String compression saves ${bytes(a.saved)} on the primaries, in all databases.`] : [];
+  const notes = a.saved ? [`Compression saves ${bytes(a.saved)} on the primaries, in all databases.`] : [];
   if (a.savingError) notes.push(`The effect of string-compression could not be estimated: ${a.savingError}.`);
   else if (a.saving > total / 100) notes.push(`Switching string-compression on would save about ${bytes(a.saving)} (${percent(a.saving / total)}) in this database.`);
   else if (a.saving >= 0) notes.push('Switching string-compression on would save next to nothing in this database.');
+  if (a.idleSavingError) notes.push(`The effect of compress-idle-after could not be estimated: ${a.idleSavingError}.`);
+  else if (a.idleSaving > total / 100) notes.push(`Setting compress-idle-after would save up to ${bytes(a.idleSaving)} (${percent(a.idleSaving / total)}) in this database, if all keys are idle.${a.saving > total / 100 ? ' That includes strings of up to 16 kB.' : ''}`);
+  else if (a.idleSaving >= 0) notes.push('Setting compress-idle-after would save next to nothing in this database.');
   return notes;
 }
 

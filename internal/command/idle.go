@@ -1,0 +1,115 @@
+package command
+
+import "github.com/skeindb/skein/internal/data/store"
+
+// A command may find a compressed record (store/idle.go). Expanding one moves it, which would leave a second cursor on
+// that key behind. So a write expands the keys in its arguments when it first finds them, and a read only when its handler
+// has returned. After a write, they are compressed again, unless the use has earned them their room.
+
+// unsettledKey is a key whose record has yet to get the form that it keeps after the command.
+type unsettledKey struct {
+	Key
+	name   []byte // an argument
+	expand bool   // or else compress
+}
+
+// Unsettled reports whether Settle has work.
+func (c *Ctx) Unsettled() bool { return c.objs != nil && len(c.objs.unsettled) != 0 }
+
+// Settle expands or compresses the records that the command has found compressed. Its handler has returned, and it still
+// holds the locks of its keys.
+func (c *Ctx) Settle() {
+	o, moved := c.Obj(0), false
+	for _, k := range c.objs.unsettled {
+		switch found := c.DB.Find(k.Slot, k.Hash, k.name, o); {
+		case !found:
+			moved = moved || !k.expand
+		case k.expand:
+			o.TryExpand()
+		default:
+			o.CompressAgain()
+		}
+	}
+	clear(c.objs.unsettled)
+	c.objs.unsettled = c.objs.unsettled[:0]
+
+	if moved { // the value may have another name or database now
+		for i := range c.Changes {
+			ch := &c.Changes[i]
+			switch db := c.DB.Store().DB(ch.DB); {
+			case !db.Find(ch.Slot, store.Hash(ch.Key), ch.Key, o):
+			case db == c.DB:
+				o.CompressAgain()
+			default:
+				o.CompressLoaded() // that database may have yet to learn from such values
+			}
+		}
+	}
+}
+
+func (c *Ctx) settleLater(k Key, expand bool) {
+	c.Obj(0) // which makes c.objs
+	c.objs.unsettled = append(c.objs.unsettled, unsettledKey{k, c.Argv[k.Arg], expand})
+}
+
+// mayWriteKeys reports whether the command can change the values of its keys.
+func (s *Spec) mayWriteKeys() bool { return s.Flags&(Write|OnlyDeletes|OwnLocks) == Write }
+
+// lookup says what a handler has asked for.
+type lookup uint8
+
+const (
+	readsArg   lookup = iota // the value of a key in the arguments, which counts as a use
+	peeksArg                 // such a key, for another purpose
+	peeksOther               // a key that no argument names
+)
+
+// foundCompressed is called when a lookup has put o on a compressed record, before any access is recorded.
+func (c *Ctx) foundCompressed(k Key, o *store.Obj, how lookup) {
+	switch {
+	case how == peeksOther:
+	case c.Spec.mayWriteKeys():
+		if c.NoTouch || !o.EarnsExpansion(c.Second()) {
+			c.settleLater(k, false)
+		}
+		o.Expand()
+	case how == readsArg && c.Spec.Flags&(Write|OwnLocks) == 0 && !c.NoTouch:
+		if o.EarnsExpansion(c.Second()) {
+			c.settleLater(k, true)
+		}
+	}
+}
+
+// expansionBytes returns what a write allocates to expand its keys.
+func (c *Ctx) expansionBytes() (n int64) {
+	if !c.Spec.mayWriteKeys() || c.DB.Store().IdleStats().Values == 0 {
+		return 0
+	}
+	o := c.Obj(0)
+	for _, k := range c.Keys {
+		if c.DB.Find(k.Slot, k.Hash, c.Argv[k.Arg], o) {
+			n += o.ExpandedBytes()
+		}
+	}
+	return n
+}
+
+// CompressAll makes the commands of a table leave all keys that they write compressed, and look for changes of expanded
+// copies. It is for tests, with Store.CompressAll.
+func CompressAll(t *Table) {
+	for _, spec := range t.All() {
+		run := spec.Run
+		if run == nil || !spec.NamesKeys() {
+			continue
+		}
+		spec.Run = func(c *Ctx) {
+			run(c)
+			c.DB.Store().VerifyCopies()
+			if spec.mayWriteKeys() {
+				for _, k := range c.Keys {
+					c.settleLater(k, false)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,211 @@
+package store
+
+import (
+	"encoding/binary"
+	"unsafe"
+
+	"github.com/skeindb/skein/internal/data/compress"
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// A compressed record holds its inline value in the form of package compress, whatever its type:
+//
+//	| when the next element expires i64? | compressed value |
+//
+// The time is present with an ExpiringLayout, so that a sweep expands nothing. The record keeps its layout, and the value
+// comes back byte for byte, so no type, snapshot or replica knows of it. Bytes expands the value into a copy, and leaves the
+// record alone. DB.Write expands the record itself. Any other way to change the value would change the copy, and be lost.
+//
+// idlepolicy.go says which records are compressed, and idlecheck.go how tests look for changed copies.
+const (
+	flagCompressed = 1 << 4
+	fieldTimeBytes = 8
+
+	// MaxCompressible bounds the inline value, because each use of it expands all of it.
+	MaxCompressible = 16<<10 - 1
+)
+
+// IsCompressed reports whether the record is compressed. That of a string with the layout Compressed never is.
+func (o *Obj) IsCompressed() bool { return o.rec[offFlags]&flagCompressed != 0 }
+
+// CompressedForm returns the value of a compressed record or string, as package compress has made it, or else nil.
+func (o *Obj) CompressedForm() []byte {
+	switch {
+	case o.IsCompressed():
+		return o.rec[int(o.valOff)+o.plainBytes():]
+	case o.Layout() == Compressed:
+		return o.Bytes()
+	}
+	return nil
+}
+
+// StoredLen returns the length of the value as it lies in memory.
+func (o *Obj) StoredLen() int { return o.valLen() }
+
+// plainBytes returns how many bytes come before the compressed form.
+func (o *Obj) plainBytes() int {
+	if o.FieldsExpire() {
+		return fieldTimeBytes
+	}
+	return 0
+}
+
+// expandedCopy is Bytes for a compressed record. The copy is on Go's heap, so it is valid for as long as anyone holds it.
+func (o *Obj) expandedCopy() []byte {
+	form, st := o.CompressedForm(), o.db.st
+	if !o.copied {
+		v := st.Strings.Expand(nil, form)
+		o.copy, o.copied = unsafe.SliceData(v), true
+		st.idle.check.watch(v)
+	}
+	return unsafe.Slice(o.copy, compress.Len(form))
+}
+
+// Expand makes a compressed record plain, which moves it. It cannot fail, and allocates at most 16 kB more than the key.
+func (o *Obj) Expand() {
+	if o.IsCompressed() {
+		v := o.expandedCopy()
+		copy(o.replaceInline(len(v)), v)
+		o.db.st.idle.check.verify()
+	}
+}
+
+// ExpandedBytes returns the size of a compressed record after Expand, and 0 for any other.
+func (o *Obj) ExpandedBytes() int64 {
+	if !o.IsCompressed() {
+		return 0
+	}
+	return int64(o.valOff) + int64(compress.Len(o.CompressedForm()))
+}
+
+// TryExpand is Expand for a caller that has claimed no room. It does nothing if the heap has none.
+func (o *Obj) TryExpand() {
+	heap, need := o.db.st.Heap, o.ExpandedBytes()
+	if need > 0 && heap.Claim(need, mem.Growing) {
+		o.Expand()
+		heap.Unclaim(need)
+	}
+}
+
+// CompressIdle compresses the record of an idle key, if that saves memory, and returns how many bytes it has freed.
+// The record may move.
+func (o *Obj) CompressIdle() (freed int) {
+	if !o.isCandidate() {
+		return 0
+	}
+	return o.compressWith(o.db.strings.Compress)
+}
+
+// CompressLoaded is CompressIdle for a key that has come from a file or a node, where it may have been compressed.
+func (o *Obj) CompressLoaded() {
+	if o.isCandidate() {
+		o.compressWith(o.db.strings.Receive)
+	}
+}
+
+// CompressAgain is CompressIdle for a record that was expanded only to be changed. It also works after compression has
+// been switched off.
+func (o *Obj) CompressAgain() {
+	if o.Compressible() {
+		o.compressWith(func(v []byte, _ uint64) *compress.Buffer { return o.db.strings.Again(v) })
+	}
+}
+
+// isCandidate reports whether compress-idle-after applies to the record. Strings are left to string-compression if that is on.
+func (o *Obj) isCandidate() bool {
+	st := o.db.st
+	return st.CompressesIdle() && o.Compressible() && (o.Layout() != Raw || !o.db.Compresses() || st.idle.check != nil)
+}
+
+// Compressible reports whether the record is plain and small, and has all elements of its value.
+func (o *Obj) Compressible() bool {
+	return o.rec[offFlags]&(flagCompressed|flagApart) == 0 && (!o.has(ownsMemory) || o.has(oneBlock)) && !o.has(indexed) &&
+		o.valLen() > 0 && o.valLen() <= MaxCompressible && o.Reader() == nil
+}
+
+// reviseRecord is Recompress for a compressed record.
+func (o *Obj) reviseRecord(which compress.Revisit) (work int) {
+	c, form := o.db.strings, o.CompressedForm()
+	must, work := c.Stranded(form), compress.Len(form)
+	if !o.db.st.CompressesIdle() || (!must && !c.WorthRevising(form, which)) {
+		return 0
+	}
+
+	o.encodeRecord(must, func(v []byte, keyHash uint64) *compress.Buffer { return c.Revise(v, keyHash, which) })
+	return work
+}
+
+type encoder func(v []byte, keyHash uint64) *compress.Buffer
+
+// compressWith compresses a compressible record, and returns how many bytes that has freed.
+func (o *Obj) compressWith(encode encoder) (freed int) {
+	before := o.capacity()
+	if o.db.st.idle.check != nil {
+		o.encodeRecord(true, o.db.strings.Force)
+	} else {
+		o.encodeRecord(false, encode)
+	}
+	return before - o.capacity()
+}
+
+// encodeRecord stores the value as encode returns it. Only with must may the record grow, or become plain.
+func (o *Obj) encodeRecord(must bool, encode encoder) {
+	st := o.db.st
+	need := max(o.ExpandedBytes(), int64(len(o.rec)))
+	if !st.Heap.Claim(need, mem.Changing) {
+		return
+	}
+	defer st.Heap.Unclaim(need)
+
+	b := encode(o.Bytes(), o.hash)
+	if b == nil {
+		if must {
+			o.Expand()
+		}
+		return
+	}
+	defer b.Release()
+
+	plain, fieldTime := o.plainBytes(), o.FieldTime()
+	n := plain + len(b.Bytes)
+	if size := headerLen(len(o.Key()), o.ExpireAt() != 0, n >= longValue) + len(o.Key()) + n; !must && st.Heap.SizeFor(size) >= o.capacity() {
+		st.Strings.Free(b.Bytes)
+		return
+	}
+
+	v := o.replaceInline(n)
+	if plain != 0 {
+		binary.LittleEndian.PutUint64(v, uint64(fieldTime))
+	}
+	copy(v[plain:], b.Bytes)
+	o.rec[offFlags] |= flagCompressed
+	st.idle.count(b.Bytes, 1)
+}
+
+// replaceInline moves the record to a plain one with n undefined bytes, and returns those. What the value owns stays.
+func (o *Obj) replaceInline(n int) []byte {
+	o.freeCompressed()
+	o.rec[offFlags] &^= flagCompressed
+	o.rewrite(o.ExpireAt(), n, 0, n >= longValue)
+	o.copy, o.copied = nil, false
+	return o.rec[o.valOff:]
+}
+
+// freeCompressed gives up the dictionary of a record that is about to be freed or replaced.
+func (o *Obj) freeCompressed() {
+	if o.IsCompressed() {
+		o.db.st.forgetCompressed(o.CompressedForm())
+	}
+}
+
+func (st *Store) forgetCompressed(form []byte) {
+	st.idle.count(form, -1)
+	st.Strings.Free(form)
+}
+
+// mustBePlain guards the ways to change a record.
+func (o *Obj) mustBePlain() {
+	if o.IsCompressed() {
+		panic("store: a compressed record was changed without DB.Write")
+	}
+}

@@ -1,0 +1,341 @@
+package conformance
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testkit/labtest"
+	"github.com/skeindb/skein/skeintest"
+)
+
+// The tests in this file are about compress-idle-after: which records it compresses, and that data fits.
+
+const idleKeys = 8000
+
+var idleSettings = skeintest.Settings{"string-compression": "no", "compress-idle-after": "3600", "repl-backlog-size": "16kb"}
+
+func idleKey(i int) string { return fmt.Sprint("{tag}", i) }
+
+// idleText returns about 600 bytes, of which a third compresses only with a dictionary, and a tenth not at all.
+func idleText(i int) string {
+	own, common := rand.New(rand.NewPCG(uint64(i), 1)), rand.New(rand.NewPCG(0, 0))
+	text := fmt.Sprintf("%x%x%x%x", own.Uint64(), own.Uint64(), own.Uint64(), own.Uint64())
+	for range 33 {
+		text += fmt.Sprintf("%x", common.Uint64())
+	}
+	return text
+}
+
+// writeIdleKey returns a command that creates key i, as one of four types.
+func writeIdleKey(i int) []string {
+	key, text := idleKey(i), idleText(i)
+	switch i % 4 {
+	case 0:
+		return []string{"HSET", key, "first-name", "a", "last-name", "b", "street", "c", "country", "d", "visits", "1", "biography", text}
+	case 1:
+		return []string{"JSON.SET", key, "$", `{"text":"` + text + `"}`}
+	case 2:
+		return []string{"RPUSH", key, text[:300], text[300:]}
+	}
+	return []string{"SET", key, text}
+}
+
+func readIdleKey(i int) []string {
+	key := idleKey(i)
+	return [][]string{{"HGETALL", key}, {"JSON.GET", key}, {"LRANGE", key, "0", "-1"}, {"GET", key}}[i%4]
+}
+
+func (run server) forIdleKeys(from, to int, command func(i int) []string) {
+	var commands [][]string
+	for i := from; i < to; i++ {
+		commands = append(commands, command(i))
+	}
+	run(commands...)
+}
+
+func (run server) idle(t *testing.T, field string) int64 {
+	return run.number(t, "memory", "idle_compression_"+field)
+}
+
+// awaitIdle waits until the number of compressed records is within some bounds, and no walk is running.
+func (run server) awaitIdle(t *testing.T, least, most int64) {
+	t.Helper()
+	labtest.Eventually(t, func() string {
+		walking := run.idle(t, "converting") + run.number(t, "memory", "string_compression_converting")
+		if n := run.idle(t, "values"); n < least || n > most || walking != 0 {
+			return fmt.Sprintf("%d records are compressed, want %d to %d; %d walks are running", n, least, most, walking)
+		}
+		return ""
+	})
+}
+
+// plain counts the keys in a range that have their full size.
+func (run server) plain(from, to int) (n int) {
+	for i := from; i < to; i++ {
+		if run.do("MEMORY", "USAGE", idleKey(i)).Int > 500 {
+			n++
+		}
+	}
+	return n
+}
+
+// limitTo sets maxmemory so that the given percentage of it is used.
+func (run server) limitTo(t *testing.T, percent int64) (limit int64) {
+	limit = run.number(t, "memory", "used_memory") * 100 / percent
+	run.do("CONFIG", "SET", "maxmemory", fmt.Sprint(limit))
+	return limit
+}
+
+// startIdle returns a node whose keys have all been compressed for being idle, and the digest of its data.
+func startIdle(t *testing.T, more skeintest.Settings) (*skeintest.Node, server, string) {
+	t.Parallel()
+	n := skeintest.Server(t, commonSettings(t), idleSettings, more)
+	run := connect(t, n)
+	run.forIdleKeys(0, idleKeys, writeIdleKey)
+	digest := run.do("DEBUG", "DIGEST").Text()
+	n.Advance(2 * time.Hour)
+	run.awaitIdle(t, idleKeys*97/100, idleKeys)
+	return n, run, digest
+}
+
+func (run server) wantDigest(t *testing.T, want string) {
+	t.Helper()
+	if got := run.do("DEBUG", "DIGEST").Text(); got != want {
+		t.Errorf("the data has changed: %d keys have the digest %s, want %s", run.do("DBSIZE").Int, got, want)
+	}
+}
+
+var policies = []string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-lrm", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-lrm", "volatile-random", "volatile-ttl"}
+
+func eachPolicy(t *testing.T, test func(t *testing.T, settings skeintest.Settings)) {
+	t.Parallel()
+	tested := policies
+	if testing.Short() {
+		tested = policies[:4]
+	}
+	for _, policy := range tested {
+		t.Run(policy, func(t *testing.T) { test(t, skeintest.Settings{"maxmemory-policy": policy}) })
+	}
+}
+
+func TestOnlyIdleKeysAreCompressed(t *testing.T) {
+	eachPolicy(t, func(t *testing.T, settings skeintest.Settings) {
+		n, run := start(t, skeintest.Settings{"string-compression": "no", "compress-idle-after": "3600", "maxmemory-policy": settings["maxmemory-policy"]})
+		run.forIdleKeys(0, idleKeys/2, writeIdleKey)
+		n.Advance(50 * time.Minute)
+		run.forIdleKeys(idleKeys/2, idleKeys, writeIdleKey)
+		n.Advance(50 * time.Minute)
+
+		run.awaitIdle(t, idleKeys*47/100, idleKeys/2)
+		if plain := run.plain(idleKeys/2, idleKeys); plain != idleKeys/2 {
+			t.Errorf("only %d of the %d keys in use are plain", plain, idleKeys/2)
+		}
+		if strings := run.number(t, "memory", "string_compression_values"); strings != 0 || run.idle(t, "short_of_memory") != 0 {
+			t.Errorf("INFO reports %d compressed strings, or a lack of memory", strings)
+		}
+	})
+}
+
+// The node is fuller than the guide advises, so that the keys that chance would expand do not fit.
+func TestUsingEveryKeyOnceNeedsNoMemory(t *testing.T) {
+	eachPolicy(t, func(t *testing.T, settings skeintest.Settings) {
+		n, run, _ := startIdle(t, settings)
+		run.forIdleKeys(0, idleKeys, func(i int) []string { return []string{"EXPIRE", idleKey(i), "1000000"} })
+		n.Advance(2 * time.Hour)
+		run.awaitIdle(t, idleKeys*95/100, idleKeys)
+		digest := run.do("DEBUG", "DIGEST").Text()
+		run.limitTo(t, 94)
+
+		run.forIdleKeys(0, idleKeys, readIdleKey)
+		run.forIdleKeys(0, idleKeys, func(i int) []string { return []string{"EXPIRE", idleKey(i), "2000000"} })
+		run.forIdleKeys(0, idleKeys, func(i int) []string { return []string{"RENAME", idleKey(i), idleKey(-i - 1)} })
+		run.forIdleKeys(0, idleKeys, func(i int) []string { return []string{"RENAME", idleKey(-i - 1), idleKey(i)} })
+		run.wantDigest(t, digest)
+	})
+}
+
+func TestHotKeysAreExpandedInAFullNode(t *testing.T) {
+	eachPolicy(t, func(t *testing.T, settings skeintest.Settings) {
+		_, run, _ := startIdle(t, settings)
+		percent := int64(92)
+		if strings.HasPrefix(settings["maxmemory-policy"], "allkeys") {
+			percent = 99
+		}
+		run.limitTo(t, percent)
+
+		labtest.Eventually(t, func() string {
+			for range 40 {
+				run(readIdleKey(1), []string{"HINCRBY", idleKey(0), "visits", "1"})
+			}
+			if run.plain(0, 2) != 2 {
+				return "a hot key is still compressed"
+			}
+			return ""
+		})
+	})
+}
+
+func TestKeysInUseAreCompressedLast(t *testing.T) {
+	n, run := start(t, idleSettings)
+	const recent = idleKeys * 3 / 4
+	run.forIdleKeys(0, recent, writeIdleKey)
+	n.Advance(30 * time.Minute)
+	run.forIdleKeys(recent, idleKeys, writeIdleKey)
+	digest := run.do("DEBUG", "DIGEST").Text()
+
+	limit := run.limitTo(t, 98)
+	run.await(t, "memory", "idle_compression_short_of_memory:1")
+	run.awaitIdle(t, 1, recent/2) // no more than it takes
+	if used, plain := run.number(t, "memory", "used_memory"), run.plain(recent, idleKeys); used > limit*95/100 || plain != idleKeys-recent {
+		t.Errorf("%d of %d bytes are used, and %d of the %d newest keys are plain", used, limit, plain, idleKeys-recent)
+	}
+
+	run.do("CONFIG", "SET", "maxmemory", "0")
+	labtest.Eventually(t, func() string {
+		n.Advance(time.Minute)
+		return strings.TrimPrefix(fmt.Sprint(run.idle(t, "short_of_memory")), "0")
+	})
+	run.wantDigest(t, digest)
+}
+
+func TestSwitchingOffExpandsAsFarAsMemoryAllows(t *testing.T) {
+	eachPolicy(t, func(t *testing.T, settings skeintest.Settings) {
+		_, run, digest := startIdle(t, settings)
+		limit := (run.number(t, "memory", "used_memory") + run.idle(t, "saved_bytes")/2) * 100 / 90
+		run.do("CONFIG", "SET", "maxmemory", fmt.Sprint(limit), "compress-idle-after", "0")
+		run.awaitIdle(t, idleKeys/4, idleKeys*3/4)
+
+		run.forIdleKeys(0, idleKeys, func(i int) []string { return []string{"PERSIST", idleKey(i)} })
+		if used := run.number(t, "memory", "used_memory"); used > limit*95/100 {
+			t.Errorf("%d of %d bytes are used", used, limit)
+		}
+		run.wantDigest(t, digest)
+
+		run.do("CONFIG", "SET", "maxmemory", "0")
+		run.awaitIdle(t, 0, 0)
+		run.await(t, "memory", "string_compression_dictionary_bytes:0")
+		run.wantDigest(t, digest)
+	})
+}
+
+// The limit has room for half of the data without compression.
+var idleLimit = skeintest.Settings{"maxmemory": "4mb", "maxmemory-policy": "allkeys-lru"}
+
+func TestIdleDataFitsAfterARestart(t *testing.T) {
+	t.Parallel()
+	for name, file := range map[string]skeintest.Settings{
+		"snapshot": {"save": "1000000 1"},
+		"commands": {"appendonly": "yes", "appendfsync": "no", "auto-aof-rewrite-percentage": "0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := skeintest.Server(t, commonSettings(t), idleSettings, idleLimit, file)
+			run := connect(t, n)
+			run.do("CONFIG", "SET", "maxmemory", "0") // until the restart
+			run.forIdleKeys(0, idleKeys, writeIdleKey)
+			digest := run.do("DEBUG", "DIGEST").Text()
+			n.Advance(2 * time.Hour)
+			run.awaitIdle(t, idleKeys*97/100, idleKeys)
+			run.do("SAVE")
+			n.Restart()
+
+			run = connect(t, n)
+			run.do("SETNX", idleKey(0), "x") // which evicts if the data does not fit
+			run.wantDigest(t, digest)
+		})
+	}
+}
+
+func TestIdleDataIsAsSmallOnReplicasAndAfterAMove(t *testing.T) {
+	t.Parallel()
+	c := skeintest.Cluster(t, 2, 1, commonSettings(t), idleSettings)
+	source, target, slot := c.Owner("tag"), c.Owner("b"), int(hashslot.Slot([]byte("tag")))
+	run := connect(t, source)
+	run.forIdleKeys(0, idleKeys, writeIdleKey)
+	digest := run.do("DEBUG", "DIGEST").Text()
+	for _, n := range append(source.Replicas(), source) {
+		connect(t, n).do("CONFIG", "SET", "compress-idle-after", "1")
+	}
+	run.awaitIdle(t, idleKeys*97/100, idleKeys)
+	connect(t, source.Replicas()[0]).awaitIdle(t, idleKeys*97/100, idleKeys)
+	want := run.number(t, "memory", "allocator_allocated")
+
+	c.MoveSlots(slot, slot, target) // where no key has been idle for long enough
+	for _, n := range append(target.Replicas(), target) {
+		run := connect(t, n)
+		labtest.Eventually(t, func() string {
+			if keys := run.do("DBSIZE").Int; keys != idleKeys {
+				return fmt.Sprintf("%v has %d keys", n, keys)
+			}
+			return ""
+		})
+		if got := run.number(t, "memory", "allocator_allocated"); got > want*11/10 {
+			t.Errorf("%v needs %d bytes, and the source %d", n, got, want)
+		}
+		run.wantDigest(t, digest)
+	}
+}
+
+func TestFieldsOfIdleHashesExpireWithoutExpandingThem(t *testing.T) {
+	n, run := start(t, idleSettings)
+	const hashes = idleKeys / 2
+	run.forIdleKeys(0, hashes, func(i int) []string { return writeIdleKey(4 * i) })
+	run.forIdleKeys(0, hashes, func(i int) []string { return []string{"HEXPIRE", idleKey(4 * i), "10000", "FIELDS", "1", "visits"} })
+	n.Advance(2 * time.Hour)
+	run.awaitIdle(t, hashes*97/100, hashes)
+
+	run.do("CONFIG", "SET", "compress-idle-after", "1000000") // so that no walk compresses them again
+	n.Advance(time.Hour)
+	run.await(t, "stats", fmt.Sprint("expired_subkeys:", hashes))
+	run.awaitIdle(t, hashes*97/100, hashes)
+}
+
+// compressedKeyspace returns a store with some compressed strings, and without room to expand any.
+func compressedKeyspace(t *testing.T, keys ...string) *keyspace {
+	k := newKeyspace(t)
+	k.SetCompression(false)
+	k.SetIdleAfter(1)
+	for _, key := range keys {
+		k.run.do("SET", key, strings.Repeat("text", 4000))
+	}
+	k.each(func(o *store.Obj) { o.CompressIdle() })
+	return k
+}
+
+func TestDeletionsAndFailedWritesLeaveNothingExpanded(t *testing.T) {
+	k := compressedKeyspace(t, "a", "b", "c")
+	taken := k.Heap.Taken()
+	k.run([]string{"GETDEL", "a"}, []string{"DEL", "b"})
+	if now := k.Heap.Taken(); now > taken {
+		t.Errorf("deletions have taken %d more bytes", now-taken)
+	}
+	k.run.do("SETNX", "c", "x")
+	if left := k.IdleStats().Values; left != 1 {
+		t.Errorf("%d records are compressed, want 1", left)
+	}
+}
+
+// A transaction's and a script's commands, and a blocked one, each settle their keys.
+func TestNestedWritesLeaveKeysCompressed(t *testing.T) {
+	_, run, _ := startIdle(t, nil)
+	run.do("CLIENT", "NO-TOUCH", "ON") // so that no use earns an expansion
+	before := run.idle(t, "values")
+	run([]string{"MULTI"}, []string{"HSET", idleKey(0), "visits", "2"}, []string{"RPUSH", idleKey(2), "x"}, []string{"EXEC"})
+	run.do("EVAL", "redis.call('HSET', KEYS[1], 'visits', 2) redis.call('APPEND', ARGV[1], 'x')", "1", idleKey(4), idleKey(3))
+	run.do("BLMOVE", idleKey(6), idleKey(10), "LEFT", "LEFT", "0")
+	if after := run.idle(t, "values"); after < before {
+		t.Errorf("%d records have been expanded", before-after)
+	}
+}
+
+func TestKeysThatMoveToAnotherDatabaseStayCompressed(t *testing.T) {
+	_, run, _ := startIdle(t, nil)
+	run.do("CONFIG", "SET", "compress-idle-after", "1000000") // so that no walk compresses them again
+	run.forIdleKeys(0, idleKeys, func(i int) []string { return []string{"MOVE", idleKey(i), "1"} })
+	run.awaitIdle(t, idleKeys*3/4, idleKeys)
+}
