@@ -98,13 +98,12 @@ func TestPagesNamedInSource(t *testing.T) {
 	}
 }
 
-func TestIndexListsEveryUserPage(t *testing.T) {
+func TestIndexListsEveryPage(t *testing.T) {
 	t.Parallel()
 	readme := readFile(t, root+"/docs/README.md")
 	for _, path := range sourceFiles(t) {
 		page := strings.TrimPrefix(path, root+"/")
-		dir := filepath.Dir(page)
-		if (dir == "docs/guides" || dir == "docs/reference") && filepath.Ext(page) == ".md" && !strings.Contains(readme, "("+strings.TrimPrefix(page, "docs/")+")") {
+		if strings.HasPrefix(page, "docs/") && page != "docs/README.md" && filepath.Ext(page) == ".md" && !strings.Contains(readme, "("+strings.TrimPrefix(page, "docs/")+")") {
 			t.Errorf("docs/README.md has no link to %s", page)
 		}
 	}
