@@ -35,7 +35,7 @@ func startNode(t *testing.T, directives ...string) *Server {
 }
 
 // runUntilCleanup returns when the server is ready.
-func runUntilCleanup(t *testing.T, s *Server) {
+func runUntilCleanup(t testing.TB, s *Server) {
 	t.Helper()
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	go func() { ended <- s.Run(context.Background(), func() { close(ready) }) }()
