@@ -39,7 +39,7 @@ type loop struct {
 	waiting    line       // the others
 	turns      uint       // of connections, so far
 	tickets    uint64     // the last one given; see socket.ticket
-	reading    bool       // a worker has round
+	spareRound *round     // nil while a worker has it
 	outbox     *outbox    // nil: no reply waits
 	spare      *outbox    // an empty one, or nil
 	called     bool       // a worker is runnable that has not looked at the lines yet
@@ -51,8 +51,6 @@ type loop struct {
 	idle       []worker // the one that has worked last is at the end
 
 	quickSince atomic.Int64 // when the latest quick turn began; 0 if none runs
-
-	round round
 }
 
 // worker wakes a goroutine that waits for work, or ends it by being closed.
@@ -235,7 +233,7 @@ func (l *loop) step() bool {
 		l.attend(l.read.pop(), true)
 	case l.unfinished.n > 0: // after the replies to reads, which must not wait for a disk
 		l.read, l.unfinished = l.unfinished, line{}
-	case l.waiting.n > 1 && !l.reading:
+	case l.waiting.n > 1:
 		l.readRound()
 	case l.waiting.n > 0:
 		l.attend(l.waiting.pop(), false)

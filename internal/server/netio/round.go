@@ -31,8 +31,16 @@ type round struct {
 }
 
 // readRound reads for the first connections that wait. The caller holds mu, which is released meanwhile.
+//
+// On a saturated node a worker is often preempted here. The next one then makes rounds too, because single turns cost more.
 func (l *loop) readRound() {
-	conns, ops, got := l.round.conns[:0], l.round.ops[:0], l.round.got[:0]
+	r := l.spareRound
+	if r == nil {
+		r = new(round)
+	}
+	l.spareRound = nil
+
+	conns, ops, got := r.conns[:0], r.ops[:0], r.got[:0]
 	for len(conns) < maxRound && l.waiting.n > 0 {
 		c := l.waiting.pop()
 		conns = append(conns, c)
@@ -41,7 +49,6 @@ func (l *loop) readRound() {
 			k.pending = 0
 		}
 	}
-	l.reading = true
 	if l.eager() {
 		l.cover()
 	}
@@ -67,7 +74,7 @@ func (l *loop) readRound() {
 		l.read.push(c)
 	}
 	clear(conns)
-	l.reading = false
+	l.spareRound = r
 }
 
 // outbox holds replies until their round ends, and the lock wr of their connections.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -192,12 +193,27 @@ func TestFullRounds(t *testing.T) {
 			once++
 		}
 	}
-	if once < len(clients)/2 || once != len(seen) { // a second worker may take some while the first reads
+	if once != len(clients) || once != len(seen) {
 		t.Errorf("%d of %d requests were shown once, of %d reads", once, len(clients), len(seen))
 	}
 	if st := w.s.Stats(); st.RingCalls == 0 || st.RingMoves < st.RingCalls*maxRound/4 {
 		t.Errorf("%d transfers in %d calls", st.RingMoves, st.RingCalls)
 	}
+}
+
+// A worker that is held up while it reads, as by preemption, does not make the others serve each client alone.
+func TestRoundsGoOnBesideAWorkerThatIsHeldUp(t *testing.T) {
+	var rounds atomic.Int32
+	release := make(chan struct{})
+	w, clients := oneLoop(t, Options{Received: func([][]byte) {
+		if round := rounds.Add(1); round == 1 {
+			<-release
+		}
+	}}, 3*maxRound)
+	defer close(release)
+
+	w.inOneRound(clients, func(_ int, c *client) { c.send("PING") })
+	poll(t, "two more rounds are read", func() bool { return rounds.Load() == 3 })
 }
 
 // Handlers that wait hold up neither the replies before them nor the requests behind them, and the workers that
