@@ -122,11 +122,15 @@ func (x *Index) addVectors(c *change, park bool) {
 func (b *Batch) apply(c *change) {
 	x := b.x
 	old, hash, id := x.findDoc(c.key), ds.Hash(c.key), uint32(0)
-	if old != 0 {
+	counted := old != 0 && c.put && x.docs.At(old).countsLike(&c.doc)
+	if old != 0 && !counted {
 		x.count(x.docs.At(old), -1)
 	}
-	if c.put {
+	if c.put && !counted {
 		x.count(&c.doc, 1)
+	}
+
+	if c.put {
 		r := b.encode(c)
 		if old != 0 && len(x.paused) == 0 {
 			if d := x.docs.At(old); bytes.Equal(x.record(d), r) { // no indexed value has changed

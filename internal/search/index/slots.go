@@ -31,6 +31,11 @@ func (x *Index) count(d *document, sign int) {
 	}
 }
 
+// countsLike reports whether two documents add the same to the totals.
+func (d *document) countsLike(other *document) bool {
+	return d.slot == other.slot && d.length == other.length && (d.expireAtMs == math.MaxInt64) == (other.expireAtMs == math.MaxInt64)
+}
+
 // totals returns the number and the length of the documents in the scope's slots, and notes whether there
 // are others. It must be called before the first pause.
 func (r *reader) totals() Stats {
