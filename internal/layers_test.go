@@ -15,7 +15,7 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: textfile pemfile rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
+	base: textfile pemfile rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield spin clock lua lualib stats compat
 	data: mem compress ds fieldnames store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo gate upkeep writeorder waits engine expire evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
@@ -54,6 +54,7 @@ const layers = `
 	logfmt:
 	journal:
 	yield:
+	spin:
 	libm:
 	lua: libm
 	lualib: lua
@@ -99,7 +100,7 @@ const layers = `
 	ds/dstest: ds mem
 	compress: mem
 	fieldnames: ds mem
-	store: compress ds fieldnames hashslot mem
+	store: spin compress ds fieldnames hashslot mem
 	rdb: procs compress ds hashslot lzf mem resp store yield
 
 	# commands
@@ -120,7 +121,7 @@ const layers = `
 	gate: command hashslot waits
 	upkeep: hashslot
 	writeorder: rawio
-	engine: writeorder upkeep procs outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield waits
+	engine: spin writeorder upkeep procs outage clientinfo command compat gate glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch yield waits
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	defrag: config engine gate stats store yield
@@ -136,13 +137,13 @@ const layers = `
 	function: command compat engine gate glob lua lualib rdb resp stats store
 
 	# The packages below internal/search share one rule, and may import each other.
-	search/*: libm procs bitvec command config ds engine gate glob hashslot mem rdb resp route stats store types/* yield
+	search/*: spin libm procs bitvec command config ds engine gate glob hashslot mem rdb resp route stats store types/* yield
 
 	# files and replicas: the change log and snapshots lie below their three users
-	changelog: command engine gate rdb resp
+	changelog: spin command engine gate rdb resp
 	snapshot: changelog engine gate rdb store
 	persist: command config disk engine gate rdb snapshot stats store
-	aof: textfile procs changelog command config disk engine gate clock persist rdb resp snapshot stats store
+	aof: spin textfile procs changelog command config disk engine gate clock persist rdb resp snapshot stats store
 	repl: compat disk reasons ds upkeep client replclient changelog command engine gate insync clock rdb resp role snapshot stats store waits
 	aside: aof changelog config disk clock provenance rdb snapshot stats store
 	ack: aof engine repl

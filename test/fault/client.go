@@ -100,7 +100,7 @@ func (c *client) send(commands [][]string) (w *write, reply resp.Reply, p *proce
 			break
 		}
 		w.node, w.shard, w.sent = n, n.shard, c.now()
-		replies, err := conn.exchange(clientTimeout, pipeline...)
+		replies, err := c.exchangeWithPadding(conn, pipeline)
 		w.answered = c.now()
 		c.mix(uint64(w.answered))
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 
 // Every generated schedule survives its text form, and the ingredients use every step.
 func TestFaultSchedulesParse(t *testing.T) {
-	used := map[string]bool{"restart": true, "expect-primary": true, "hold": true, "timeouts": true} // no seed uses them
+	used := map[string]bool{"restart": true, "expect-primary": true, "hold": true, "timeouts": true, "slow-pipeline": true} // no seed uses them
 	for seed := range uint64(2000) {
 		names := Ingredients()
 		if seed >= 100 { // it adds hundreds of lines, and no step

@@ -47,6 +47,7 @@ func init() {
 		"start-offline": {"NODES", whileDown((*run).startOffline)},
 		"slow-cpu":      {"NODES DURATION", each((*run).slowCPU)},
 		"long-command":  {"NODES DURATION", each((*run).longCommand)},
+		"slow-pipeline": {"NODES GROUP DURATION", each((*run).sendSlowPipeline)},
 
 		"rate":        {"KB", (*run).limitRates},
 		"writes":      {"NODES GROUP KB DURATION", each((*run).offerWrites)},

@@ -109,11 +109,14 @@ func (x *executor) excludesScripts(spec *command.Spec) bool {
 }
 
 // staysInSlot reports whether the planned script needs only the lock of its declared keys' slot.
-// On a node that has all slots, scripts may use any key.
 func (x *executor) staysInSlot(spec *command.Spec) bool {
-	v, p := x.e.view.Load(), x.ctx.Program
-	return v.Cluster && v.Held != nil && x.locks.kind == heldSlot && x.rule().checked &&
-		spec.Program != nil && !p.AnySlot && (p.OneSlot || x.e.Env.Limits().ScriptsOneSlot) &&
+	return x.locks.kind == heldSlot && spec.Program != nil && x.confines(x.ctx.Program)
+}
+
+// confines reports whether a script may not leave the slot of its declared keys. On a node that has all slots, scripts may use any key.
+func (x *executor) confines(p *command.Program) bool {
+	v := x.e.view.Load()
+	return v.Cluster && v.Held != nil && x.rule().checked && !p.AnySlot && (p.OneSlot || x.e.Env.Limits().ScriptsOneSlot) &&
 		slices.ContainsFunc(v.Held[:], func(word uint64) bool { return word != ^uint64(0) })
 }
 

@@ -28,7 +28,14 @@ func (s *Session) runBatch(from, to int) (next int) {
 			return i
 		}
 
+		if i == r.streakEnd {
+			r.streakEnd = s.nextStreak()
+		}
+
 		p := &s.batch[i]
+		if s.e.severalCores {
+			s.touchLockAhead(i)
+		}
 		s.runOne(p)
 		if r.interrupted() {
 			return r.stop()
@@ -45,6 +52,7 @@ func (s *Session) runBatch(from, to int) (next int) {
 }
 
 func (s *Session) endRun() {
+	s.endStreak()
 	s.leavePlace()
 	s.runsTo = 0
 	s.rest()
@@ -52,8 +60,9 @@ func (s *Session) endRun() {
 
 // batchRun is the state of one call of runBatch. Its times are readings of Engine.nanos.
 type batchRun struct {
-	s        *Session
-	from, to int // the commands to run
+	s         *Session
+	from, to  int // the commands to run
+	streakEnd int // the command before which the session looks for a streak; -1 for none
 
 	began int64
 	now   int64 // the end of the last command, at which the next begins
@@ -76,7 +85,10 @@ type batchRun struct {
 // start reads what all commands of the run share.
 func (r *batchRun) start() {
 	s, e := r.s, r.s.e
-	s.runsTo = r.to
+	s.runsTo, r.streakEnd = r.to, -1
+	if r.to-r.from >= shortestStreak {
+		r.streakEnd = r.from
+	}
 	if due := s.meter.sampleDue(r.to - r.from); due {
 		r.sampleHot()
 	}
@@ -87,10 +99,15 @@ func (r *batchRun) start() {
 		r.lease = e.Lease.Look(r.now)
 	}
 	r.began = r.now
-	s.terms.leaseOver, s.leaseEnd = r.now > r.lease, e.Lease.Whole()
+	s.terms.leaseOver = r.now > r.lease
 	s.ctx.Now = e.nowAt(r.now)
 
-	s.nested.reset()
+	if s.joined.any() { // their writes are not acknowledged yet, so they are judged with those of this run
+		r.lease = s.lease.short
+	} else {
+		s.lease = leaseReading{at: r.now, short: r.lease, whole: e.Lease.Whole()}
+		s.nested.reset()
+	}
 	s.reportsChanges = false
 	s.holdPushes()
 	r.dispatch, r.slotStats, r.hotKeys, r.sent = s.dispatch.Load(), e.slotStats.on.Load(), e.Costs.Load(), s.replies.sent
@@ -251,8 +268,8 @@ func (r *batchRun) renewLease() (inDoubt bool) {
 	s := r.s
 	r.lease = s.e.Lease.Look(r.now)
 	s.terms.leaseOver = r.now > r.lease
-	return s.terms.leaseOver || s.e.Lease.WokeAfter(r.began) ||
-		(s.e.Lease.Past(s.leaseEnd, r.now) && s.pending.logged && s.lostSince(r.began, s.batch[r.from:s.running+1]))
+	return s.terms.leaseOver || s.e.Lease.WokeAfter(s.lease.at) ||
+		(s.e.Lease.Past(s.lease.whole, r.now) && s.pending.logged && s.lostSince(s.lease.at, s.batch[r.from:s.running+1]))
 }
 
 // endBatch sends the replies so far, and does the other work that is due once for each batch. The caller holds no locks.
@@ -275,7 +292,7 @@ func (s *Session) endBatch() {
 		s.trimMemory()
 	}
 	if s.plans != nil {
-		s.heapCeiling = 0
+		s.heapCeiling, s.joined = 0, joinedBatches{}
 	} else { // within Feed, the batch may go on
 		s.meter.publishWaits()
 	}

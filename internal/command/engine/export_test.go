@@ -23,3 +23,29 @@ const WaitKinds = endOfWaits
 
 // WatchesForHangups reports whether some claim comes into force as soon as its client closes.
 func (e *Engine) WatchesForHangups() bool { return e.order.Watching() }
+
+// MaxBatch is the number of commands in a full batch.
+const MaxBatch = maxBatch
+
+// Scripts returns how many scripts run, or wait for their locks.
+func (e *Engine) Scripts() int { return int(e.scripts.Load()) }
+
+// StreakRuns reports whether a pipeline has its turn at some lock.
+func (e *Engine) StreakRuns() bool {
+	runs := e.streaks.undeclared.state.Load() == streakRunning
+	for i := range e.streaks.slots {
+		runs = runs || e.streaks.slots[i].state.Load() == streakRunning
+	}
+	return runs
+}
+
+// StreakLength returns the length of the streak with which some input begins.
+func (s *Session) StreakLength(in []byte) (length int) {
+	s.takePlans()
+	defer s.givePlans()
+	_, s.runsTo, _ = s.parse(in)
+	s.running = 0
+	_, length = s.findStreak()
+	s.runsTo = 0
+	return length
+}

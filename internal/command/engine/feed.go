@@ -67,6 +67,8 @@ func (s *Session) runInput(in []byte) (used int) {
 		goesOn := true
 		if cmds > 0 {
 			size, goesOn = s.runPlanned(in[used:], size, cmds, errors.Is(err, resp.ErrMore))
+		} else if s.joined.any() {
+			s.finishBatch()
 		}
 		used += size
 		if !goesOn {
@@ -94,7 +96,7 @@ func (s *Session) runInput(in []byte) (used int) {
 func (s *Session) runPlanned(in []byte, size, cmds int, last bool) (used int, goesOn bool) {
 	s.e.limitClients(s)
 	s.input = int64(size)
-	s.meter.beginBatch(cmds)
+	s.meter.beginBatch(s.joined.commands + cmds)
 	if s.IsImport() {
 		s.Link.Import.BeforeBatch()
 	}
@@ -109,15 +111,24 @@ func (s *Session) runPlanned(in []byte, size, cmds int, last bool) (used int, go
 	if s.blocked.left {
 		return size, false
 	}
+	if ran == maxBatch && size < len(in) && s.mayJoinNext() {
+		s.joined.add(in[:size], ran)
+		return size, true
+	}
 	leftToFinish := last && size == len(in) && !suspended && s.endsLater()
 	if leftToFinish {
 		return size, false
 	}
 
-	s.endBatch()
-	s.meter.publishWaits()
+	s.finishBatch()
 	s.arm()
 	return size, !s.blocked.left && !suspended
+}
+
+// finishBatch is endBatch after the last command of a batch.
+func (s *Session) finishBatch() {
+	s.endBatch()
+	s.meter.publishWaits()
 }
 
 // bigArgument is the size from which CLIENT LIST shows an unfinished argument alone in the

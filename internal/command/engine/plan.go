@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -66,6 +67,22 @@ func (s *Session) batchBytes(in []byte, n int) (used int) {
 		used += k
 	}
 	return used
+}
+
+// eachCommand parses some input once more, without changing the session. It returns what follows the last whole
+// command, and the error that has ended the parsing. spec may be nil.
+func (x *executor) eachCommand(in []byte, visit func(spec *command.Spec, argv [][]byte)) (cut []byte, err error) {
+	var argv [][]byte
+	parser := resp.Parser{MaxBulk: -1}
+	for {
+		var n int
+		argv, n, err = parser.Next(in, argv[:0])
+		in = in[n:]
+		if err != nil {
+			return in, err
+		}
+		visit(x.called(argv), argv)
+	}
 }
 
 // called returns the command that argv calls, nil if there is none. Between nodes, renamed

@@ -47,6 +47,14 @@ func (b *plans) touch(db *store.DB, cmds int) {
 	}
 }
 
+// touchLockAhead takes the cache line of a later command's lock from the other cores, while command i runs. touch has
+// only read that line, and to take it for a whole batch would be too early, because the other cores need it too.
+func (x *executor) touchLockAhead(i int) {
+	if later := i + 2; later < x.runsTo && x.batch[later].key.Slot != x.batch[i].key.Slot {
+		x.e.Store.TouchLock(x.batch[later].key.Slot)
+	}
+}
+
 // member guesses which field or member of its key the command looks up, nil for none.
 func (p *planned) member() []byte {
 	switch at := p.spec.Group.Member; {

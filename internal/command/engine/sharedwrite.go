@@ -1,7 +1,42 @@
 package engine
 
-// One write to the append-only file covers all commands that have run. So a session that has written lets the other
-// ready clients run before it ends its batch. That only delays endBatch, which still decides when replies may leave.
+import "time"
+
+// One write to the append-only file covers all commands that have run. So a session that has written runs the next batches
+// of its own pipeline, and then lets the other ready clients run, before it ends its batch. That only delays endBatch,
+// which still decides when replies may leave.
+
+// A pipeline's first replies wait for no more than about so many commands, and begin no further batch after so long.
+const (
+	mostJoined  = 1024
+	longestJoin = int64(time.Millisecond)
+)
+
+// joinedBatches are the batches of one Feed that have run, but have left their end to the next.
+type joinedBatches struct {
+	input    []byte // all of theirs, for lostSince
+	commands int
+}
+
+func (j *joinedBatches) any() bool { return j.commands > 0 }
+
+// add joins a batch whose input follows that of the others in the same buffer.
+func (j *joinedBatches) add(input []byte, commands int) {
+	if j.any() {
+		input = j.input[:len(j.input)+len(input)]
+	}
+	j.input, j.commands = input, j.commands+commands
+}
+
+// mayJoinNext reports whether a full batch may leave its end to the next one. A Dispatcher ends its batches itself.
+func (s *Session) mayJoinNext() bool {
+	return s.mayShareWrite() && s.joined.commands < mostJoined && s.meter.began-s.lease.at < longestJoin && s.dispatch.Load() == nil && !s.rule().node
+}
+
+// mayShareWrite reports whether the batch needs a write to the file, and nothing demands that it ends at once.
+func (s *Session) mayShareWrite() bool {
+	return s.pending.logged && s.e.SharesFileWrites.Load() && !s.replies.closing && !s.blocked.arming && !s.replies.awaited()
+}
 
 // roundConn is a Conn that knows whether other clients are ready.
 type roundConn interface {
@@ -11,7 +46,7 @@ type roundConn interface {
 
 // endsLater reports whether the last batch of a Feed is left to Finish.
 func (s *Session) endsLater() bool {
-	if !s.pending.logged || !s.e.SharesFileWrites.Load() || s.replies.closing || s.blocked.arming || s.replies.awaited() {
+	if !s.mayShareWrite() {
 		return false
 	}
 

@@ -8,3 +8,6 @@ package mem
 //
 //go:noescape
 func Prefetch(addrs []uintptr)
+
+// PrefetchForWrite is Prefetch for one line that is about to be changed. It also takes the line from other cores.
+func PrefetchForWrite(addr uintptr)

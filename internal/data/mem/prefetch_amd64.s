@@ -16,3 +16,9 @@ next:
 
 done:
 	RET
+
+// func PrefetchForWrite(addr uintptr)
+TEXT ·PrefetchForWrite(SB), NOSPLIT, $0-8
+	MOVQ addr+0(FP), BX
+	BYTE $0x0F; BYTE $0x0D; BYTE $0x0B // PREFETCHW (BX), which the assembler lacks; older processors ignore it
+	RET

@@ -14,3 +14,9 @@ next:
 
 done:
 	RET
+
+// func PrefetchForWrite(addr uintptr)
+TEXT ·PrefetchForWrite(SB), NOSPLIT, $0-8
+	MOVD addr+0(FP), R0
+	PRFM (R0), PSTL1KEEP
+	RET

@@ -3,3 +3,5 @@
 package mem
 
 func Prefetch([]uintptr) {}
+
+func PrefetchForWrite(uintptr) {}

@@ -1,6 +1,6 @@
 package store
 
-import "sync"
+import "github.com/skeindb/skein/internal/base/spin"
 
 // Deferred collects the log entries of consecutive commands, so that the change log's lock is taken once
 // for all of them.
@@ -14,7 +14,7 @@ type Deferred struct {
 	// Log appends commands for a database to the change log, and returns the offset after them.
 	Log func(db int, cmds []byte) (end int64)
 
-	mu     sync.Mutex // taken after slot locks, and before the lock of the log
+	mu     spin.Mutex // taken after slot locks, and before the lock of the log
 	db     int
 	cmds   []byte
 	marked []*mutex

@@ -48,6 +48,11 @@ func (db *DB) TouchAhead(keys []Touch) {
 	fetch(region, keys)
 }
 
+// TouchLock prefetches the lock of a slot for writing.
+func (st *Store) TouchLock(slot uint16) {
+	mem.PrefetchForWrite(uintptr(unsafe.Pointer(&st.stripes[StripeOf(slot)])))
+}
+
 // TouchMembers goes on where TouchAhead has left keys: of each that is a big hash, set or sorted
 // set it brings into the cache what a look-up of member(i) will read, unless that is nil. keys are
 // spoilt by it.

@@ -58,6 +58,7 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/procs"
+	"github.com/skeindb/skein/internal/base/spin"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
@@ -155,7 +156,7 @@ type AOF struct {
 	syncs    atomic.Int64 // how many of those have ended
 	feeds    atomic.Int32 // how many replicas wait in Sendable
 
-	mu        sync.Mutex
+	mu        spin.Mutex
 	free      sync.Cond // signals that the flusher's role is free
 	flushing  bool
 	loan      *loan // nil: the role is not lent

@@ -1,11 +1,11 @@
 package changelog
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/base/spin"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -22,7 +22,7 @@ type Log struct {
 	quiet       atomic.Int64 // see KeepAliveBytes
 	undelivered atomic.Bool  // see AppendQuietly
 
-	mu        sync.Mutex
+	mu        spin.Mutex
 	history   uint64 // counts from 1, and rises whenever readers cannot go on; see Mark
 	id        string
 	id2       string

@@ -26,6 +26,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/base/spin"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/search/lexicon"
@@ -51,7 +52,7 @@ type Index struct {
 	fields          []field
 
 	// The lock order is writer, mu, pausedMu. Changing what follows needs both writer and mu.
-	writer  sync.Mutex
+	writer  spin.Mutex
 	mu      sync.RWMutex
 	waiting atomic.Bool // a writer waits for mu
 

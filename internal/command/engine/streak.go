@@ -1,0 +1,158 @@
+package engine
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/spin"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// Two pipelines that take a lock from each other after every command are slower than one, because the lock and all that
+// it guards move between their cores each time. So pipelines take turns by the *streak*: consecutive commands of a batch that need the same
+// lock. The others parse, reply or sleep meanwhile. Each command still takes its own locks, so a single command passes between two of a streak.
+
+const (
+	shortestStreak = 8
+	// streakPatience is how long a streak may keep others waiting. It may contain a script that never ends, and they must get BUSY.
+	streakPatience = 5 * time.Millisecond
+)
+
+// streakLocks has a lock for the streaks under each slot lock, and one for scripts on undeclared keys.
+type streakLocks struct {
+	slots      [store.Stripes]streakLock
+	undeclared streakLock
+}
+
+// streakLock is held during a streak. It guards nothing, so waiters go on without it once its holder is overdue.
+type streakLock struct {
+	mu      spin.Mutex
+	state   atomic.Uint32 // a streakState
+	waiters atomic.Int32
+
+	timerMade sync.Once
+	timer     *time.Timer // runs only if somebody waits, because its end wakes a thread
+}
+
+type streakState = uint32
+
+const (
+	streakNone    streakState = iota
+	streakRunning             // its session has mu
+	streakOverdue             // the timer has released mu; nobody begins a streak until this one ends
+)
+
+// try takes the lock if it is free.
+func (l *streakLock) try() (taken bool) { return l.mu.TryLock() && l.begin() }
+
+// take waits for the lock, and returns false if its holder is overdue.
+func (l *streakLock) take() (taken bool) {
+	if waiters := l.waiters.Add(1); waiters == 1 {
+		l.startTimer()
+	}
+	l.mu.Lock()
+	l.waiters.Add(-1)
+	return l.begin()
+}
+
+// begin follows the locking of mu.
+func (l *streakLock) begin() (taken bool) {
+	taken = l.state.CompareAndSwap(streakNone, streakRunning)
+	if !taken {
+		l.mu.Unlock()
+	} else if l.waiters.Load() > 0 {
+		l.startTimer()
+	}
+	return taken
+}
+
+func (l *streakLock) startTimer() {
+	l.timerMade.Do(func() { l.timer = time.AfterFunc(streakPatience, l.expire) })
+	l.timer.Reset(streakPatience)
+}
+
+func (l *streakLock) expire() {
+	if l.waiters.Load() == 0 {
+		return
+	}
+	if overdue := l.state.CompareAndSwap(streakRunning, streakOverdue); overdue {
+		l.mu.Unlock()
+	}
+}
+
+func (l *streakLock) overdue() bool { return l.state.Load() == streakOverdue }
+
+func (l *streakLock) release() {
+	if was := l.state.Swap(streakNone); was == streakRunning {
+		l.mu.Unlock()
+	}
+}
+
+// findStreak returns the lock and the length of the streak that begins at the running command. The lock is nil if there is none.
+func (x *executor) findStreak() (lock *streakLock, length int) {
+	all, cmds := &x.e.streaks, x.batch[x.running:x.runsTo]
+	if len(cmds) < shortestStreak || !x.rule().waitsInTurn {
+		return nil, 0
+	}
+
+	first := &cmds[0]
+	switch pin := x.db().Pin(); {
+	case x.runsAlone(first):
+		lock, length = &all.undeclared, countWhile(cmds, func(p *planned) bool { return p.spec != nil && p.spec.Program != nil })
+	case pin != store.NoPin:
+		lock, length = &all.slots[store.StripeOf(uint16(pin))], countWhile(cmds, func(p *planned) bool { return p.has })
+	default:
+		stripe := store.StripeOf(first.key.Slot)
+		lock, length = &all.slots[stripe], countWhile(cmds, func(p *planned) bool { return p.has && store.StripeOf(p.key.Slot) == stripe })
+	}
+
+	if length < shortestStreak {
+		return nil, 0
+	}
+	return lock, length
+}
+
+// runsAlone reports whether a command is a script that needs the lock for undeclared keys.
+func (x *executor) runsAlone(p *planned) bool {
+	if p.spec == nil || p.spec.Program == nil || !p.spec.ArityOK(len(p.argv)) {
+		return false
+	}
+	program := p.spec.Program(p.argv)
+	return program != nil && program.Undeclared && !(p.has && x.confines(program))
+}
+
+func countWhile(cmds []planned, is func(*planned) bool) (n int) {
+	for n < len(cmds) && is(&cmds[n]) {
+		n++
+	}
+	return n
+}
+
+// nextStreak ends the session's streak, if any, and begins the one at the running command, if any. It returns the index of
+// the command after that streak, or -1.
+func (x *executor) nextStreak() (end int) {
+	x.endStreak()
+	lock, length := x.findStreak()
+	if lock == nil || lock.overdue() {
+		return -1
+	}
+
+	taken := lock.try()
+	if !taken {
+		x.locks.kind = heldNone // the wait is not for the last command's slot
+		taken = x.waitFor(ForLocks, lock.take)
+	}
+	if taken {
+		x.streak = lock
+	}
+	return x.running + length
+}
+
+// endStreak lets the next pipeline run.
+func (x *executor) endStreak() {
+	if x.plans != nil && x.streak != nil {
+		x.streak.release()
+		x.streak = nil
+	}
+}
