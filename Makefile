@@ -336,6 +336,8 @@ $(BIN)/bench: FORCE
 	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
 $(BIN)/bench-search: FORCE
 	CGO_ENABLED=0 $(GO) build -C test/bench/search -trimpath -o $(CURDIR)/$@ .
+$(BIN)/bench-gain: FORCE
+	CGO_ENABLED=0 $(COMPILE) test -c -trimpath -pgo=cmd/skein/default.pgo -o $@ ./internal/server
 $(BIN)/bench-asynq: FORCE
 	CGO_ENABLED=0 $(GO) build -C test/apps -trimpath -o $(CURDIR)/$@ ./asynqjobs
 test/apps/node/node_modules:
@@ -343,10 +345,11 @@ test/apps/node/node_modules:
 JOB_LOADS := $(BIN)/bench-asynq test/apps/node/node_modules
 
 results: $(BENCH_NEEDS) $(if $(findstring jobs,$(or $(ONLY),jobs)),$(JOB_LOADS)) $(if $(findstring search,$(or $(ONLY),search)),$(BIN)/bench-search)
+results: $(if $(findstring gain,$(or $(ONLY),gain)),$(BIN)/bench-gain)
 results: ## on an idle machine: measure, and write performance.md and the README's results; needs PEERS=dir; ONLY=cpu,sync selects, TRIAL=1 only tries
 	$(call RUN_BENCH,results) $(if $(ONLY),--only $(ONLY)) $(if $(TRIAL),--quick)
 
-bench-part: $(BENCH_NEEDS) $(if $(filter jobs,$(PART)),$(JOB_LOADS)) $(if $(filter search,$(PART)),$(BIN)/bench-search) ## print one part of the results, such as PART=cpu; ARGS=--help lists its flags
+bench-part: $(BENCH_NEEDS) $(if $(filter jobs,$(PART)),$(JOB_LOADS)) $(addprefix $(BIN)/bench-,$(filter search gain,$(PART))) ## print one part of the results, such as PART=cpu; ARGS=--help lists its flags
 	$(call RUN_BENCH,$(PART))
 
 $(DIAGNOSTICS): $(BENCH_NEEDS)
