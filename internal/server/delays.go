@@ -17,7 +17,7 @@ func (s *Server) watchDelays(ctx context.Context) {
 	t := clock.NewAlignedTicker(cronEvery)
 	defer t.Stop()
 
-	ticked, read, warned := clock.Now(), clock.Now(), false
+	due, read, warned := t.Due(), clock.Now(), false
 	for {
 		select {
 		case <-ctx.Done():
@@ -25,8 +25,8 @@ func (s *Server) watchDelays(ctx context.Context) {
 		case <-t.C:
 		}
 		now := clock.Now()
-		s.engine.Waits.NoteStall(now.Sub(ticked) - cronEvery)
-		ticked = now
+		s.engine.Waits.NoteStall(now.Sub(due))
+		due = t.Due()
 		if now.Sub(read) < time.Second {
 			continue
 		}
@@ -44,7 +44,7 @@ func (s *Server) watchDelays(ctx context.Context) {
 	}
 }
 
-// scriptRunning reports whether a script has been running for at least so long.
-func (s *Server) scriptRunning(d time.Duration) bool {
-	return s.functions.Slow(s.engine.Elapsed(), d.Milliseconds(), false)
+// scriptRunning is waits.Ledger.ScriptRunning.
+func (s *Server) scriptRunning(d time.Duration) (command, client string, running bool) {
+	return s.functions.SlowSender(s.engine.Elapsed(), d.Milliseconds())
 }

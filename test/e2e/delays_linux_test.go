@@ -30,6 +30,7 @@ type drill struct {
 	*testing.T
 	cluster *proc.Cluster
 	node    *proc.Node // the primary of drillKey
+	waiter  *proc.Node // whose clients wait; usually node
 
 	over    atomic.Bool
 	clients sync.WaitGroup
@@ -50,6 +51,10 @@ var drillKinds = []drillKind{
 	{"a starved replica", "replica", false, (*drill).starvedReplica},
 	{"a pause", "pause", false, (*drill).pause},
 	{"a slow shard behind the proxy port", "lock", false, (*drill).slowShard},
+	{"a slow command at a replica", "replica", false, (*drill).blockedReplica},
+	{"a pause behind the proxy port", "node", false, (*drill).pausedShard},
+	{"a pause at a replica", "replica", true, (*drill).pausedReplica},
+	{"a starved primary", "cpu", true, (*drill).starvedPrimary},
 	{"KEYS", "lock", true, (*drill).keys},
 	{"slow scripts", "lock", true, (*drill).slowScripts},
 	{"a hot key", "lock", true, (*drill).hotKey},
@@ -84,7 +89,7 @@ func runDrills(t *testing.T, replicas []int) {
 			if long {
 				proc.Long(t)
 			}
-			d := &drill{T: t, cluster: cluster, node: cluster.Nodes[0]}
+			d := &drill{T: t, cluster: cluster, node: cluster.Nodes[0], waiter: cluster.Nodes[0]}
 			defer d.end()
 			d.forget()
 			do(d)
@@ -100,7 +105,7 @@ func runDrills(t *testing.T, replicas []int) {
 // check waits until the node has noticed a cause, and compares the first status with the pattern of a finding.
 func (d *drill) check(cause, finding string) {
 	proc.Wait(d, proc.Patience, "the node notices", func() string {
-		if info := d.node.Text("INFO", "waitstats"); !strings.Contains(info, "delay_"+cause+":") {
+		if info := d.waiter.Text("INFO", "waitstats"); !strings.Contains(info, "\ndelay_"+cause+":") {
 			return info
 		}
 		return ""
@@ -111,10 +116,10 @@ func (d *drill) check(cause, finding string) {
 		found = slices.DeleteFunc(found, regexp.MustCompile(`^\S+ \S+ is short of CPU time: it stood still`).MatchString)
 	}
 	d.Log(found)
-	if len(found) != 1 || !regexp.MustCompile("^Primary "+d.node.Addr()+" .*"+finding).MatchString(found[0]) {
+	if len(found) != 1 || !regexp.MustCompile(`^\S+ `+d.waiter.Addr()+" .*"+finding).MatchString(found[0]) {
 		d.Errorf("findings %q, want only %q", found, finding)
 	}
-	if text := d.node.Text("LATENCY", "DOCTOR"); !strings.HasPrefix(text, "This node ") {
+	if text := d.waiter.Text("LATENCY", "DOCTOR"); !strings.HasPrefix(text, "This node ") {
 		d.Errorf("LATENCY DOCTOR: %s", text)
 	}
 }
@@ -189,7 +194,7 @@ func (d *drill) write(addr string) { d.send(addr, 4, 10*time.Millisecond, "SET",
 // awaitWaits returns when the node has counted the waits for a cause, of which one was long enough for an event.
 func (d *drill) awaitWaits(cause string) {
 	proc.Wait(d, proc.Patience, "the event", func() string {
-		if latest := fmt.Sprint(d.node.Must("LATENCY", "LATEST")); !strings.Contains(latest, "wait-"+cause) {
+		if latest := fmt.Sprint(d.waiter.Must("LATENCY", "LATEST")); !strings.Contains(latest, "wait-"+cause) {
 			return latest
 		}
 		return ""
@@ -200,7 +205,7 @@ func (d *drill) awaitWaits(cause string) {
 func (d *drill) block() {
 	proc.Wait(d, proc.Patience, "a wait for the command", func() string {
 		d.node.Must("DEBUG", "SLEEP", 1.5)
-		if info := d.node.Text("INFO", "waitstats"); !strings.Contains(info, "delay_lock:") {
+		if info := d.node.Text("INFO", "waitstats"); !strings.Contains(info, "\ndelay_lock:") {
 			return info
 		}
 		return ""
@@ -235,21 +240,64 @@ func (d *drill) slowShard() string {
 func (d *drill) runningScript() string {
 	d.clients.Go(func() { d.node.Do("EVAL", "while true do end", 1, drillKey) })
 	d.write(d.node.Addr())
+	proc.Wait(d, proc.Patience, "the script is named", func() string { // on a busy machine, it does not always answer in time
+		if text := d.node.Text("LATENCY", "DOCTOR"); !strings.Contains(text, "for EVAL from client 127.0.0.1:") {
+			return text
+		}
+		return ""
+	})
 	return "a script that is still running"
 }
 
 func (d *drill) starvedReplica() string {
 	replica := d.cluster.Replicas(d.node)[0]
 	d.write(d.node.Addr())
+	d.starve(replica, 150*time.Millisecond)
+	return "for replica " + replica.Addr() + " to confirm writes"
+}
+
+// starvedPrimary has stops that are shorter than the interval of the timer that notices them.
+func (d *drill) starvedPrimary() string {
+	d.starve(d.node, 95*time.Millisecond)
+	return "is short of CPU time: it stood still"
+}
+
+func (d *drill) starve(n *proc.Node, stop time.Duration) {
 	d.clients.Go(func() {
 		for !d.over.Load() {
-			replica.Signal(syscall.SIGSTOP)
-			time.Sleep(150 * time.Millisecond)
-			replica.Signal(syscall.SIGCONT)
+			n.Signal(syscall.SIGSTOP)
+			time.Sleep(stop)
+			n.Signal(syscall.SIGCONT)
 			time.Sleep(10 * time.Millisecond)
 		}
 	})
-	return "for replica " + replica.Addr() + " to confirm writes"
+}
+
+func (d *drill) blockedReplica() string {
+	replica := d.cluster.Replicas(d.node)[0]
+	d.write(d.node.Addr())
+	replica.Must("DEBUG", "SLEEP", 1.5)
+	d.awaitWaits("replica")
+	d.node.Must("SET", drillKey, "v") // the replica has counted its wait by then
+	return "for replica " + replica.Addr() + " to confirm writes. That replica has had to wait for DEBUG from client"
+}
+
+func (d *drill) pausedReplica() string {
+	replica := d.cluster.Replicas(d.node)[0]
+	d.write(d.node.Addr())
+	replica.Must("CLIENT", "PAUSE", 1500, "WRITE")
+	time.Sleep(1500 * time.Millisecond)
+	return "for replica " + replica.Addr() + " to confirm writes. That replica has had to wait for the end of CLIENT PAUSE"
+}
+
+// pausedShard has clients only at another node, so the paused node sees no wait.
+func (d *drill) pausedShard() string {
+	owner := d.node
+	d.waiter = d.cluster.Nodes[1]
+	owner.Must("CLIENT", "PAUSE", 1500, "WRITE")
+	d.write(d.waiter.ProxyAddr())
+	d.awaitWaits("node")
+	return "for the end of CLIENT PAUSE at node " + owner.Addr()
 }
 
 func (d *drill) pause() string {
@@ -276,19 +324,19 @@ func (d *drill) keys() string {
 func (d *drill) slowScripts() string {
 	d.write(d.node.Addr())
 	d.send(d.node.Addr(), 1, 20*time.Millisecond, "EVAL", "for i = 1, 2e7 do end", 1, drillKey)
-	return "EVAL from client 127.0.0.1:"
+	return "(EVAL from client 127.0.0.1:|a script that is still running)"
 }
 
 func (d *drill) hotKey() string {
 	if d.node.InfoInt("server", "skein_cores") == 1 {
 		d.Skip("with one processor, quick commands queue in their sockets and not at a lock")
 	}
-	const hot = "{" + drillKey + "}hot"
+	const hot = "{f}hot" // not the slot of drillKey, which earlier drills have made the busiest key
 	d.node.Must("SETRANGE", hot, 8<<20, "x")
 	d.Cleanup(func() { d.node.Must("DEL", hot) })
 	d.forget()
 	d.send(d.node.Addr(), 200, 0, "BITCOUNT", hot)
-	return `for the lock of slot 3300. Its key "` + hot
+	return `for the lock of slot 3168. Its key "` + hot
 }
 
 // slowDisk has strace delay each fsync.

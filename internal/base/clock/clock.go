@@ -274,6 +274,13 @@ func (t *Timer) fire(now time.Time) {
 	t.schedule(now)
 }
 
+// Due returns when the timer fires next, if it is running.
+func (t *Timer) Due() time.Time {
+	t.c.mu.Lock()
+	defer t.c.mu.Unlock()
+	return t.due
+}
+
 // Stop ends the timer and reports whether it was running. Nothing is received from C after
 // it.
 func (t *Timer) Stop() bool {

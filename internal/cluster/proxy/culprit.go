@@ -13,7 +13,7 @@ type lastToAnswer Client
 
 // Culprit implements waits.Suspect.
 func (c *lastToAnswer) Culprit() waits.Culprit {
-	l := c.round.Last.Load()
+	l := cmp.Or(c.pausedAt, c.round.Last.Load())
 	if l == nil {
 		return waits.Culprit{}
 	}
@@ -22,5 +22,5 @@ func (c *lastToAnswer) Culprit() waits.Culprit {
 	if n == nil {
 		return waits.Culprit{}
 	}
-	return waits.Culprit{Name: net.JoinHostPort(n.Addr.IP, strconv.Itoa(int(cmp.Or(n.Addr.Port, n.Addr.TLSPort)))), Node: n.ID.String()}
+	return waits.Culprit{Name: net.JoinHostPort(n.Addr.IP, strconv.Itoa(int(cmp.Or(n.Addr.Port, n.Addr.TLSPort)))), Node: n.ID.String(), Paused: c.pausedAt != nil}
 }

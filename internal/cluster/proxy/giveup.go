@@ -76,6 +76,7 @@ func (c *Client) overLinks(b engine.Batch, i int, run func()) {
 // awaitLinks is overLinks for a command that is sure to wait.
 func (c *Client) awaitLinks(b engine.Batch, i int, run func()) {
 	c.round.Last.Store(nil)
+	c.pausedAt = nil
 	c.Wait(engine.ForNode, func() {
 		c.Suspect(waits.Node, (*lastToAnswer)(c))
 		c.overLinks(b, i, run)

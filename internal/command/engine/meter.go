@@ -100,8 +100,8 @@ func (m *meter) ran() int64            { return m.ranAt(m.lap()) }
 func (m *meter) resume(now, ran int64) { m.runStart, m.waited = max(now-ran, m.runStart), true }
 
 // noteIdle records a wait that stays run time.
-func (m *meter) noteIdle(d time.Duration) {
-	m.openTab().Idle += d
+func (m *meter) noteIdle(l *waits.Ledger, d time.Duration) {
+	m.openTab(l).Idle += d
 	m.waited = true
 }
 
@@ -121,9 +121,9 @@ func (m *meter) endEviction(ran int64) (now, took int64) {
 // beginBatch notes the size of a batch.
 func (m *meter) beginBatch(commands int) { m.batch = uint16(commands) }
 
-func (m *meter) openTab() *waits.Tab {
+func (m *meter) openTab(l *waits.Ledger) *waits.Tab {
 	if m.tab == nil {
-		m.tab = m.e.Waits.Open()
+		m.tab = l.Open()
 	}
 	return m.tab
 }
@@ -140,7 +140,7 @@ func (m *meter) closeTab() {
 	if m.tab.Waiting() { // the proxy port runs commands within its waits
 		return
 	}
-	m.e.Waits.Close(m.tab, max(int(m.batch), 1))
+	m.tab.Close(max(int(m.batch), 1))
 	m.tab = nil
 }
 

@@ -295,6 +295,7 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		}
 	}
 	s.publishCounts()
+	s.meter.publishWaits()
 	s.shown.active.Store(s.e.nanos())
 	if s.replies.capacity() > keepReplies {
 		s.replies.free()

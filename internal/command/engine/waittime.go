@@ -9,13 +9,20 @@ import (
 
 // This file keeps waits out of the run time of commands, and reports them to Engine.Waits.
 
-// timeWait calls block, and counts its time under a cause. A wait within another belongs to the outer one. The waits of
-// replication and of slot moves are not counted, because no client sees them.
+// ledger returns where the session's waits are counted.
+func (x *executor) ledger() *waits.Ledger {
+	if x.rule().node {
+		return x.e.Waits.Replication
+	}
+	return x.e.Waits
+}
+
+// timeWait calls block, and counts its time under a cause. A wait within another belongs to the outer one.
 func (x *executor) timeWait(cause waits.Cause, block func()) {
 	m := &x.meter
 	began := m.lap()
 	ran := m.ranAt(began)
-	if cause == waits.None || x.rule().node || m.openTab().Waiting() {
+	if cause == waits.None || m.openTab(x.ledger()).Waiting() {
 		block()
 		m.resume(m.lap(), ran)
 		return
@@ -36,7 +43,7 @@ func (x *executor) timeWait(cause waits.Cause, block func()) {
 func (x *executor) timeWork(block func()) {
 	ran := x.meter.ran()
 	block()
-	x.meter.noteIdle(time.Duration(x.meter.ran() - ran))
+	x.meter.noteIdle(x.ledger(), time.Duration(x.meter.ran()-ran))
 }
 
 // Suspect says who is behind the present wait, if that has the given cause. Call it within the block of Wait. s may be nil.
@@ -62,10 +69,23 @@ func (e *Engine) Evicting(writer *Session, evict func()) time.Duration {
 	ran := m.beginEviction()
 	evict()
 	end, took := m.endEviction(ran)
-	if took >= shortestEviction && !writer.rule().node && !m.openTab().Waiting() {
+	if took >= shortestEviction && !m.openTab(writer.ledger()).Waiting() {
 		m.tab.Add(waits.Memory, took, end, waits.AnySlot, waits.Named(waits.Eviction))
 	}
 	return time.Duration(took)
+}
+
+// invokeWithAllLocks runs a command for which all others wait, so that it can be named before it ends.
+func (s *Session) invokeWithAllLocks(spec *command.Spec) {
+	client, _ := s.Origin()
+	defer s.e.Waits.HoldAll(spec.Full, client)()
+	s.invoke(byClient)
+}
+
+// Sender returns the command that runs the script, and the address of its client.
+func (r *Script) Sender() (name, client string) {
+	client, _ = r.x.Origin()
+	return r.spec.Full, client
 }
 
 // noteHolder reports a command that has just ended, if it has run for so long that others may have noticed its locks.

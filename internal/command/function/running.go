@@ -43,6 +43,36 @@ func (l *Libraries) Slow(now, millis int64, keyless bool) bool {
 	})
 }
 
+// senderPatience is how long SlowSender waits for a script, which cannot answer during one of its calls.
+const senderPatience = 25 * time.Millisecond
+
+// SlowSender is Slow, with the command and the client of the oldest such script if that tells them in time.
+func (l *Libraries) SlowSender(now, millis int64) (name, client string, running bool) {
+	all := slices.DeleteFunc(append(l.invocations(false), l.invocations(true)...), func(in invocation) bool {
+		return now-in.began < millis || in.r.awaitsLock.Load()
+	})
+	if len(all) == 0 {
+		return "", "", false
+	}
+
+	in := slices.MinFunc(all, func(a, b invocation) int { return cmp.Compare(a.began, b.began) })
+	answer := make(chan [2]string, 1)
+	in.r.st.Interrupt(func() {
+		if in.r.serial.Load() == in.serial && in.r.script != nil {
+			name, client := in.r.script.Sender()
+			answer <- [2]string{name, client}
+		}
+	})
+	patience := time.NewTimer(senderPatience)
+	defer patience.Stop()
+	select {
+	case sender := <-answer:
+		return sender[0], sender[1], true
+	case <-patience.C:
+		return "", "", true
+	}
+}
+
 // askOldest has f called in the goroutine of the script, or function, that has been running longest,
 // and reports whether f was called. It skips a script that has just ended, or waits for a lock: the lock's
 // holder may be the caller's own transaction, or the endless script that the caller wants to end.

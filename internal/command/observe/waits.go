@@ -30,7 +30,10 @@ func (ob *Observer) collectWaits(s *stats.Set) {
 	s.Counter("cpu_throttled_usec", stats.Micros(throttled.Microseconds()), throttledHelp)
 	s.Counter("cpu_stalled_usec", stats.Micros(stalled.Microseconds()), stalledHelp)
 	for _, d := range ledger.Delays() {
-		d.AddTo(s)
+		d.AddTo(s, waits.DelayFamily)
+	}
+	for _, d := range ledger.ReplicationDelays() {
+		d.AddTo(s, waits.ReplicationDelayFamily)
 	}
 }
 

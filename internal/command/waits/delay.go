@@ -22,14 +22,17 @@ type Delay struct {
 	Holder Holder // its Command is empty if no slow command has run meanwhile
 }
 
-// DelayFamily begins the name of a Delay in INFO.
-const DelayFamily = "delay_"
+// These begin the names in INFO of the results of Ledger.Delays and Ledger.ReplicationDelays.
+const (
+	DelayFamily            = "delay_"
+	ReplicationDelayFamily = "replication_delay_"
+)
 
 // separators replaces what would end a column of INFO. The path of a Unix socket may contain it.
 var separators = strings.NewReplacer(",", "_", "=", "_", "\r", "_", "\n", "_")
 
 // AddTo adds the delay to INFO.
-func (d Delay) AddTo(s *stats.Set) {
+func (d Delay) AddTo(s *stats.Set, family string) {
 	micros := func(name string, t time.Duration) stats.Column {
 		return stats.Col(name, stats.Micros(t.Microseconds()))
 	}
@@ -43,15 +46,20 @@ func (d Delay) AddTo(s *stats.Set) {
 
 	text("by", d.By.Name)
 	text("node", d.By.Node)
+	if d.By.Paused {
+		text("paused", "1")
+	}
 	if d.Slot != AnySlot {
 		text("slot", strconv.Itoa(d.Slot))
 	}
 	if h := d.Holder; h.Command != "" {
 		text("command", h.Command)
 		text("client", h.Client)
-		columns = append(columns, micros("command_usec", h.Ran))
 	}
-	s.Row(DelayFamily, d.Cause.String(), columns...)
+	if ran := d.Holder.Ran; ran > 0 {
+		columns = append(columns, micros("command_usec", ran))
+	}
+	s.Row(family, d.Cause.String(), columns...)
 }
 
 // ParseDelay is the reverse of AddTo. What is missing or malformed stays zero.
@@ -63,7 +71,7 @@ func ParseDelay(c Cause, columns map[string]string) Delay {
 	micros := func(name string) time.Duration { return time.Duration(number(name)) * time.Microsecond }
 
 	d := Delay{Cause: c, Calls: number("calls"), Waiting: number("waiting"), Mean: micros("mean_usec"), Longest: micros("max_usec"),
-		Covered: micros("covered_usec"), By: Culprit{columns["by"], columns["node"]}, Slot: AnySlot,
+		Covered: micros("covered_usec"), By: Culprit{columns["by"], columns["node"], columns["paused"] == "1"}, Slot: AnySlot,
 		Holder: Holder{Command: columns["command"], Client: columns["client"], Ran: micros("command_usec")}}
 	if slot, err := strconv.Atoi(columns["slot"]); err == nil {
 		d.Slot = slot

@@ -11,14 +11,19 @@ import (
 type Ledger struct {
 	// OnEvent gets the events of LATENCY. It may be nil. Set it before the first command.
 	OnEvent func(name string, took time.Duration)
-	// ScriptRunning reports whether a script has been running for at least so long. The same holds for it.
-	ScriptRunning func(time.Duration) bool
+	// ScriptRunning reports whether a script has been running for at least so long, and who has sent it if that is known. The same holds for it.
+	ScriptRunning func(time.Duration) (command, client string, running bool)
+
+	// Replication takes the waits of replication and slot moves at this node. No client sees them directly, but they
+	// explain waits for replicas. Its own Replication is nil.
+	Replication *Ledger
 
 	now      func() int64
 	lanes    []lane
 	lastLane atomic.Uint32
 	tabs     sync.Pool
 	recent   window
+	holdsAll atomic.Pointer[running]
 
 	stalled, throttled atomic.Int64
 }
@@ -49,7 +54,9 @@ func (c *counters) count(nanos int64, commands int) {
 }
 
 // New returns a ledger with so many copies of its counters. now reads the clock.
-func New(lanes int, now func() int64) *Ledger { return &Ledger{now: now, lanes: make([]lane, lanes)} }
+func New(lanes int, now func() int64) *Ledger {
+	return &Ledger{now: now, lanes: make([]lane, lanes), Replication: &Ledger{now: now, lanes: make([]lane, 1)}}
+}
 
 // Buckets is the size of Totals.Hist.
 const Buckets = 32
@@ -118,14 +125,14 @@ func (l *Ledger) Blame(c Cause, who Culprit, d time.Duration) {
 	l.recent.blame(c, who, int64(d), l.now())
 }
 
-// NoteStall records that a timer of the node has just fired so much too late.
+// NoteStall records that a timer of the node has just fired so much too late. The stall may have begun before the timer was due.
 func (l *Ledger) NoteStall(late time.Duration) {
 	if late < shortestStall {
 		return
 	}
 	now := l.now()
 	l.stalled.Add(int64(late))
-	l.recent.add(CPU, &entry{nanos: int64(late), longest: int64(late), end: now}, 1, now)
+	l.recent.add(CPU, &entry{nanos: int64(late), longest: int64(late), end: now, lastEnd: now}, 1, now)
 }
 
 // NoteThrottled records that a CPU quota has stopped the node so many times, and for so long in all.
@@ -153,4 +160,5 @@ func (l *Ledger) Reset() {
 	l.stalled.Store(0)
 	l.throttled.Store(0)
 	l.recent.reset()
+	l.Replication.recent.reset()
 }

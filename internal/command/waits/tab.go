@@ -8,6 +8,7 @@ import (
 // Tab collects the waits of one batch of commands, so that a wait which is made of several counts once. Only a
 // batch that waits has one.
 type Tab struct {
+	ledger  *Ledger
 	lane    *lane
 	entries [Causes]entry
 	used    uint8 // the entries that are not zero
@@ -27,16 +28,29 @@ type Tab struct {
 type entry struct {
 	nanos, longest int64
 	end            int64 // of the longest
-	slot           int   // of the longest
+	lastEnd        int64
+	slot           int // of the longest
 	culprit        Culprit
 }
 
-// Open returns an empty Tab. It must be given to Close.
+// Open returns an empty Tab. It must be closed.
 func (l *Ledger) Open() *Tab {
 	if t, ok := l.tabs.Get().(*Tab); ok {
 		return t
 	}
-	return &Tab{lane: &l.lanes[l.lastLane.Add(1)%uint32(len(l.lanes))]}
+	return &Tab{ledger: l, lane: &l.lanes[l.lastLane.Add(1)%uint32(len(l.lanes))]}
+}
+
+// Begin begins a wait outside of any batch, and returns the function that ends it.
+func (l *Ledger) Begin(c Cause, s Suspect) (end func()) {
+	t := l.Open()
+	t.Begin(c, l.now())
+	t.Suspect(c, s)
+	l.Blame(c, s.Culprit(), time.Millisecond)
+	return func() {
+		t.End(l.now(), AnySlot)
+		t.Close(1)
+	}
 }
 
 // Waiting reports whether a wait has begun, and not ended. Further waits within it must not be counted.
@@ -67,7 +81,7 @@ func (t *Tab) End(now int64, slot int) {
 func (t *Tab) Add(c Cause, nanos, now int64, slot int, s Suspect) {
 	e := &t.entries[c]
 	nanos = max(nanos, 0)
-	e.nanos += nanos
+	e.nanos, e.lastEnd = e.nanos+nanos, now
 	t.used |= 1 << c
 
 	if nanos >= e.longest {
@@ -78,9 +92,9 @@ func (t *Tab) Add(c Cause, nanos, now int64, slot int, s Suspect) {
 	}
 }
 
-// Close counts the waits of a batch with so many commands, and takes its Tab back.
-func (l *Ledger) Close(t *Tab, commands int) {
-	total := int64(0)
+// Close counts the waits of a batch with so many commands, and gives the Tab back.
+func (t *Tab) Close(commands int) {
+	l, total := t.ledger, int64(0)
 	for ; t.used != 0; t.used &= t.used - 1 {
 		c := Cause(bits.TrailingZeros8(t.used))
 		e := &t.entries[c]

@@ -30,7 +30,7 @@ func (l *lab) wait(clients int, c Cause, d time.Duration, slot int, s Suspect) {
 	for range clients {
 		tab := l.Open()
 		tab.Add(c, int64(d), int64(l.at), slot, s)
-		l.Close(tab, 1)
+		tab.Close(1)
 	}
 }
 
@@ -44,6 +44,10 @@ func (l *lab) hold(command string, slot int, ran time.Duration) {
 	l.NoteHolder(Holder{Command: command, Client: "10.0.0.9:5", Slot: slot, Ran: ran})
 }
 
+type pausedNode struct{}
+
+func (pausedNode) Culprit() Culprit { return Culprit{Name: "a", Paused: true} }
+
 func TestWaitsOfABatchCountOnceForEachCommand(t *testing.T) {
 	l := newLab()
 	tab := l.Open()
@@ -55,7 +59,7 @@ func TestWaitsOfABatchCountOnceForEachCommand(t *testing.T) {
 		l.at += 3 * ms
 		tab.End(int64(l.at), AnySlot)
 	}
-	l.Close(tab, 16)
+	tab.Close(16)
 
 	lock, sum := l.Totals(Lock), l.All()
 	if lock.Calls != 16 || lock.Micros != 16*6000 || lock.Hist[13] != 16 {
@@ -96,10 +100,20 @@ func TestWhatClientsNotice(t *testing.T) {
 			l.at += time.Second
 		}, []string{"2 clients waiting for 2.0 s so far"}},
 		{"a script that has not ended is named", func(l *lab) {
-			l.ScriptRunning = func(time.Duration) bool { return true }
+			l.ScriptRunning = func(time.Duration) (string, string, bool) { return "eval", "10.0.0.9:5", true }
 			l.Open().Begin(Lock, int64(l.at))
 			l.at += time.Second
-		}, []string{"a script that is still running"}},
+		}, []string{"EVAL from client 10.0.0.9:5, a script that is still running"}},
+		{"so is a command that has all locks", func(l *lab) {
+			l.HoldAll("keys", "10.0.0.9:5")
+			l.Open().Begin(Lock, int64(l.at))
+			l.at += time.Second
+		}, []string{"KEYS from client 10.0.0.9:5, which is still running"}},
+		{"but not after its end", func(l *lab) {
+			l.HoldAll("keys", "10.0.0.9:5")()
+			l.Open().Begin(Lock, int64(l.at))
+			l.at += time.Second
+		}, []string{"the locks of a command that is still running"}},
 		{"the holder has the lock, and has run during the wait", func(l *lab) {
 			l.hold("earlier", AnySlot, 5*time.Second)
 			l.wait(1, Lock, time.Second, 7, nil)
@@ -108,12 +122,46 @@ func TestWhatClientsNotice(t *testing.T) {
 		}, []string{"for SORT from client 10.0.0.9:5, which ran for 900 ms"}},
 		{"a queue of slow commands", func(l *lab) {
 			l.wait(1, Lock, time.Second, 7, nil)
-			l.hold("eval", 7, 100*ms)
+			for range 10 {
+				l.hold("eval", 7, 100*ms)
+			}
 		}, []string{"for slow commands such as EVAL"}},
 		{"a queue of quick commands", func(l *lab) {
 			l.repeat(50, Lock, 50*ms, nil)
 			l.hold("get", 7, 6*ms)
 		}, []string{"for the lock of slot 7"}},
+		{"a few of them that were stopped for long do not hide it", func(l *lab) {
+			l.wait(1, Lock, 500*ms, 7, nil)
+			l.hold("get", 7, 170*ms)
+			l.repeat(50, Lock, 100*ms, nil)
+		}, []string{"for the lock of slot 7"}},
+		{"waits in several parts do not cover more than their time", func(l *lab) {
+			for range 3 {
+				began := l.at
+				for longest := range 2 {
+					tab := l.Open()
+					l.at = began
+					for part := range 2 {
+						d := 200*ms + time.Duration(part^longest^1)*ms
+						l.at += d
+						tab.Add(Pause, int64(d), int64(l.at), AnySlot, nil)
+					}
+					tab.Close(1)
+				}
+				l.at += time.Second
+			}
+			if covered := l.delay(Pause, l.Ledger, new(l.recent.sum(l.now()))).Covered; covered != 3*401*ms {
+				t.Errorf("they cover %v", covered)
+			}
+		}, nil},
+		{"a command that holds up the confirmations of replicas is to blame for them", func(l *lab) {
+			link := l.Replication.Open()
+			l.wait(3, Replica, time.Second, AnySlot, Named("a"))
+			link.Add(Lock, int64(time.Second), int64(l.at), AnySlot, nil)
+			link.Close(1)
+			l.hold("debug", AnySlot, time.Second)
+		}, []string{"3 commands wait 1.0 s for DEBUG"}},
+		{"a pause at another node", func(l *lab) { l.wait(1, Node, time.Second, AnySlot, pausedNode{}) }, []string{"for the end of CLIENT PAUSE at node a"}},
 		{"a quota explains the waits that it prolongs", func(l *lab) {
 			l.repeat(40, Lock, 90*ms, nil)
 			l.NoteThrottled(40, 3600*ms)
@@ -121,7 +169,7 @@ func TestWhatClientsNotice(t *testing.T) {
 		{"a stall does not explain a much longer wait", func(l *lab) {
 			l.NoteStall(600 * ms)
 			l.wait(1, Pause, 3*time.Second, AnySlot, Named(ClientPause))
-		}, []string{"stood still for 600 ms", "the end of CLIENT PAUSE"}},
+		}, []string{"stood still for at least 600 ms", "the end of CLIENT PAUSE"}},
 		{"timers that are a little late are no stall", func(l *lab) {
 			for range 100 {
 				l.at += 100 * ms
@@ -138,7 +186,7 @@ func TestWhatClientsNotice(t *testing.T) {
 				texts = append(texts, d.Explain("It").Text)
 
 				s := stats.Set{}
-				d.AddTo(&s)
+				d.AddTo(&s, DelayFamily)
 				_, row, _ := strings.Cut(strings.TrimSpace(string(s.Fields[0].AppendLine(nil))), ":")
 				if got := ParseDelay(d.Cause, client.Pairs(row)).Explain("It"); got != d.Explain("It") {
 					t.Errorf("after INFO: %v, want %v", got, d.Explain("It"))

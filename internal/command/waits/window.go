@@ -37,6 +37,7 @@ type second struct {
 	number  int64
 	causes  [CPU + 1]summary
 	holders []Holder // the slowest, at most keptHolders
+	held    int64    // the run time of all holders that ran as long as a long wait
 
 	throttles, throttled int64
 }
@@ -76,8 +77,8 @@ func (w *window) add(c Cause, e *entry, commands int, now int64) {
 	s := &w.at(now).causes[c]
 	s.calls += int64(commands)
 	s.nanos += e.nanos * int64(commands)
-	s.covered += max(min(e.nanos, e.end-w.covered[c]), 0)
-	w.covered[c] = max(w.covered[c], e.end)
+	s.covered += max(min(e.nanos, e.lastEnd-w.covered[c]), 0)
+	w.covered[c] = max(w.covered[c], e.lastEnd)
 	if e.nanos > s.longest.nanos {
 		s.longest = *e
 	}
@@ -121,6 +122,9 @@ func (l *Ledger) NoteHolder(h Holder) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.at(h.end)
+	if h.Ran >= long {
+		s.held += int64(h.Ran)
+	}
 	s.holders = append(s.holders, h)
 	slices.SortFunc(s.holders, func(a, b Holder) int { return cmp.Compare(b.Ran, a.Ran) })
 	s.holders = s.holders[:min(len(s.holders), keptHolders)]
@@ -135,6 +139,7 @@ func (w *window) sum(now int64) (sum second) {
 			continue
 		}
 		sum.holders = append(sum.holders, s.holders...)
+		sum.held += s.held
 		sum.throttles += s.throttles
 		sum.throttled += s.throttled
 		for c := range s.causes {
@@ -159,27 +164,60 @@ func (s *summary) merge(o *summary) {
 // Delays returns the causes that clients have noticed in the window, or are waiting for now.
 func (l *Ledger) Delays() (delays []Delay) {
 	sum := l.recent.sum(l.now())
+	var all [Causes]Delay
+	for c := range Causes {
+		all[c] = l.delay(c, l, &sum)
+	}
+
+	// A command that keeps the node from reading its replicas' confirmations is not their fault.
+	if d := all[Replica]; d.noticeable() {
+		if own := l.delay(Lock, l.Replication, &sum); 2*own.Covered >= d.Covered {
+			all[Replica] = Delay{}
+			if !all[Lock].noticeable() {
+				d.Cause, d.By, d.Slot, d.Holder = Lock, own.By, own.Slot, own.Holder
+				all[Lock] = d
+			}
+		}
+	}
+
 	cpu := sum.cpu()
 	if cpu.noticeable() {
 		delays = append(delays, cpu)
 	}
+	return append(delays, slices.DeleteFunc(all[:], cpu.hides)...)
+}
 
+// ReplicationDelays is Delays for the waits of Ledger.Replication.
+func (l *Ledger) ReplicationDelays() (delays []Delay) {
+	sum := l.recent.sum(l.now())
 	for c := range Causes {
-		d := sum.causes[c].delay(c)
-		if c == Lock {
-			d.Slot, d.Holder = sum.causes[c].longest.slot, holderOf(&sum.causes[c].longest, sum.holders)
-		}
-		if clients, age := l.present(c); age >= veryLong && (!d.noticeable() || age > 2*d.Longest) {
-			d = Delay{Cause: c, Waiting: clients, Mean: age, Longest: age, Covered: min(age, Window), By: d.By, Slot: AnySlot}
-			if c == Lock && l.ScriptRunning != nil && l.ScriptRunning(age/2) {
-				d.By.Name = Script
-			}
-		}
-		if d.noticeable() && !(cpu.noticeable() && cpu.explains(d)) {
-			delays = append(delays, d)
+		delays = append(delays, l.delay(c, l.Replication, &sum))
+	}
+	return slices.DeleteFunc(delays, sum.cpu().hides)
+}
+
+// delay describes the long waits for a cause in a ledger, which is l or l.Replication. sum is the window of l.
+func (l *Ledger) delay(c Cause, in *Ledger, sum *second) Delay {
+	s := sum.causes[c]
+	if in != l {
+		s = in.recent.sum(l.now()).causes[c]
+	}
+
+	d := s.delay(c)
+	if c == Lock {
+		d.Slot, d.Holder = s.longest.slot, holderOf(&s.longest, sum.holders)
+		// On a busy machine, even one of the quick commands of a hot key is stopped for long now and then.
+		if d.Slot != AnySlot && 2*d.Holder.Ran < d.Longest && 2*time.Duration(sum.held) < d.Covered {
+			d.Holder = Holder{}
 		}
 	}
-	return delays
+	if clients, age := in.present(c); age >= veryLong && (!d.noticeable() || age > 2*d.Longest) {
+		d = Delay{Cause: c, Waiting: clients, Mean: age, Longest: age, Covered: min(age, Window), By: d.By, Slot: AnySlot}
+		if c == Lock {
+			l.nameRunning(&d)
+		}
+	}
+	return d
 }
 
 func (s *summary) delay(c Cause) Delay {
@@ -206,6 +244,11 @@ func (s *second) cpu() Delay {
 }
 
 func (d Delay) noticeable() bool { return d.Longest >= veryLong || d.Covered >= lasting }
+
+// hides reports whether another delay is too small to report, by itself or beside d, which is that of the CPU.
+func (d Delay) hides(other Delay) bool {
+	return !other.noticeable() || (d.noticeable() && d.explains(other))
+}
 
 // explains reports whether a lack of CPU time accounts for another delay: every wait goes on while the node stands still.
 func (d Delay) explains(other Delay) bool {

@@ -62,10 +62,25 @@ func (d Delay) explainCause() Words {
 	case Pause:
 		return explainPause(by)
 	}
-	return explainNode(by)
+	return explainNode(d.By)
 }
 
-func explainNode(by string) Words {
+// ExplainReplication is Explain for the reason that a replica is slow to apply writes.
+func (d Delay) ExplainReplication(node string) Words {
+	if d.Cause == CPU {
+		return d.explainCPU(node)
+	}
+	w := d.explainCause()
+	w.Text = node + " has had to wait for " + w.Text
+	return w
+}
+
+func explainNode(who Culprit) Words {
+	by := who.Name
+	if who.Paused {
+		return Words{"the end of CLIENT PAUSE at node " + by, "Find out which tool pauses that node. CLIENT UNPAUSE there ends a pause.", ""}
+	}
+
 	switch by {
 	case "":
 		return Words{"other nodes", "Check that all nodes are up, and look for slow commands that go to all shards, such as KEYS.", ""}
@@ -78,10 +93,17 @@ func explainNode(by string) Words {
 func (d Delay) explainLock() Words {
 	const slowLog = "A command keeps its locks until it ends. Split it up, or use SCAN and its relatives. To see its arguments"
 	h := d.Holder
-	command := fmt.Sprintf("%s from client %s, which ran for %s", strings.ToUpper(strings.ReplaceAll(h.Command, "|", " ")), h.Client, round(h.Ran))
+	sent := strings.ToUpper(strings.ReplaceAll(h.Command, "|", " ")) + " from client " + h.Client
+	command := sent + ", which ran for " + round(h.Ran)
 	switch {
 	case d.By.Name == Script:
-		return Words{"a script that is still running", "The slow log will name it when it ends. To end it, unless it has written or is a function", "SCRIPT KILL"}
+		text := "a script that is still running"
+		if h.Command != "" {
+			text = sent + ", " + text
+		}
+		return Words{text, "The slow log will have its arguments when it ends. To end it, unless it has written or is a function", "SCRIPT KILL"}
+	case d.Waiting > 0 && h.Command != "":
+		return Words{sent + ", which is still running", slowLog + " once it has ended", "SLOWLOG GET"}
 	case d.Waiting > 0:
 		return Words{"the locks of a command that is still running", "To see the command once it has ended", "SLOWLOG GET"}
 	case h.Command != "" && 2*h.Ran >= d.Longest:
@@ -128,12 +150,12 @@ func explainPause(by string) Words {
 }
 
 func (d Delay) explainCPU(node string) Words {
-	share := fmt.Sprintf("for %s of the last %d s", round(d.Covered), Window/time.Second)
+	share := fmt.Sprintf("%s of the last %d s", round(d.Covered), Window/time.Second)
 	if d.By.Name == Quota {
-		return Words{node + " is short of CPU time: its CPU quota has stopped it " + share + ", " + round(d.Mean) + " at a time",
+		return Words{node + " is short of CPU time: its CPU quota has stopped it for " + share + ", " + round(d.Mean) + " at a time",
 			"Raise or remove the CPU limit of its container or service.", ""}
 	}
-	return Words{node + " is short of CPU time: it stood still " + share + ", at most " + round(d.Longest) + " at a time",
+	return Words{node + " is short of CPU time: it stood still for at least " + share + ", once for " + round(d.Longest) + " or more",
 		"Look for other busy processes on its machine, for swapping, and for an overloaded hypervisor. If the node itself uses all cores, add cores or shards.", ""}
 }
 

@@ -39,12 +39,24 @@ func (s *source) askDelays(nameKeys bool) error {
 }
 
 // delay returns what the node reports for a cause, if anything.
-func (n *Node) delay(c waits.Cause) (d waits.Delay, ok bool) {
-	row, ok := n.info[waits.DelayFamily+c.String()]
+func (n *Node) delay(c waits.Cause) (d waits.Delay, ok bool) { return n.delayIn(waits.DelayFamily, c) }
+
+func (n *Node) delayIn(family string, c waits.Cause) (d waits.Delay, ok bool) {
+	row, ok := n.info[family+c.String()]
 	if !ok {
 		return d, false
 	}
 	return waits.ParseDelay(c, client.Pairs(row)), true
+}
+
+// heldUp returns why a replica is slow to apply writes, if it knows.
+func (n *Node) heldUp() (d waits.Delay, ok bool) {
+	for c := range waits.Causes {
+		if d, ok := n.delayIn(waits.ReplicationDelayFamily, c); ok {
+			return d, true
+		}
+	}
+	return n.delay(waits.CPU)
 }
 
 func (n *Node) waitsFor(c waits.Cause) bool {
@@ -86,9 +98,13 @@ func (e *examination) delays() (found bool) {
 
 // toldElsewhere reports whether another finding covers a delay.
 func (e *examination) toldElsewhere(n *Node, d waits.Delay) bool {
+	if root, ok := n.heldUp(); ok && root.Cause == d.Cause && len(e.waitingFor(n, waits.Replica, waits.Throttle)) > 0 {
+		return true
+	}
+
 	switch by := e.p.culprit(d); d.Cause {
-	case waits.CPU:
-		return len(e.waitingFor(n, waits.Replica, waits.Throttle)) > 0
+	case waits.Replica, waits.Throttle:
+		return by != nil && by.refusalDelays()
 	case waits.Lock:
 		return slices.ContainsFunc(n.refusals, func(r refusal) bool { return r.holdsLocks })
 	case waits.Pause:
@@ -104,8 +120,12 @@ func (e *examination) toldElsewhere(n *Node, d waits.Delay) bool {
 
 // slowByItself reports whether a finding about the node explains that others wait for it.
 func (n *Node) slowByItself() bool {
-	return slices.ContainsFunc(n.refusals, func(r refusal) bool { return r.holdsLocks || r.pauses }) ||
-		slices.ContainsFunc(n.delays(), func(d waits.Delay) bool { return d.Cause != waits.Node })
+	return n.refusalDelays() || slices.ContainsFunc(n.delays(), func(d waits.Delay) bool { return d.Cause != waits.Node })
+}
+
+// refusalDelays reports whether one of the node's refusals does.
+func (n *Node) refusalDelays() bool {
+	return slices.ContainsFunc(n.refusals, func(r refusal) bool { return r.holdsLocks || r.pauses })
 }
 
 // waitingFor returns the other nodes whose clients wait for n, for one of some causes.
@@ -124,14 +144,15 @@ func (e *examination) delay(n *Node, d waits.Delay) {
 		d.By.Name = by.Addr // as the table shows it
 	}
 
-	w := d.Explain(n.title())
+	w, at := d.Explain(n.title()), n
 	if key := n.info[hotKeyField]; key != "" && d.Cause == waits.Lock {
 		w.Text += ". " + key
 	}
 	if by != nil && d.Cause != waits.Node {
-		if cpu, short := by.delay(waits.CPU); short {
-			root := cpu.Explain("That replica")
-			w = waits.Words{Text: w.Text + ". " + root.Text, Advice: root.Advice}
+		if root, ok := by.heldUp(); ok {
+			why := root.ExplainReplication("That replica")
+			why.Text = w.Text + ". " + why.Text
+			w, at = why, by
 		}
 	}
 	if others := e.waitingFor(n, waits.Node); len(others) == 1 {
@@ -141,7 +162,7 @@ func (e *examination) delay(n *Node, d waits.Delay) {
 	}
 
 	if w.Command != "" {
-		w.Command = e.cli(n, w.Command)
+		w.Command = e.cli(at, w.Command)
 	}
 	e.add(remark, n, w.Text, w.Advice, w.Command)
 }

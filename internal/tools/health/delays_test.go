@@ -25,7 +25,11 @@ func TestOneCauseOfSlownessGivesOneFinding(t *testing.T) {
 		{name: "a slow link is named by the node that waits", c: rows{"delay_node": forA}, want: []string{"wait 900 ms for node a:1."}},
 		{name: "a replica without CPU time is the cause of the wait for it", a: rows{"delay_replica": long + ",node=id-b,by=x"}, b: rows{"delay_cpu": long + ",by=quota"},
 			want: []string{"for replica b:1 to confirm writes. That replica is short of CPU time: its CPU quota"}},
-		{name: "it is named by itself if nobody waits", b: rows{"delay_cpu": long}, want: []string{"Node b:1 is short of CPU time"}},
+		{name: "so is a slow command there", a: rows{"delay_replica": long + ",node=id-b,by=x"},
+			b:    rows{"delay_lock": long, "replication_delay_lock": long + ",command=keys,client=d:1,command_usec=900000"},
+			want: []string{"to confirm writes. That replica has had to wait for KEYS from client d:1"}},
+		{name: "a replica that is held up is no finding if nobody waits", b: rows{"replication_delay_lock": long}},
+		{name: "one without CPU time is named by itself", b: rows{"delay_cpu": long}, want: []string{"Node b:1 is short of CPU time"}},
 		{name: "a pause that lasts has its own finding", a: rows{"delay_pause": long}, c: rows{"delay_node": forA}, paused: true},
 		{name: "two causes are both named", a: rows{"delay_aof": long}, c: rows{"delay_memory": long}, want: []string{"append-only file", "eviction"}},
 	} {
