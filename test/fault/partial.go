@@ -79,10 +79,15 @@ func (r *run) slowCPU(n *node, args []string) {
 
 // longCommand locks all of n's data for a time, as FLUSHALL does. Its replicas then take as long.
 func (r *run) longCommand(n *node, args []string) {
+	hold := func() { // it begins late if another long command has the locks, and then ends late
+		r.longCommands++
+		time.Sleep(duration(args[0]))
+		r.longCommands--
+	}
 	occupy := func(nodes ...*node) {
 		for _, n := range nodes {
 			if n.up() {
-				go n.server.WithDataLocked(func() { time.Sleep(duration(args[0])) })
+				go n.server.WithDataLocked(hold)
 			}
 		}
 		time.Sleep(duration(args[0]))
