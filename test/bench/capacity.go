@@ -10,7 +10,7 @@ import (
 // as slow as a server, so busy processes take three quarters of the server's core.
 func capacity(r *rig.Rig) {
 	const keys, valueBytes, busyProcesses = 200_000, 200, 3
-	requests := r.Flags.Int("requests", 100_000, "requests of one measurement")
+	requests := r.Flags.Int("requests", 60_000, "requests of one measurement")
 	rounds := r.Flags.Int("rounds", 5, "rounds, of which that with the median ratio is shown")
 	r.Parse("--rounds=1", "--requests=10000")
 

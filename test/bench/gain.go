@@ -14,7 +14,7 @@ import (
 
 // gain runs BenchmarkGain of internal/server, whose binary lies beside this one, and prints what a second core adds.
 func gain(r *rig.Rig) {
-	turns := r.Flags.Int("turns", 20, "measurements on one core and on two, for each cell")
+	turns := r.Flags.Int("turns", 12, "measurements on one core and on two, for each cell")
 	rows := r.Flags.String("rows", ".", "a regular expression for the loads, with _ for a space")
 	r.ClientCores = "0-1"
 	r.Parse("--turns=1")
