@@ -255,6 +255,10 @@ func (r *batchRun) endCommand(p *planned) (goesOn bool) {
 // sendSoFar ends the batch in the middle of the run, and reports whether the connection stays open.
 func (r *batchRun) sendSoFar() (open bool) {
 	s := r.s
+	if s.streak != nil { // other pipelines run during the write to the socket
+		s.endStreak()
+		r.streakEnd = s.running + 1
+	}
 	s.endBatch()
 	s.holdPushes()
 	r.now = s.meter.now() // endBatch may have waited for the disk or for replicas

@@ -140,7 +140,10 @@ func (x *executor) nextStreak() (end int) {
 
 	taken := lock.try()
 	if !taken {
-		x.locks.kind = heldNone // the wait is not for the last command's slot
+		x.locks.kind = heldNone
+		if p := &x.batch[x.running]; lock != &x.e.streaks.undeclared { // the wait is counted for the slot, so that a hot key is found
+			x.locks.kind, x.locks.slot = heldSlot, x.db().SlotOf(p.argv[p.key.Arg])
+		}
 		taken = x.waitFor(ForLocks, lock.take)
 	}
 	if taken {

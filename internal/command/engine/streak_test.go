@@ -73,3 +73,32 @@ func TestHangingStreakHoldsNobody(t *testing.T) {
 	}
 	l.goOn()
 }
+
+// sendWatcher calls a function whenever replies are sent.
+type sendWatcher struct {
+	nullConn
+	sending func()
+}
+
+func (c *sendWatcher) Reply([]byte) (bool, error) {
+	c.sending()
+	return false, nil
+}
+
+// A write to a socket takes longer than many commands, so other pipelines run meanwhile.
+func TestStreakPausesWhileRepliesAreSent(t *testing.T) {
+	l := newLab(t)
+	sends := 0
+	s := l.Open(&sendWatcher{sending: func() {
+		sends++
+		if l.StreakRuns() {
+			t.Errorf("the streak goes on during send %d", sends)
+		}
+	}})
+	defer s.Close()
+
+	s.Feed([]byte("SETRANGE k 8000 x\r\n" + strings.Repeat("GET k\r\n", 64)))
+	if sends < 4 {
+		t.Errorf("the replies took %d sends, want several", sends)
+	}
+}
