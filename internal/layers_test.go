@@ -22,7 +22,7 @@ const layerFolders = `
 	search: search/*
 	durable: role insync provenance changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites eligibility protocol wire nodesconf sim bus migration/byslot migration/calledoff migration/bykey definitions definitions/legacy definitions/kinds courier ondisk linkauth commands commands/sentinel peers fanout proxy proxy/lease proxy/link proxy/owner unshard
-	tools: dbrule terminal cmdline status health prompt saving balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset keywriter transfer backup restorer inspect
+	tools: dbrule terminal cmdline status health prompt keysize saving balance explorer dashboard clusteradmin kube indexcopy libcopy importer cli devcluster archive s3store dataset keywriter transfer backup restorer inspect
 	server: netio alarm uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 	testkit: testlimit testport testredis testseed testsettings testvalues testrecord dialogue fakepeer labtest
 `
@@ -179,7 +179,8 @@ const layers = `
 	archive: textfile hashslot resp
 	s3store: archive progress
 	dataset: disk search/* compress glob hashslot resp mem store rdb command engine gate clientcmd config tunables types aof archive client
-	saving: client compress mem store dataset
+	keysize: compress config mem rdb store tunables types
+	saving: client compress mem store keysize
 	balance: saving config client health resp terminal
 	explorer: saving client hashslot health prompt resp terminal
 	dashboard: balance client explorer health
@@ -188,11 +189,11 @@ const layers = `
 	clusteradmin: libcopy config balance dbrule resp client cmdline health terminal
 	indexcopy: client resp search/*
 	keywriter: client hashslot resp
-	transfer: keywriter saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
-	importer: keywriter libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer rdb
+	transfer: keysize keywriter saving balance config health libcopy dataset dbrule indexcopy search/* hashslot resp client terminal
+	importer: keysize keywriter libcopy replclient indexcopy search/* config hashslot resp client cmdline terminal dataset transfer rdb
 	backup: transfer replclient indexcopy hashslot resp rdb types archive dataset client cmdline terminal yield
-	restorer: compat ds keywriter transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
-	inspect: hashslot resp rdb archive dataset client cmdline terminal
+	restorer: keysize compat ds keywriter transfer config glob hashslot resp rdb types types/* archive dataset client cmdline terminal
+	inspect: keysize hashslot resp rdb archive dataset client cmdline terminal
 	cli: textfile replclient prompt config hashslot resp client clusteradmin cmdline terminal
 
 	# the parts of a server process

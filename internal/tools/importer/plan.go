@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/indexcopy"
+	"github.com/skeindb/skein/internal/tools/keysize"
 	"github.com/skeindb/skein/internal/tools/libcopy"
 	"github.com/skeindb/skein/internal/tools/transfer"
 )
@@ -111,7 +112,7 @@ func (r *round) readDefinitions(ctx context.Context, s *shard, from *transfer.Co
 const sampleKeys, sampleBytes = 500, 8 << 20
 
 // weigh adds the databases of a shard, with the memory that they will take.
-func (r *round) weigh(ctx context.Context, s *shard, scale *dataset.Scale, from *transfer.Contents) error {
+func (r *round) weigh(ctx context.Context, s *shard, scale *keysize.Scale, from *transfer.Contents) error {
 	l, err := r.from.open(ctx, s.addr)
 	if err != nil {
 		return err
@@ -144,7 +145,7 @@ func (r *round) weigh(ctx context.Context, s *shard, scale *dataset.Scale, from 
 
 // sample measures some of the n keys of a database, and estimates the others. It errs on the low side, so that
 // a few large keys do not make an import seem impossible.
-func sample(l *link, db int, n int64, scale *dataset.Scale, d *transfer.Database) error {
+func sample(l *link, db int, n int64, scale *keysize.Scale, d *transfer.Database) error {
 	var sizes []int64
 	var texts []sampledValue
 	read := 0

@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/tools/keysize"
 )
 
 // readFiles counts the keys of a backup or of plain files.
@@ -19,7 +20,7 @@ func (t *tally) readFiles(ctx context.Context, paths []string, to archive.Time, 
 		return err
 	}
 	defer src.Close()
-	s, err := dataset.NewScale(nil)
+	s, err := keysize.NewScale(nil)
 	if err != nil {
 		return err
 	}
@@ -29,7 +30,7 @@ func (t *tally) readFiles(ctx context.Context, paths []string, to archive.Time, 
 	t.warn(src.Warnings...)
 	now := archive.TimeOf(time.Now())
 	for _, p := range src.Parts {
-		s.SetDialect(p.Dialect)
+		s.SetValkey(p.Dialect == archive.Valkey)
 		err := p.Scan(ctx, pattern, func(k *dataset.Key) (err error) {
 			e := entry{name: k.Name, db: k.DB, expires: k.ExpireAtMs != 0, ttlMs: k.ExpireAtMs - int64(cmp.Or(p.Time, now))/int64(time.Millisecond)}
 			payload = rdb.AppendPayload(payload[:0], k.Type, k.Body)

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/tools/keysize"
 	"github.com/skeindb/skein/internal/tools/terminal"
 	"github.com/skeindb/skein/internal/tools/transfer"
 	"github.com/skeindb/skein/internal/types/timeseries"
@@ -29,7 +30,7 @@ type needs struct {
 	samples  map[format]sample
 
 	transfer.Contents
-	scale   *dataset.Scale // nil: sizes in RDB form will do
+	scale   *keysize.Scale // nil: sizes in RDB form will do
 	names   *nameSet       // nil with --replace, which deletes them first
 	payload []byte
 	parts   map[partDB]partSize

@@ -7,7 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/data/compress"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/tools/keysize"
 )
 
 // Settings says which of the two settings for compression a node has switched on.
@@ -31,7 +31,7 @@ func (s *Sample) ReadRecords(conn *client.Conn, limit time.Duration) error {
 	if err != nil && !client.Refused(err) { // or else the defaults
 		return err
 	}
-	scale, err := dataset.NewScale(settings.Fields())
+	scale, err := keysize.NewScale(settings.Fields())
 	if err != nil {
 		return err
 	}

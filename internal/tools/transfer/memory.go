@@ -11,8 +11,8 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/search/indexdefs"
-	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/dbrule"
+	"github.com/skeindb/skein/internal/tools/keysize"
 	"github.com/skeindb/skein/internal/tools/saving"
 )
 
@@ -20,12 +20,12 @@ func (p Primary) limit() int64 { return client.Number(p.Info, "maxmemory") }
 
 // Scale returns a scale with the target's encodings. It returns nil if the target has no memory limit, or is
 // not Skein. The size of a key in RDB form then has to do.
-func (t *Target) Scale() (*dataset.Scale, error) {
+func (t *Target) Scale() (*keysize.Scale, error) {
 	if !slices.ContainsFunc(t.Primaries, func(p Primary) bool { return p.node().MemoryLimit() > 0 && p.Info["skein_version"] != "" }) {
 		return nil, nil
 	}
 	v, _ := t.askFirst("CONFIG", "GET", "*-max-listpack-*", "set-max-intset-entries", "list-compress-depth", "dialect") // or else the defaults
-	scale, err := dataset.NewScale(v.Fields())
+	scale, err := keysize.NewScale(v.Fields())
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,5 @@
-package dataset
+// Package keysize measures how much memory a key would take on a server, for the tools' estimates and checks for room.
+package keysize
 
 import (
 	"github.com/skeindb/skein/internal/base/config"
@@ -7,7 +8,6 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/types"
 )
 
@@ -40,8 +40,8 @@ func NewScale(settings map[string]string) (*Scale, error) {
 	return s, nil
 }
 
-// SetDialect sets the dialect of the server.
-func (s *Scale) SetDialect(dialect string) { s.values.Limits.Valkey = dialect == archive.Valkey }
+// SetValkey says whether the server has Valkey's encodings.
+func (s *Scale) SetValkey(valkey bool) { s.values.Limits.Valkey = valkey }
 
 func (s *Scale) Close() {
 	s.store.UnlockGlobal()
