@@ -49,3 +49,11 @@ func (s *Session) StreakLength(in []byte) (length int) {
 	s.runsTo = 0
 	return length
 }
+
+// BeginStreakBeforeAWaiter takes a streak's lock for which somebody has long been waiting.
+func BeginStreakBeforeAWaiter() (overdue func() bool) {
+	l := new(streakLock)
+	l.waiters.Add(1)
+	l.try()
+	return l.overdue
+}

@@ -30,7 +30,7 @@ func (j *joinedBatches) add(input []byte, commands int) {
 
 // mayJoinNext reports whether a full batch may leave its end to the next one. A Dispatcher ends its batches itself.
 func (s *Session) mayJoinNext() bool {
-	return s.mayShareWrite() && s.joined.commands < mostJoined && s.meter.began-s.lease.at < longestJoin && s.dispatch.Load() == nil && !s.rule().node
+	return s.mayShareWrite() && s.joined.commands < mostJoined && s.meter.lap()-s.lease.at < longestJoin && s.dispatch.Load() == nil && !s.rule().node
 }
 
 // mayShareWrite reports whether the batch needs a write to the file, and nothing demands that it ends at once.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/route"
 )
 
 // countingConn also counts how often replies were sent.
@@ -38,6 +39,7 @@ func TestBatchesOfAPipelineShareAWrite(t *testing.T) {
 		{"reads", true, read + read + "PING\r\n", 3, 2*engine.MaxBatch + 1},
 		{"a long pipeline", true, strings.Repeat(write, 20), 3, 20 * engine.MaxBatch},
 		{"a slow batch", true, write + fullBatch("LONG") + write, 2, 3 * engine.MaxBatch},
+		{"a batch that ends slowly", true, strings.TrimSuffix(write, "PING\r\n") + "LONG\r\n" + write, 2, 2 * engine.MaxBatch},
 		{"before a part of a command", true, write + "*2\r\n$3\r\nGE", 1, engine.MaxBatch},
 		{"before a blocked command", true, write + "BLPOP list 0\r\n", 1, engine.MaxBatch},
 		{"before a protocol error", true, write + "*x\r\n", 2, engine.MaxBatch + 1},
@@ -93,4 +95,47 @@ func TestJoinedWriteToLostSlotIsNotAcknowledged(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLinkEndsEachBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := longLab(t, &route.View{}, nil)
+		l.SharesFileWrites.Store(true)
+		conn := &countingConn{}
+		s := l.Open(conn)
+		defer s.Close()
+
+		s.SetDispatcher(&sharedLink{}, engine.DispatchOptions{Link: true})
+		s.Feed([]byte(strings.Repeat(fullBatch("SET k 1"), 3)))
+		if conn.sends != 3 {
+			t.Errorf("three batches take %d sends", conn.sends)
+		}
+	})
+}
+
+// The lease runs out and is renewed before the second batch begins, too quickly for the first one to notice.
+func TestJoinedWriteAcrossNapIsNotAcknowledged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		napped := false
+		l := longLab(t, ownAll(), func(l *lab) {
+			if napped {
+				time.Sleep(2 * time.Millisecond)
+				return
+			}
+			napped = true
+			time.Sleep(100 * time.Microsecond)
+			l.Lease.Drop()
+			l.Lease.Renew(l.Lease.In(60_000))
+		})
+		l.SharesFileWrites.Store(true)
+		conn := &takingConn{}
+		s := l.Open(conn)
+		defer s.Close()
+
+		l.Lease.Renew(l.Lease.In(60_000))
+		s.Feed([]byte(strings.Replace(fullBatch("SET k 1"), "PING", "LONG", 1) + "LONG\r\n"))
+		if !s.Closing() || conn.out != "" {
+			t.Errorf("closing %v, got %.40q", s.Closing(), conn.out)
+		}
+	})
 }

@@ -4,7 +4,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/route"
 )
 
@@ -101,4 +105,61 @@ func TestStreakPausesWhileRepliesAreSent(t *testing.T) {
 	if sends < 4 {
 		t.Errorf("the replies took %d sends, want several", sends)
 	}
+}
+
+func TestLongWaitEndsAStreak(t *testing.T) {
+	var s *engine.Session
+	held := true
+	l := longLab(t, &route.View{}, func(l *lab) { s.Wait(engine.ForOutside, func() { held = l.StreakRuns() }) })
+	s = l.Open(&takingConn{})
+	defer s.Close()
+
+	s.Feed([]byte("SCRIPTED LONG\r\n" + strings.Repeat("SCRIPTED PING\r\n", 7)))
+	if held {
+		t.Error("the streak goes on during the wait")
+	}
+}
+
+func TestAllKeysOfAnUnshardedDatabaseMakeAStreak(t *testing.T) {
+	l := newLab(t)
+	l.Store.LockGlobal()
+	l.Store.SetPin(1, 7)
+	l.Store.UnlockGlobal()
+	s := l.Open(&takingConn{})
+	defer s.Close()
+
+	s.Feed([]byte("SELECT 1\r\n"))
+	if got := s.StreakLength([]byte(strings.Repeat("INCR k\r\nINCR other\r\n", 4))); got != 8 {
+		t.Errorf("the streak has %d commands, want 8", got)
+	}
+}
+
+// Scripts that may not leave their slots run side by side, although they build key names.
+func TestConfinedScriptsMakeNoStreak(t *testing.T) {
+	l := newLab(t)
+	spec := scriptedSpec()
+	spec.Keys = command.OneKey(command.RW)
+	l.SetTable(command.NewTable(engine.Specs(), []*command.Spec{spec}))
+	v := without("elsewhere")
+	l.SetView(v)
+	s := l.Open(&takingConn{})
+	defer s.Close()
+
+	for confined, want := range map[bool]int{false: 8, true: 0} {
+		spec.Program = func([][]byte) *command.Program { return &command.Program{Undeclared: true, OneSlot: confined} }
+		if got := s.StreakLength([]byte(strings.Repeat("SCRIPTED k\r\nSCRIPTED other\r\n", 4))); got != want {
+			t.Errorf("confined %v: the streak has %d commands, want %d", confined, got, want)
+		}
+	}
+}
+
+// A waiter's timer has run for an earlier holder, so each new holder must start it again.
+func TestEachStreakWithWaitersCanBeOverdue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		overdue := engine.BeginStreakBeforeAWaiter()
+		time.Sleep(time.Second)
+		if !overdue() {
+			t.Error("the streak still holds up its waiter")
+		}
+	})
 }

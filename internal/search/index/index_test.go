@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/search/offheap"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
 )
@@ -161,6 +162,30 @@ func TestBadValueRemovesTheDocument(t *testing.T) {
 		err := b.Put(newDoc("k", bad...))
 		if must(b.Commit()); err == nil || x.Has([]byte("k")) || x.Info() != (Info{}) {
 			t.Errorf("%q: error %v, index %+v", bad, err, x.Info())
+		}
+	}
+}
+
+func TestTotalsFollowAReplacedDocument(t *testing.T) {
+	x, d := newIndex(t, "t TEXT"), newDoc("k", "one")
+	put(x, d)
+	for _, change := range []func(){
+		func() {},
+		func() { d.ExpireAtMs = 1 << 60 },
+		func() { d.Slot = 7 },
+		func() { d.Fields = newDoc("k", "two words").Fields },
+		func() { d.ExpireAtMs = 0 },
+	} {
+		change()
+		put(x, d)
+		fresh := newIndex(t, "t TEXT")
+		put(fresh, d)
+
+		totals := func(x *Index) string {
+			return fmt.Sprint(x.live, x.expiring, x.length, offheap.From(&x.arena, &x.slots, slotsBefore(0)))
+		}
+		if got, want := totals(x), totals(fresh); got != want {
+			t.Errorf("%+v: the totals are %s, want %s", d, got, want)
 		}
 	}
 }
