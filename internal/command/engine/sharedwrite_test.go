@@ -132,6 +132,7 @@ func TestJoinedWriteAcrossNapIsNotAcknowledged(t *testing.T) {
 		s := l.Open(conn)
 		defer s.Close()
 
+		time.Sleep(time.Second) // at time 0, the first batch would check the lease after its first command
 		l.Lease.Renew(l.Lease.In(60_000))
 		s.Feed([]byte(strings.Replace(fullBatch("SET k 1"), "PING", "LONG", 1) + "LONG\r\n"))
 		if !s.Closing() || conn.out != "" {
