@@ -230,7 +230,7 @@ func (r *run) audit(g *group, data map[string][]string, register string, readAt 
 		present := slices.Contains(data[it.set], it.id)
 		switch {
 		case it.expires > 0:
-			if present && r.expired(it, readAt) {
+			if present && r.expired(g, it, readAt) {
 				r.fail(checkDeleted, "%s%s exists, although it has expired", g.tag, it.id)
 			}
 		case present && it.remove.is(acked):
@@ -302,8 +302,15 @@ func (r *run) noteExcuses(g *group) {
 	}
 }
 
-// expired reports whether a key has expired by every node's clock at time t.
-func (r *run) expired(it *item, t time.Duration) bool {
+// expired reports whether a key has expired by every node's clock at time t. MIGRATE sends the time to live, so the time
+// for which the key was under way does not count.
+func (r *run) expired(g *group, it *item, t time.Duration) bool {
+	for _, sent := range g.transfers {
+		if slices.Contains(sent.keys, it.id) {
+			t -= max(sent.done-sent.sent, 0)
+		}
+	}
+
 	skew := time.Duration(0)
 	for _, n := range r.nodes {
 		skew = max(skew, n.skew)

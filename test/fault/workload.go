@@ -195,7 +195,7 @@ func (c *client) readKey() {
 	switch {
 	case !ok:
 	case it.expires > 0:
-		if reply.Int == 1 && c.expired(it, sent) {
+		if reply.Int == 1 && c.expired(c.g, it, sent) {
 			c.fail(checkDeleted, "%s exists at %s, although it has expired", c.key(it.id), c.at)
 		}
 	case reply.Int == 1 && it.remove.is(acked):
