@@ -84,8 +84,11 @@ func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 	if at := o.FieldTime(); at == 0 || at > c.Now {
 		return
 	}
-	key := append([]byte(nil), o.Key()...)
 	slot, db, compressed := o.Slot(), o.DB(), o.IsCompressed()
+	if compressed && db.Store().Heap.Exhausted() {
+		return // no room to expand it: reads pass over its expired fields, and a write has expanded it already
+	}
+	key := append([]byte(nil), o.Key()...)
 	db.Write(o)
 	layout := o.Impl().(store.ExpiringLayout)
 	del, event := layout.ReapNames()

@@ -205,8 +205,8 @@ func (x *Expirer) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int6
 	if len(c.Effects) > 0 {
 		e.Propagate(db.Index(), c.Effects)
 	}
-	// If a hash has many expired fields, some are left for the next step.
-	done = done && !db.DueSlot(slot, now)
+	// If a hash has many expired fields, some are left for the next step. Those that wait for room must not hold up other slots.
+	done = done && (!db.DueSlot(slot, now) || e.Store.Heap.Exhausted())
 	e.Store.Publish(slot)
 	if gone := e.View().Gone; gone != nil && gone(slot) { // the new owner sends the events
 		for i := range c.Changes {
