@@ -1,10 +1,15 @@
 package command
 
-import "github.com/skeindb/skein/internal/data/store"
+import (
+	"bytes"
+	"slices"
+
+	"github.com/skeindb/skein/internal/data/store"
+)
 
 // A command may find a compressed record (store/idle.go). Expanding one moves it, which would leave a second cursor on
-// that key behind. So a write expands the keys in its arguments when it first finds them, and a read only when its handler
-// has returned. After a write, they are compressed again, unless the use has earned them their room.
+// that key behind. So a command expands a key that it may change when it first finds it, and one that it reads only when its
+// handler has returned. After a write, the former is compressed again, unless the use has earned it its room.
 
 // unsettledKey is a key whose record has yet to get the form that it keeps after the command.
 type unsettledKey struct {
@@ -41,7 +46,7 @@ func (c *Ctx) Settle() {
 			case db == c.DB:
 				o.CompressAgain()
 			default:
-				o.CompressLoaded() // that database may have yet to learn from such values
+				o.CompressMoved()
 			}
 		}
 	}
@@ -52,8 +57,30 @@ func (c *Ctx) settleLater(k Key, expand bool) {
 	c.objs.unsettled = append(c.objs.unsettled, unsettledKey{k, c.Argv[k.Arg], expand})
 }
 
+// expandsNothing has the flags of commands that only delete their keys, send them away, or do not keep their locks.
+const expandsNothing = OnlyDeletes | Freezes | OwnLocks
+
 // mayWriteKeys reports whether the command can change the values of its keys.
-func (s *Spec) mayWriteKeys() bool { return s.Flags&(Write|OnlyDeletes|OwnLocks) == Write }
+func (s *Spec) mayWriteKeys() bool { return s.Flags&(Write|expandsNothing) == Write }
+
+// mayChange reports whether the command can change the value of a key in its arguments. It cannot if that is only a source,
+// of which there may be too many to expand at once.
+func (c *Ctx) mayChange(name []byte) (may bool) {
+	s, isSource := c.Spec, func(k KeySpec) bool { return k.Flags&RO != 0 }
+	if !s.mayWriteKeys() {
+		return false
+	}
+	if s.FindKeys != nil || s.ExtraKeys != nil || !slices.ContainsFunc(s.Keys, isSource) {
+		return true
+	}
+
+	for _, k := range s.Keys {
+		if !isSource(k) {
+			k.each(c.Argv, func(arg int, _ KeyFlags) { may = may || bytes.Equal(c.Argv[arg], name) })
+		}
+	}
+	return may
+}
 
 // lookup says what a handler has asked for.
 type lookup uint8
@@ -68,19 +95,19 @@ const (
 func (c *Ctx) foundCompressed(k Key, o *store.Obj, how lookup) {
 	switch {
 	case how == peeksOther:
-	case c.Spec.mayWriteKeys():
+	case c.mayChange(c.Argv[k.Arg]):
 		if c.NoTouch || !o.EarnsExpansion(c.Second()) {
 			c.settleLater(k, false)
 		}
 		o.Expand()
-	case how == readsArg && c.Spec.Flags&(Write|OwnLocks) == 0 && !c.NoTouch:
+	case how == readsArg && c.Spec.Flags&expandsNothing == 0 && !c.NoTouch:
 		if o.EarnsExpansion(c.Second()) {
 			c.settleLater(k, true)
 		}
 	}
 }
 
-// expansionBytes returns what a write allocates to expand its keys.
+// expansionBytes returns what a write may allocate to expand its keys, or to store what they hold.
 func (c *Ctx) expansionBytes() (n int64) {
 	if !c.Spec.mayWriteKeys() || c.DB.Store().IdleStats().Values == 0 {
 		return 0

@@ -111,6 +111,13 @@ func (o *Obj) CompressAgain() {
 	}
 }
 
+// CompressMoved is CompressAgain for a record that has come from another database. This one may have yet to learn from such values.
+func (o *Obj) CompressMoved() {
+	if o.Compressible() {
+		o.compressWith(o.db.strings.Receive)
+	}
+}
+
 // isCandidate reports whether compress-idle-after applies to the record. Strings are left to string-compression if that is on.
 func (o *Obj) isCandidate() bool {
 	st := o.db.st

@@ -1,15 +1,20 @@
 package conformance
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/testkit/labtest"
+	"github.com/skeindb/skein/internal/types"
 	"github.com/skeindb/skein/skeintest"
 )
 
@@ -334,8 +339,63 @@ func TestNestedWritesLeaveKeysCompressed(t *testing.T) {
 }
 
 func TestKeysThatMoveToAnotherDatabaseStayCompressed(t *testing.T) {
-	_, run, _ := startIdle(t, nil)
+	t.Parallel()
+	for _, seconds := range []string{"1000000", "0"} { // with which no walk compresses them again
+		t.Run(seconds, func(t *testing.T) {
+			_, run, _ := startIdle(t, nil)
+			if seconds == "0" {
+				run.limitTo(t, 92) // or a walk would expand them
+			}
+			run.do("CONFIG", "SET", "compress-idle-after", seconds)
+			run.forIdleKeys(0, idleKeys, func(i int) []string { return []string{"MOVE", idleKey(i), "1"} })
+			run.awaitIdle(t, idleKeys*3/4, idleKeys)
+		})
+	}
+}
+
+// Other clients would find the node over its limit, although only for as long as the command runs.
+func TestAWriteDoesNotExpandItsSources(t *testing.T) {
+	k := compressedKeyspace(t, "a", "b", "c")
+	table := command.NewTable(types.Specs())
+	c := &command.Ctx{Writer: &resp.Writer{}, Env: &command.Env{Table: table}, DB: k.DB(0)}
+	c.Env.SetLimits(command.DefaultLimits())
+
+	argv := bytes.Fields([]byte("BITOP OR a a b c"))
+	c.Reset(table.Lookup(argv), argv)
+	c.PlanKeys()
+	c.Spec.Run(c)
+	if left := k.IdleStats().Values; c.Failed || left != 2 {
+		t.Errorf("%d records are compressed when the handler has replied %q, want the two that are only sources", left, c.Buf)
+	}
+}
+
+func TestKeysStayCompressedWhileMigrateWaits(t *testing.T) {
+	n, run, _ := startIdle(t, nil)
 	run.do("CONFIG", "SET", "compress-idle-after", "1000000") // so that no walk compresses them again
-	run.forIdleKeys(0, idleKeys, func(i int) []string { return []string{"MOVE", idleKey(i), "1"} })
-	run.awaitIdle(t, idleKeys*3/4, idleKeys)
+	target := skeintest.Server(t)
+	onTarget, before := connect(t, target), run.idle(t, "values")
+	onTarget.do("CLIENT", "PAUSE", "600000", "WRITE")
+
+	host, port, _ := net.SplitHostPort(target.Addr())
+	migrate := []string{"MIGRATE", host, port, "", "0", "600000", "KEYS"}
+	for i := range 100 {
+		migrate = append(migrate, idleKey(i))
+	}
+	conn, err := n.Dial(t.Context(), "tcp", n.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := conn.Write(resp.AppendCommandStrings(nil, migrate...)); err != nil {
+		t.Fatal(err)
+	}
+
+	onTarget.await(t, "clients", "blocked_clients:1")
+	if now := run.idle(t, "values"); now < before-10 { // a retired dictionary may leave a few plain
+		t.Errorf("%d records have been expanded", before-now)
+	}
+	onTarget.do("CLIENT", "UNPAUSE")
+	if reply, err := resp.NewReader(conn).Next(); err != nil || reply.Text() != "OK" {
+		t.Errorf("MIGRATE has replied %q, %v", reply.Text(), err)
+	}
 }
