@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestMutexExcludes(t *testing.T) {
@@ -51,8 +53,7 @@ func TestOnlyOneWaiterSpinsForAHolderThatDoesNotRun(t *testing.T) {
 		}
 	}
 
-	m.Unlock()
-	m.wait() // one of the sleepers
+	m.noteSleep(0) // one of the sleepers has the lock now
 	if n, locked := pauses(&m, 3); n != 3 || !locked {
 		t.Errorf("the next holder's waiter pauses %d times, locked %v; want 3 times, locked", n, locked)
 	}
@@ -76,4 +77,23 @@ func TestFewWaitersSpinAtOnce(t *testing.T) {
 	if spinning != mostSpinners {
 		t.Errorf("%d waiters spin at once, want %d", spinning, mostSpinners)
 	}
+}
+
+func TestNobodySpinsForAWhileAfterAHolderWasPreempted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := Mutex{Thrifty: true}
+		m.Lock()
+		for slept, want := range map[time.Duration]int{timeSlice / 2: 1, timeSlice: 0} {
+			pauses(&m, 0)
+			m.noteSleep(slept)
+			if n, _ := pauses(&m, 1); n != want {
+				t.Errorf("after a sleep of %v, a waiter pauses %d times, want %d", slept, n, want)
+			}
+
+			time.Sleep(2 * restTime)
+			if n, _ := pauses(&m, 1); n != 1 {
+				t.Errorf("later, a waiter pauses %d times, want once", n)
+			}
+		}
+	})
 }

@@ -128,7 +128,7 @@ func spaceOf(name []byte) int { return int(binary.BigEndian.Uint16(name)) }
 
 // New returns an empty index whose memory comes from h.
 func New(def *schema.Index, h *mem.Heap) *Index {
-	x := &Index{def: def, arena: offheap.Arena{Heap: h}, stopWords: map[string]bool{}, paused: map[*reader]struct{}{}}
+	x := &Index{writer: spin.Mutex{Thrifty: true}, def: def, arena: offheap.Arena{Heap: h}, stopWords: map[string]bool{}, paused: map[*reader]struct{}{}}
 	for _, w := range text.StopWords(def) {
 		w = text.Fold(w)
 		x.stopWords[w], x.longestStopWord = true, max(x.longestStopWord, len(w))
