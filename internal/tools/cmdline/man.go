@@ -70,7 +70,7 @@ func manPage(cmd *cobra.Command) string {
 }
 
 func manOption(f *pflag.Flag) string {
-	names, value, usage := describeFlag(f)
+	names, value, usage := DescribeFlag(f)
 	return fmt.Sprintf(".TP\n\\fB%s\\fR \\fI%s\\fR\n%s\n", roff(names), roff(value), roff(usage))
 }
 

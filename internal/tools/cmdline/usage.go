@@ -35,7 +35,7 @@ func printUsage(cmd *cobra.Command) error {
 			if f.Hidden {
 				return
 			}
-			names, value, usage := describeFlag(f)
+			names, value, usage := DescribeFlag(f)
 			if f.Shorthand == "" {
 				names = "    " + names
 			}
@@ -50,8 +50,8 @@ func printUsage(cmd *cobra.Command) error {
 	return w.Flush()
 }
 
-// describeFlag returns the spellings of a flag, the name of its value, and its description with its default.
-func describeFlag(f *pflag.Flag) (names, value, usage string) {
+// DescribeFlag returns the spellings of a flag, the name of its value, and its description with its default.
+func DescribeFlag(f *pflag.Flag) (names, value, usage string) {
 	names = "--" + f.Name
 	if f.Shorthand != "" {
 		names = "-" + f.Shorthand + ", " + names
