@@ -7,22 +7,16 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 )
 
-// headlines are the rows that the README repeats, under a label that needs no caption.
+// headlines are the rows that the README repeats, under a label that needs no caption. They are few,
+// and show both where Skein leads and where it is behind.
 var headlines = []struct{ part, row, label string }{
 	{"cpu", "GET", "CPU time per pipelined `GET`, µs"},
-	{"cpu", "SET", "CPU time per pipelined `SET`, µs"},
-	{"everyday", "Busy GET", "CPU time per `GET` from 50 busy connections, without pipelining, µs"},
 	{"everyday", "Light GET", "CPU time per `GET` at 1,000 requests a second, µs"},
-	{"everyday", "Three nodes, light SET", "CPU time per `SET` at 1,000 a second on three nodes with TLS, confirmed by both replicas, µs"},
-	{"memory", "64-byte string", "Resident bytes per key with a 64-byte value"},
 	{"memory", "Hash, BullMQ job", "Resident bytes per waiting BullMQ job"},
-	{"connections", "Unused connection", "Resident bytes per unused connection"},
-	{"save", "Peak resident MB", "Peak memory during `BGSAVE` under writes, MB"},
-	{"tails", "Full sync", "p99.9 `GET` latency at the start of a full sync, ms"},
-	{"backup", "p99 ms during", "p99 latency during a backup of three shards on one machine, ms"},
 	{"failover", "Median after a kill", "Failover after `kill -9`, node timeout 2 s, seconds"},
 	{"large", "Idle node, % of a core", "Idle node in a cluster of 100, % of a core"},
 }
@@ -66,7 +60,7 @@ func (p pages) record(part, tables, stamp string) error {
 		*text = before + "\n\n" + strings.TrimSpace(content) + "\n\n" + after
 	}
 	set(&page, part, tables)
-	set(&page, "runs", addRun(block(page, "runs"), part, stamp))
+	set(&page, "runs", listRuns(page, addRun(parseRuns(block(page, "runs")), part, stamp)))
 	set(&page, "behind", behind(page))
 	top, missing := headlineTable(page)
 	set(&readme, "results", top)
@@ -105,36 +99,74 @@ type run struct {
 	parts []string
 }
 
-const partsLabel = ". Parts: "
+// A run's line is its stamp, then perhaps its sections for the reader, and then its parts in a comment.
+const sectionsLabel, partsLabel = " Only for: ", " <!--parts: "
 
 func parseRuns(list string) (runs []run) {
 	for line := range strings.SplitSeq(list, "\n") {
-		if stamp, parts, ok := strings.Cut(strings.TrimPrefix(line, "- "), partsLabel); ok {
-			runs = append(runs, run{stamp, strings.Split(strings.TrimSuffix(parts, "."), ", ")})
+		if text, parts, ok := strings.Cut(strings.TrimPrefix(line, "- "), partsLabel); ok {
+			stamp, _, _ := strings.Cut(text, sectionsLabel)
+			runs = append(runs, run{strings.TrimSuffix(stamp, "."), strings.Split(strings.TrimSuffix(parts, "-->"), ", ")})
 		}
 	}
 	return runs
 }
 
-// addRun moves a part to the run with the given stamp.
-func addRun(list, part, stamp string) (updated string) {
-	runs := parseRuns(list)
+// addRun moves a part to the run with the given stamp. The run with the most parts comes first.
+func addRun(runs []run, part, stamp string) (updated []run) {
 	if !slices.ContainsFunc(runs, func(r run) bool { return r.stamp == stamp }) {
 		runs = append(runs, run{stamp: stamp})
 	}
 	for _, r := range runs {
-		parts := slices.DeleteFunc(r.parts, func(p string) bool { return p == part })
+		r.parts = slices.DeleteFunc(r.parts, func(p string) bool { return p == part })
 		if r.stamp == stamp {
-			parts = append(parts, part)
+			r.parts = append(r.parts, part)
 		}
-		if len(parts) > 0 {
-			updated += "- " + r.stamp + partsLabel + strings.Join(parts, ", ") + ".\n"
+		if len(r.parts) > 0 {
+			updated = append(updated, r)
 		}
 	}
+	slices.SortStableFunc(updated, func(a, b run) int { return len(b.parts) - len(a.parts) })
 	return updated
 }
 
-// behind returns a table of the rows with a bold ratio.
+// listRuns returns a line for each run. The first run stands for the page, and the others name their sections.
+func listRuns(page string, runs []run) string {
+	var lines []string
+	for i, r := range runs {
+		line := "- " + r.stamp + "."
+		if i > 0 {
+			line += sectionsLabel + strings.Join(sectionsOf(page, r.parts), "; ") + "."
+		}
+		lines = append(lines, line+partsLabel+strings.Join(r.parts, ", ")+"-->")
+	}
+	return strings.Join(lines, "\n")
+}
+
+// sectionsOf returns the headings under which the parts stand, in the page's order.
+func sectionsOf(page string, parts []string) (titles []string) {
+	title := ""
+	for line := range strings.SplitSeq(page, "\n") {
+		if strings.HasPrefix(line, "#") {
+			title = strings.TrimLeft(line, "# ")
+		} else if slices.ContainsFunc(parts, func(p string) bool { return line == "<!--"+p+"-->" }) {
+			titles = append(titles, title)
+		}
+	}
+	return slices.Compact(titles)
+}
+
+// clearlyBehind reports whether a cell is a bold ratio that differs from 1 by a factor of 1.1 or more.
+// The ratio is below 1 in a row where more is better.
+func clearlyBehind(cell string) bool {
+	if !strings.HasPrefix(cell, "**") {
+		return false
+	}
+	ratio, err := strconv.ParseFloat(strings.Trim(cell, "*"), 64)
+	return err != nil || max(ratio, 1/ratio) >= 1.1
+}
+
+// behind returns a table of the rows in which Skein is clearly behind.
 func behind(page string) string {
 	table := "| Section | Measurement | Skein | Ratio |\n|---|---|---|---|"
 	for _, section := range strings.Split(page, "\n## ")[1:] {
@@ -142,7 +174,7 @@ func behind(page string) string {
 		for paragraph := range strings.SplitSeq(section, "\n\n") {
 			all := rows(paragraph)
 			for _, row := range all {
-				if i := slices.IndexFunc(row, func(cell string) bool { return strings.HasPrefix(cell, "**") }); i >= 0 {
+				if i := slices.IndexFunc(row, clearlyBehind); i >= 0 {
 					name := row[0]
 					if unit := all[0][0]; unit != "" {
 						name += " (" + unit + ")"
