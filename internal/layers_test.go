@@ -15,7 +15,7 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: textfile pemfile rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield spin clock lua lualib stats compat
+	base: textfile pemfile rawio resp reasons client replclient bitvec libm lzf glob hashslot config logfmt disk disk/disktest journal yield spin gostats clock lua lualib stats compat
 	data: mem compress ds fieldnames store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo gate upkeep writeorder waits engine expire evict defrag recompress tunables clientcmd function acl admin observe
 	types: types/*
@@ -55,6 +55,7 @@ const layers = `
 	journal:
 	yield:
 	spin:
+	gostats:
 	libm:
 	lua: libm
 	lualib: lua
@@ -68,7 +69,7 @@ const layers = `
 	disk: procs
 	disk/disktest: disk
 	stats:
-	connlimit: procs rawio
+	connlimit: procs gostats rawio
 	compat: stats
 	textfile:
 	pemfile: textfile
@@ -133,7 +134,7 @@ const layers = `
 	netio: procs connlimit engine clock stats uring alarm rawio progress yield
 	acl: command config engine glob clock
 	admin: command compat compress config engine gate glob rdb store
-	observe: procs resp command compat config engine gate hotkeys journal mem stats store waits
+	observe: procs gostats resp command compat config engine gate hotkeys journal mem stats store waits
 	function: command compat engine gate glob lua lualib rdb resp stats store
 
 	# The packages below internal/search share one rule, and may import each other.
@@ -201,7 +202,7 @@ const layers = `
 	network: config rawio netio tlsconf
 	web: client resp acl model config connlimit dashboard health network nodelogin observe peers
 	process: procs config connlimit logfmt netio
-	memlimit: command config engine gate evict mem clock netio stats store yield waits
+	memlimit: gostats command config engine gate evict mem clock netio stats store yield waits
 	confcheck: search/* acl clientcmd command config engine types
 	dataload: aof aside changelog model config disk ondisk engine persist rdb repl
 	shutdown: admin aof bus config ondisk engine gate function persist repl stats store

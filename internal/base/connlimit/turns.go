@@ -1,8 +1,9 @@
 package connlimit
 
 import (
-	"runtime/metrics"
 	"sync"
+
+	"github.com/skeindb/skein/internal/base/gostats"
 )
 
 // A lane is a queue of TLS handshakes.
@@ -86,12 +87,8 @@ func (t *turns) nextLane() (l lane, found bool) {
 	return l, true
 }
 
-// runnableGoroutines returns about how many goroutines wait for a processor.
+// runnableGoroutines returns about how many goroutines wait for a processor, or 0 if that is unknown.
 func runnableGoroutines() int {
-	sample := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
-	metrics.Read(sample)
-	if sample[0].Value.Kind() != metrics.KindUint64 {
-		return 0
-	}
-	return int(sample[0].Value.Uint64())
+	n, _ := gostats.Runnable()
+	return n
 }

@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"os"
 	"runtime"
-	"runtime/metrics"
 	"syscall"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/gostats"
 )
 
 // processFacts do not change while the process runs.
@@ -56,15 +57,9 @@ func osName() string {
 }
 
 // goMemory returns how much live memory is on Go's heap, and how much Go's runtime has from
-// the system. Neither contains data of the keyspace.
+// the system, each 0 if it is unknown. Neither contains data of the keyspace.
 func goMemory() (heap, total int64) {
-	s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/total:bytes"},
-		{Name: "/memory/classes/heap/released:bytes"}}
-	metrics.Read(s)
-	for i := range s {
-		if s[i].Value.Kind() != metrics.KindUint64 {
-			return 0, 0
-		}
-	}
-	return int64(s[0].Value.Uint64()), int64(s[1].Value.Uint64() - s[2].Value.Uint64())
+	heap, _ = gostats.HeapObjects()
+	total, _ = gostats.Memory()
+	return heap, total
 }

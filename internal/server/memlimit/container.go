@@ -6,11 +6,12 @@ import (
 	"math"
 	"os"
 	"runtime/debug"
-	"runtime/metrics"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/gostats"
 )
 
 // container is the memory limit of the control group.
@@ -155,8 +156,9 @@ func (l *Limiter) look() {
 			excess = min(excess, c.excess.Load())
 		}
 		c.excess.Store(excess)
-		if !c.fixed { // the rest is Go's, which collects garbage sooner when that is little
-			debug.SetMemoryLimit(lowerLimit(max(hard-limit/32-(resident-goMemory()), containerBase*3/4), l.goMemoryLimit()))
+		ofGo, _ := gostats.Memory() // if it is unknown, Go gets less than it could have
+		if !c.fixed {               // the rest is Go's, which collects garbage sooner when that is little
+			debug.SetMemoryLimit(lowerLimit(max(hard-limit/32-(resident-ofGo), containerBase*3/4), l.goMemoryLimit()))
 		}
 	}
 	buffered, _ := l.engine.Store.SnapshotBuffer()
@@ -176,11 +178,4 @@ func anonymousBytes(kernel *kernelFiles) int64 {
 	resident, _ := strconv.ParseInt(f[1], 10, 64)
 	shared, _ := strconv.ParseInt(f[2], 10, 64)
 	return (resident - shared) * int64(os.Getpagesize())
-}
-
-// goMemory returns what debug.SetMemoryLimit limits.
-func goMemory() int64 {
-	m := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-	metrics.Read(m)
-	return int64(m[0].Value.Uint64() - m[1].Value.Uint64())
 }

@@ -4,8 +4,9 @@ import (
 	"context"
 	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/gostats"
 )
 
 // Go collects garbage when its heap has doubled, and then keeps the memory for a while.
@@ -58,7 +59,6 @@ func (b *burst) ended(allocated, live int64) bool {
 
 // ReleaseGarbage returns memory that is no longer used to the system, until ctx ends.
 func (l *Limiter) ReleaseGarbage(ctx context.Context) {
-	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	t := l.clock.Unmoved().NewAlignedTicker(burstTick)
 	defer t.Stop()
 	var b burst
@@ -69,9 +69,9 @@ func (l *Limiter) ReleaseGarbage(ctx context.Context) {
 			return
 		case <-t.C:
 		}
-		metrics.Read(heap)
-		live, freed := int64(heap[0].Value.Uint64()), l.net.Freed()
-		due := b.ended(int64(heap[1].Value.Uint64()), live)
+		allocated, live, _ := gostats.Allocation() // without these values, only clients that leave cause a collection
+		freed := l.net.Freed()
+		due := b.ended(allocated, live)
 		if tick%(tidyEvery/burstTick) == 0 {
 			due = due || worthTidying(freed-done, live, freed == last)
 			last = freed
