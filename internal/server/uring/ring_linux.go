@@ -71,6 +71,10 @@ type Ring struct {
 	sqMask, cqMask uint32
 	sqes           []sqe
 	cqes           []cqe
+
+	// The transfers between queue and their last harvest. The kernel knows their buffers by addresses, which would
+	// not follow a stack that moves. Storing them here makes the compiler put every caller's buffers on the heap.
+	queued []*Op
 }
 
 // New makes a ring that does up to entries transfers with one system call; entries must be
@@ -141,8 +145,9 @@ func (r *Ring) try() error {
 		{FD: pair[1], Buf: make([]byte, 8)},
 	}
 	tail := r.queue(ops)
+	defer r.forget()
 	_, _, e := syscall.RawSyscall6(sysEnter, uintptr(r.fd), uintptr(len(ops)), 0, 0, 0, 0)
-	if done := r.harvest(ops); e != 0 || done != len(ops) || atomic.LoadUint32(r.sqHead) != tail {
+	if done := r.harvest(); e != 0 || done != len(ops) || atomic.LoadUint32(r.sqHead) != tail {
 		return fmt.Errorf("uring: io_uring_enter did %d of %d transfers: %w", done, len(ops), e)
 	}
 	if ops[0].N != 1 || ops[1].N != 1 || ops[2].Err != syscall.EAGAIN {
@@ -189,13 +194,14 @@ func (r *Ring) round(ops []*Op) (n int, err error) {
 	released()
 	defer acquired()
 	tail := r.queue(ops)
+	defer r.forget()
 	for done := 0; ; {
 		left := tail - atomic.LoadUint32(r.sqHead)
 		var e syscall.Errno
 		if left > 0 {
 			_, _, e = syscall.RawSyscall6(sysEnter, uintptr(r.fd), uintptr(left), 0, 0, 0, 0)
 		}
-		done += r.harvest(ops)
+		done += r.harvest()
 		if done == len(ops) {
 			return done, nil
 		}
@@ -207,7 +213,7 @@ func (r *Ring) round(ops []*Op) (n int, err error) {
 			if _, _, e := syscall.Syscall6(sysEnter, uintptr(r.fd), 0, 1, enterGetEvents, 0, 0); e != 0 && e != syscall.EINTR {
 				panic(fmt.Sprintf("uring: io_uring_enter with %d transfers under way: %v", taken-done, e))
 			}
-			done += r.harvest(ops)
+			done += r.harvest()
 		}
 		if now == left && e != syscall.EINTR { // no progress: out of memory, or forbidden
 			atomic.StoreUint32(r.sqTail, tail-now)
@@ -218,13 +224,14 @@ func (r *Ring) round(ops []*Op) (n int, err error) {
 
 // queue puts ops, which must fit, into the submission queue and returns its new tail.
 func (r *Ring) queue(ops []*Op) (tail uint32) {
+	r.queued = ops
 	tail = *r.sqTail // only we write it
 	for i, o := range ops {
 		s := &r.sqes[tail&r.sqMask]
 		*s = sqe{
 			opcode:   opRecv,
 			fd:       int32(o.FD),
-			addr:     uint64(uintptr(unsafe.Pointer(unsafe.SliceData(o.Buf)))), // o keeps it alive
+			addr:     uint64(uintptr(unsafe.Pointer(unsafe.SliceData(o.Buf)))),
 			len:      uint32(len(o.Buf)),
 			msgFlags: syscall.MSG_DONTWAIT,
 			userData: uint64(i),
@@ -239,14 +246,17 @@ func (r *Ring) queue(ops []*Op) (tail uint32) {
 	return tail
 }
 
+// forget lets the garbage collector have the buffers of the queued transfers.
+func (r *Ring) forget() { r.queued = nil }
+
 // harvest collects the available results. The completion queue is twice as long as the
 // submission queue and empty between rounds, so it cannot overflow.
-func (r *Ring) harvest(ops []*Op) (done int) {
+func (r *Ring) harvest() (done int) {
 	head := *r.cqHead // only we write it
 	end := atomic.LoadUint32(r.cqTail)
 	for ; head != end; head++ {
 		c := &r.cqes[head&r.cqMask]
-		o := ops[c.userData]
+		o := r.queued[c.userData]
 		o.N, o.Err = int(c.res), 0
 		if c.res < 0 {
 			o.N, o.Err = -1, syscall.Errno(-c.res)

@@ -187,3 +187,16 @@ func BenchmarkRoundTrip(b *testing.B) {
 		})
 	}
 }
+
+// The kernel gets a buffer's address, so a buffer that the caller could have on its stack must be on the heap.
+func TestBufferIsNeverOnTheStack(t *testing.T) {
+	r := newRing(t, 8)
+	fd, _ := socket(t)
+	allocations := testing.AllocsPerRun(10, func() {
+		var buf [8]byte
+		r.Do([]*Op{{FD: fd, Buf: buf[:]}})
+	})
+	if allocations < 3 {
+		t.Errorf("%v allocations, want those of the list, the transfer and its buffer", allocations)
+	}
+}
