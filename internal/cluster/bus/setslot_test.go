@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -100,6 +101,34 @@ func TestSetSlotReplicated(t *testing.T) {
 	}
 	if got := len(n.repl.stream); got != 6 {
 		t.Errorf("after a transaction %d commands in the stream, want 6", got)
+	}
+}
+
+// The deletion of a lost slot's keys may be waiting for the locks of a transaction, which therefore must not wait for it.
+func TestImportInATransactionDoesNotWaitForADeletion(t *testing.T) {
+	n := newNode(t)
+	deleting := func(slots *model.SlotSet) {
+		n.apply.mu.Lock()
+		defer n.apply.mu.Unlock()
+		n.apply.dropping = *slots
+		n.apply.carried.Broadcast()
+	}
+	deleting(one(100))
+	defer deleting(new(model.SlotSet))
+
+	c, reply := n.client(), make(chan string, 1)
+	c.do("MULTI")
+	c.do("CLUSTER SETSLOT 100 IMPORTING " + n.id())
+	go func() { reply <- c.do("EXEC") }()
+	select {
+	case got := <-reply:
+		if got != "*1\r\n+OK\r\n" {
+			t.Errorf("EXEC: %q", got)
+		}
+	case <-time.After(patience):
+		t.Error("EXEC waits for the deletion")
+		deleting(new(model.SlotSet))
+		<-reply
 	}
 }
 

@@ -58,15 +58,23 @@ func slowShard(t *testing.T, command string) (ownerOfA, ownerOfB *skeintest.Node
 
 func TestWriteBehindASplitReadDoesNotUndoItsRetry(t *testing.T) {
 	t.Parallel()
-	_, home, script := slowShard(t, busyFor("2.5"))
-	c, retry := dial(t, home.ProxyAddr()), dial(t, home.Addr())
-	c.send("MGET a b; SET {b}k old")
-	c.timeOut()
+	for _, tt := range []struct{ name, pipeline, key string }{
+		{"the write follows the read on its link", "MGET a b; SET {b}k old", "{b}k"},
+		{"the write is in the rest of the pipeline", "MGET a b; SET {b}k old; PING; SET c old", "c"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			_, home, script := slowShard(t, busyFor("2.5"))
+			c, retry := dial(t, home.ProxyAddr()), dial(t, home.Addr())
+			c.send(tt.pipeline)
+			c.timeOut()
 
-	retry.want("SET {b}k new", "OK")
-	script.hears("1")
-	time.Sleep(300 * time.Millisecond)
-	retry.want("GET {b}k", "new")
+			retry.want("SET "+tt.key+" new", "OK")
+			script.hears("1")
+			time.Sleep(300 * time.Millisecond)
+			retry.want("GET "+tt.key, "new")
+		})
+	}
 }
 
 func TestWritesBehindACommandForAllNodesAreDropped(t *testing.T) {
@@ -101,6 +109,32 @@ func TestBrokenLinkToTheOwnNodeEndsItsWritesAtOnce(t *testing.T) {
 	admin.want("GET b", "nil")
 }
 
+// A lower proxy-timeout makes the proxy's end close the link, while the write's own time limit is far away.
+func TestWriteDoesNotRunAfterItsLinkToTheOwnNodeWasClosed(t *testing.T) {
+	t.Parallel()
+	_, home, script := slowShard(t, busyFor("3"))
+	c, admin := dial(t, home.ProxyAddr()), dial(t, home.Addr())
+	c.send("MGET a c; INCR b") // the write itself waits for the lock
+	time.Sleep(500 * time.Millisecond)
+	admin.want("CONFIG SET proxy-timeout 500", "OK")
+	end := c.next()
+	if end == "[nil nil]" {
+		end = c.next()
+	}
+
+	script.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+	if n, _ := script.Read(make([]byte, 1)); n > 0 {
+		t.Skip("the machine has stalled, and the script has ended before the timeout")
+	}
+	script.SetReadDeadline(time.Now().Add(time.Minute))
+	if end != "closed" {
+		t.Fatalf("the client gets %q, want a close", end)
+	}
+	script.hears("1")
+	time.Sleep(300 * time.Millisecond)
+	admin.want("GET b", "nil")
+}
+
 func TestFlushAtTheOrdinaryPortStaysBehindWaitingWrites(t *testing.T) {
 	t.Parallel()
 	_, home, script := slowShard(t, busyFor("2.5"))
@@ -113,17 +147,4 @@ func TestFlushAtTheOrdinaryPortStaysBehindWaitingWrites(t *testing.T) {
 	script.hears("1")
 	time.Sleep(300 * time.Millisecond)
 	flusher.want("GET c", "nil")
-}
-
-func TestRestOfAPipelineForSeveralNodesDoesNotUndoItsRetry(t *testing.T) {
-	t.Parallel()
-	_, home, script := slowShard(t, busyFor("2.5"))
-	c, retry := dial(t, home.ProxyAddr()), dial(t, home.Addr())
-	c.send("MGET a b; SET {b}k old; PING; SET c old")
-	c.timeOut()
-
-	retry.want("SET c new", "OK")
-	script.hears("1")
-	time.Sleep(300 * time.Millisecond)
-	retry.want("GET c", "new")
 }

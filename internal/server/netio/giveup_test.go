@@ -1,8 +1,11 @@
 package netio
 
 import (
+	"crypto/tls"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
 )
 
 func TestOnlyAClientThatClosesAfterASilenceHasGivenUp(t *testing.T) {
@@ -55,6 +58,31 @@ func TestPeekShowsWhatIsStillInTheSocket(t *testing.T) {
 		if !whole || string(in) != "*1\r\n$4\r\nPING\r\n" {
 			t.Errorf("Peek() = %q, %v", in, whole)
 		}
+	}
+}
+
+func TestPeekDoesNotShowEncryptedInput(t *testing.T) {
+	w, conf := start(t, Options{}), certificate(t, "one")
+	defer close(w.stall)
+	g, err := w.s.ListenTCP([]string{"127.0.0.1"}, 0, 0, func() *tls.Config { return conf })
+	if err != nil {
+		t.Fatal(err)
+	}
+	nc, err := tls.Dial("tcp", g.Addrs()[0].String(), &tls.Config{InsecureSkipVerify: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	c := &client{Conn: nc, Reader: resp.NewReader(nc), t: t}
+	c.want("+PONG", "PING")
+	conn := w.last().c
+	c.send("STALL")
+	poll(t, "the silence", func() bool { return conn.patience.silence.Load() != nil })
+	c.send("PING")
+	poll(t, "the command", func() bool { return conn.unread() > 0 })
+
+	if in, whole := conn.Peek(); whole || in != nil {
+		t.Errorf("Peek() = %q, %v, want nothing", in, whole)
 	}
 }
 
