@@ -74,11 +74,13 @@ func TestReplicationInfoAsRedis(t *testing.T) {
 		both = append(both, c)
 	}
 	skein, redis := both[0], both[1]
+	// Redis counts tools as replicas. The other three appear once an attempt to sync has failed.
+	ownFields := []string{"connected_tools", "master_sync_failures", "master_sync_error", "master_sync_error_code"}
 	compare := func(state string, a, b *proc.Node) {
 		t.Helper()
 		for _, section := range []string{"replication", "persistence"} {
 			got, want := fieldsOf(a, section), fieldsOf(b, section)
-			got = slices.DeleteFunc(got, func(f string) bool { return f == "connected_tools" }) // Redis counts tools as replicas
+			got = slices.DeleteFunc(got, func(f string) bool { return slices.Contains(ownFields, f) })
 			missing := slices.DeleteFunc(slices.Clone(want), func(f string) bool { return slices.Contains(got, f) })
 			extra := slices.DeleteFunc(slices.Clone(got), func(f string) bool { return slices.Contains(want, f) })
 			if len(missing) > 0 {

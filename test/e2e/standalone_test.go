@@ -84,7 +84,7 @@ QUEUED
 		out = strings.ReplaceAll(out, "\r", "\n")
 		for _, name := range []string{"PING_INLINE", "PING_MBULK", "SET", "GET", "INCR", "LPUSH", "RPUSH", "LPOP", "RPOP", "SADD", "HSET", "SPOP",
 			"ZADD", "ZPOPMIN", "LRANGE_100 (first 100 elements)", "MSET (10 keys)"} {
-			if !regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + `: [0-9.]+ requests per second`).MatchString(out) {
+			if !regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + `: ([0-9.]+|inf) requests per second`).MatchString(out) { // inf: within a millisecond
 				t.Errorf("redis-benchmark has no rate for %s", name)
 			}
 		}
