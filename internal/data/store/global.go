@@ -3,7 +3,6 @@ package store
 import (
 	"sync"
 	"sync/atomic"
-	"unsafe"
 )
 
 // Taking and releasing all slot locks costs two atomic writes for each, which is far more than FLUSHDB or KEYS
@@ -15,6 +14,7 @@ import (
 // At least one of the two sees the other. If a slot lock is taken, the first lowers the flag at once, and takes
 // the locks one by one. If the flag is up, the second waits for it and keeps the mutex meanwhile. That makes the next
 // attempt with the flag fail, so a stream of global commands starves nobody.
+// The look at a lock is free of writes only on the releases of Go that have been checked (mutex_checked.go).
 type globalFlag struct {
 	_  [64]byte // every command reads up, so nothing that is often written may share its cache line
 	up atomic.Bool
@@ -42,13 +42,6 @@ func (f *globalFlag) await() {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 }
-
-// idle reports whether nobody holds m or waits for it, without writing to it. It relies only on the
-// rule that a Mutex of all zeros is unlocked.
-func (m *mutex) idle() bool { return (*atomic.Uint64)(unsafe.Pointer(&m.mu)).Load() == 0 }
-
-// The build fails if idle would not read exactly a Mutex.
-var _ [unsafe.Sizeof(sync.Mutex{})]byte = [8]byte{}
 
 // TryLockGlobal takes the global lock if all slot locks are free, and reports whether it did.
 func (st *Store) TryLockGlobal() bool {
