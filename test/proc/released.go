@@ -12,7 +12,7 @@ const (
 	FirstRelease          = "d82e29a"  // 0.1.0
 	ReleaseWithoutVoters  = "59d6a08"  // 0.2.0
 	ReleaseWithoutCatalog = "65ce20e4" // 0.4.0
-	LastRelease           = "28b3dd84" // 0.8.0
+	LastRelease           = "9ec0574c" // 0.9.0
 )
 
 // Released is a node of a release: the binary that the variable SKEIN_BIN_<commit> names, or else one
