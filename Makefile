@@ -43,7 +43,7 @@ build: ## compile the optimized bin/skein, with a link by the name skein-server
 # All tests and linters compile with the same settings, so each package is compiled once. The profile
 # of `make build` would make the compiler repeat all of them. To compile faster, there is no debug
 # information, and the largest libraries are not optimized.
-TEST_TARGETS := test cover mutants sim-smoke smoke routes libraries style lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all arm64 compile compile-rest
+TEST_TARGETS := test cover mutants sim-smoke smoke routes libraries later-go style lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all arm64 compile compile-rest
 TEST_GOFLAGS := $(GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false \
 	$(foreach owner,redis valkey-io chromedp aws,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
 $(TEST_TARGETS): export GOFLAGS := $(TEST_GOFLAGS)
@@ -72,10 +72,10 @@ test: compile test-bin ## a few minutes: the unit tests and the main paths of a 
 test-all: UNCACHED = -count=1
 test-all: tools test test-rest ## all kinds of tests in their short form, and lint; as root, installs Redis and a browser
 	@echo "make test-all: ok"
-test-rest: tools e2e libraries mixed-smoke guides fault-smoke apps-smoke clients page sim-smoke lint
+test-rest: tools e2e libraries later-go mixed-smoke guides fault-smoke apps-smoke clients page sim-smoke lint
 
 # Each step runs even if an earlier one has failed.
-NIGHTLY := lint-all cross-all arm64 unit smoke routes sim-smoke bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small fault-one-machine fault-one-replica fault-overload mutants handover aof-kill kernel package-test upstream
+NIGHTLY := lint-all cross-all arm64 unit later-go smoke routes sim-smoke bench-limits bench-grid guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small fault-one-machine fault-one-replica fault-overload mutants handover aof-kill kernel package-test upstream
 
 .PHONY: nightly
 nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
@@ -119,6 +119,11 @@ unit: libraries
 	$(GO) test $(UNIT_FLAGS) ./...
 libraries:
 	$(GO) test -C test $(UNIT_FLAGS) $(LIBRARY_TESTS)
+
+# The locks in the form that they have on a release of Go that nobody has checked.
+.PHONY: later-go
+later-go:
+	$(GO) test $(UNIT_FLAGS) -tags skein_unchecked_go -run 'Global|Lock' ./internal/data/store
 
 .PHONY: smoke
 smoke: test-bin
@@ -358,6 +363,16 @@ bench-growth: ## how CPU time grows with the size of the job
 bench-running: ## full caches, expiry and the defragmenter
 bench-scaling: ## requests a second by the number of cores; for machines with four or more
 bench-locks: ## for how long GET, SET and HSET hold locks that all cores share
+
+# The last two releases: 0.9.0 and 0.8.0.
+GRID_PEERS := $(patsubst %,$(BIN)/released/%/skein-server,9ec0574c 28b3dd84)
+
+.PHONY: bench-grid
+bench-grid: $(BENCH_NEEDS) $(GRID_PEERS) ## redis-benchmark from 1 to 5,000 connections; fails where an earlier release is clearly faster
+	$(call RUN_BENCH,grid) $(addprefix --peer ,$(GRID_PEERS))
+$(BIN)/released/%/skein-server:
+	d=$$(mktemp -d) && trap 'rm -r "$$d"' EXIT && git archive -o $$d/source.tar $* && tar -x -f $$d/source.tar -C $$d && \
+		CGO_ENABLED=0 $(COMPILE) build -C $$d -trimpath -o $(abspath $@) ./cmd/skein
 
 # Go's compiler reads cmd/skein/default.pgo. An old one does no harm; it only helps less. A profile names the
 # binary's path, so that runs as a copy.

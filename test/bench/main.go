@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/skeindb/skein/test/bench/everyday"
+	"github.com/skeindb/skein/test/bench/grid"
 	"github.com/skeindb/skein/test/bench/growth"
 	"github.com/skeindb/skein/test/bench/overload"
 	"github.com/skeindb/skein/test/bench/results"
@@ -58,6 +59,7 @@ var parts = []benchmark{
 // diagnostics have no place on that page.
 var diagnostics = []benchmark{
 	{"growth", "how CPU time grows with the size of the job", growth.Run},
+	{"grid", "redis-benchmark from 1 to 5,000 connections, beside earlier releases", grid.Run},
 	{"overload", "completed requests against offered load", overload.Run},
 	{"stalls", "the rate after a stall, against that before it", stalls.Run},
 	{"running", "full caches, expiry and the defragmenter", running},

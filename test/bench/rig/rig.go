@@ -173,7 +173,7 @@ func (r *Rig) Parse(quick ...string) {
 		version := output(p, "--version")
 		name := regexp.MustCompile(`^(\w+) server v=([0-9.]+).*`).ReplaceAllString(version, "$1 $2")
 		if strings.Contains(filepath.Base(p), "skein") {
-			name = "other Skein"
+			name = "other Skein" + strings.Replace(regexp.MustCompile(`skein-[0-9.]+`).FindString(version), "skein-", " ", 1)
 		}
 		r.Peers = append(r.Peers, Program{Name: name, Version: version, argv: []string{p}})
 	}

@@ -180,6 +180,18 @@ func (s *Server) Benchmark(args ...string) string {
 	return s.rig.Client(append([]string{"redis-benchmark", "-p", s.Port}, args...)...)
 }
 
+// SpawnBenchmark is Benchmark in the background.
+func (s *Server) SpawnBenchmark(args ...string) *Process {
+	return s.rig.Spawn("", pinned(s.rig.ClientCores, append([]string{"redis-benchmark", "-p", s.Port}, args...))...)
+}
+
+// Remove ends the server at once, and deletes its files.
+func (s *Server) Remove() {
+	s.Kill()
+	s.conn.Close()
+	Check(os.RemoveAll(filepath.Dir(s.log)))
+}
+
 // Shutdown stops the server without saving, and waits for its end.
 func (s *Server) Shutdown() {
 	s.Try("SHUTDOWN", "NOSAVE") // there is no reply
