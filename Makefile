@@ -1,4 +1,4 @@
-# make prints the targets; the comment after ## is the help text.
+# make prints the targets. The comment after a target has its group, which must be one of HELP_GROUPS, and its help text.
 .DEFAULT_GOAL := help
 
 GO      ?= go
@@ -21,19 +21,22 @@ MODULES := . $(patsubst %/go.mod,%,$(wildcard test/go.mod test/*/go.mod test/ben
 # The compiler is faster if it collects its garbage less often. Its output is the same.
 COMPILE = GOGC=400 GOMEMLIMIT=1GiB $(GO)
 
+HELP_GROUPS := Run Test 'Test one area' 'Test under faults' Measure Release
+
 .PHONY: help
-help: ## print the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help: ## Run: print the targets
+	@for group in $(HELP_GROUPS); do echo "$$group"; \
+		awk -F ":.*## $$group: " '/^[a-z0-9-]+:/ && NF == 2 {printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST); done
 
 # `make up` runs the binary of the tests, so that it and `make test` compile everything once between them.
 # Until `make build` makes the optimized binary, bin/skein is a link to that one.
 .PHONY: up
-up: test-bin ## start a cluster of 3 primaries and 3 replicas on ports 7000-7005; Ctrl-C stops it
+up: test-bin ## Run: start a cluster of 3 primaries and 3 replicas on ports 7000-7005; Ctrl-C stops it
 	@test -e $(BIN)/skein || { ln -sf test/skein $(BIN)/skein && ln -sf skein $(BIN)/skein-server; }
 	@$(BIN)/test/skein up $(ARGS)
 
 .PHONY: build
-build: ## compile the optimized bin/skein, with a link by the name skein-server
+build: ## Run: compile the optimized bin/skein, with a link by the name skein-server
 	@mkdir -p $(BIN)
 	@test ! -L $(BIN)/skein || rm $(BIN)/skein
 	@test -e $(BIN)/skein || echo "Compiling Skein. The first time, this takes two minutes or more on two cores."
@@ -59,18 +62,18 @@ PROCESS_TEST = SKEIN_BIN=$(TEST_BIN) $(GO) test -C $(1) -vet=off -count=1 -timeo
 UNIT_FLAGS = -vet=off $(SHORT) -p 4 -parallel 4 -timeout 40m $(UNCACHED)
 
 .PHONY: check
-check: lint unit ## the quick check before a commit: lint, unit and dialogue tests
+check: lint unit ## Test: the quick check before a commit: lint, unit and dialogue tests
 	@echo "make check: ok"
 
 .PHONY: test test-all test-rest
-test: compile test-bin ## a few minutes: the unit tests and the main paths of a real cluster; needs only Go
+test: compile test-bin ## Test: a few minutes: the unit tests and the main paths of a real cluster; needs only Go
 	@$(GO) build -C test -o $(CURDIR)/$(BIN)/test/tally ./tally
 	@echo "Running the tests. Those that compare with a program that is not installed are skipped."
 	@$(BIN)/test/tally "$(GO) test $(UNIT_FLAGS) -json ./..." "$(call PROCESS_TEST,test) $(SHORT) -json $(QUICK_TESTS)"
 
 # A cached result may have skipped a test whose program has been installed since.
 test-all: UNCACHED = -count=1
-test-all: tools test test-rest ## all kinds of tests in their short form, and lint; as root, installs Redis and a browser
+test-all: tools test test-rest ## Test: all kinds of tests in their short form, and lint; as root, installs Redis and a browser
 	@echo "make test-all: ok"
 test-rest: tools e2e libraries later-go mixed-smoke guides fault-smoke apps-smoke clients page sim-smoke lint
 
@@ -78,7 +81,7 @@ test-rest: tools e2e libraries later-go mixed-smoke guides fault-smoke apps-smok
 NIGHTLY := lint-all cross-all arm64 unit later-go smoke routes sim-smoke bench-limits bench-grid guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small fault-one-machine fault-one-replica fault-overload mutants handover aof-kill kernel package-test upstream
 
 .PHONY: nightly
-nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
+nightly: tools ## Test: hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
 	@test -n "$(PEERS)" || { echo "make nightly needs PEERS=dir; scripts/peers.sh installs Valkey and Redis 8"; exit 2; }
 	@$(MAKE) build; failed=; for step in $(NIGHTLY); do \
 		echo "== make $$step ($$(date -u +%H:%M:%S))"; \
@@ -89,7 +92,7 @@ nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator
 .PHONY: lint lint-all
 lint: LINTED = $(filter-out test/package test/bench/search,$(MODULES))
 lint-all: LINTED = $(MODULES)
-lint: ## style, gofmt, go vet and staticcheck; lint-all includes test/package and test/bench/search
+lint: ## Test: style, gofmt, go vet and staticcheck; lint-all includes test/package and test/bench/search
 lint lint-all: style lint-workflows
 	@out=$$(gofmt -l *.go cmd internal scripts skeintest test); if [ -n "$$out" ]; then echo "gofmt: not formatted:"; echo "$$out"; exit 1; fi
 	@for m in $(LINTED); do echo "vet and staticcheck: $$m"; \
@@ -99,7 +102,7 @@ lint lint-all: style lint-workflows
 STYLE_BASE := 0062d0cda1b3eff2e520357a087c7a22666a7632
 
 .PHONY: style
-style: ## check new lines against the rules of docs/dev/style.md
+style: ## Test: check new lines against the rules of docs/dev/style.md
 	@$(GO) run ./scripts/style $(STYLE_BASE)
 
 .PHONY: tools
@@ -130,15 +133,15 @@ smoke: test-bin
 	$(call PROCESS_TEST,test) $(SHORT) $(QUICK_TESTS)
 
 .PHONY: routes
-routes: test-bin ## values of every type and size along each route, under drawn settings; LONG=1 and PEERS=dir do more
+routes: test-bin ## Test one area: values of every type and size along each route, under drawn settings; LONG=1 and PEERS=dir do more
 	PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(call PROCESS_TEST,test) $(SHORT) -timeout 2h ./routes
 
 .PHONY: e2e
-e2e: test-bin ## tests with real processes; T=Failover selects, LONG=1 runs the long form
+e2e: test-bin ## Test one area: tests with real processes; T=Failover selects, LONG=1 runs the long form
 	$(call PROCESS_TEST,test) $(SHORT) -parallel 6 ./e2e
 
 .PHONY: bench-limits
-bench-limits: build ## on an idle machine: the process tests in their long form, with their limits on wall-clock time
+bench-limits: build ## Measure: on an idle machine: the process tests in their long form, with their limits on wall-clock time
 	SKEIN_TIMED=1 SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -p 1 -parallel 4 -timeout 60m -run '$(T)' ./e2e ./mixed
 
 .PHONY: mixed-smoke
@@ -156,11 +159,11 @@ fault-smoke: test-bin
 	$(call PROCESS_TEST,test) $(SHORT) ./fault/...
 
 .PHONY: apps
-apps: test-bin tools ## client libraries, job queues and locks, also through all kinds of outages; T=Node or T=Outages selects
+apps: test-bin tools ## Test one area: client libraries, job queues and locks, also through all kinds of outages; T=Node or T=Outages selects
 	$(call PROCESS_TEST,test/apps) -v .
 
 .PHONY: sentinel
-sentinel: test-bin tools ## how soon four clients recover from six failures, on Skein and on Redis Sentinel
+sentinel: test-bin tools ## Measure: how soon four clients recover from six failures, on Skein and on Redis Sentinel
 	$(call PROCESS_TEST,test/apps) -v -run 'AgainstSentinel/$(T)' . -sentinel
 
 .PHONY: apps-smoke
@@ -168,26 +171,26 @@ apps-smoke: test-bin
 	$(call PROCESS_TEST,test/apps) -short .
 
 .PHONY: lint-apps
-lint-apps: ## lint the Java and Python programs of test/apps
+lint-apps: ## Test: lint the Java and Python programs of test/apps
 	test/apps/install.sh check
 
 .PHONY: clients
-clients: ## clusters of package skeintest with the client libraries that its users have
+clients: ## Test one area: clusters of package skeintest with the client libraries that its users have
 	$(GO) test -C test/clients -vet=off -count=1 .
 
 .PHONY: page
-page: test-bin tools ## the dashboard of a running cluster in headless Chromium
+page: test-bin tools ## Test one area: the dashboard of a running cluster in headless Chromium
 	$(call PROCESS_TEST,test/page) .
 
 # make mixed PEERS=dir takes valkey-server, 8 or 9, redis-server 8.0 and redis-server-8.8 from there, and runs what fits the versions.
 .PHONY: mixed
-mixed: test-bin tools ## Skein beside redis-server 7 and, from PEERS=dir, Valkey and Redis 8.0 and 8.8, in every way; T=name selects
+mixed: test-bin tools ## Test one area: Skein beside redis-server 7 and, from PEERS=dir, Valkey and Redis 8.0 and 8.8, in every way; T=name selects
 	SKEIN_TIMED=$(LONG) PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(call PROCESS_TEST,test) -v -timeout 2h ./mixed -long
 
 SUITES ?= $(basename $(notdir $(wildcard test/upstream/expected/*.txt)))
 
 .PHONY: upstream
-upstream: build ## the Tcl suites of Redis and Valkey against the expected failures; needs PEERS=dir; SUITES=redis-8.0.6 and T=unit/type select
+upstream: build ## Test one area: the Tcl suites of Redis and Valkey against the expected failures; needs PEERS=dir; SUITES=redis-8.0.6 and T=unit/type select
 	$(GO) run -C test ./upstream -skein $(CURDIR)/$(BIN)/skein -peers '$(if $(PEERS),$(abspath $(PEERS)))' -run '$(T)' $(ARGS) $(SUITES)
 
 # The gate compiles for one system that differs in both kernel and processor.
@@ -201,7 +204,7 @@ cross-all:
 ARM64_TEST = SKEIN_FULL= GOARCH=arm64 $(GO) test -vet=off -short -timeout 40m -exec 'qemu-aarch64 -cpu neoverse-n1'
 
 .PHONY: arm64
-arm64: test-bin ## under qemu-user: the dialogues, the vector code, and replication between amd64 and arm64
+arm64: test-bin ## Test one area: under qemu-user: the dialogues, the vector code, and replication between amd64 and arm64
 	@command -v qemu-aarch64 >/dev/null || { echo "make arm64 needs qemu-aarch64, from the package qemu-user"; exit 2; }
 	GOARCH=arm64 $(COMPILE) build -o $(BIN)/arm64/skein ./cmd/skein
 	$(ARM64_TEST) ./internal/base/bitvec ./internal/base/libm ./internal/types/str/hll ./internal/types/hnsw
@@ -224,7 +227,7 @@ SHARES = $$(grep -rlE --include=*.go --exclude=*_test.go '"sync(/atomic)?"|^\s*g
 UNSHARED = ContainerIsFull|CreateByRedisCLI|ClusterTool|ClusterCommand|CLI|Boards|Sentinel|RestartOfAll|AOFExchange|ExchangeFiles|FunctionsAreKept|PartialSyncAfterRestart|TestLoading|FailoverTime|ReplicaThatCannotKeepUp|ActiveExpiryUnderLoad|MemoryPerKey
 
 .PHONY: race
-race: tools ## what runs at the same time, in its short form under the race detector, the servers too
+race: tools ## Test one area: what runs at the same time, in its short form under the race detector, the servers too
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 15m . ./skeintest $(SHARES)
 	CGO_ENABLED=1 $(GO) test -C test -race -short -timeout 15m $(LIBRARY_TESTS)
 	CGO_ENABLED=1 $(GO) test -C test -race -short -count=1 -p 1 -parallel 4 -skip '$(UNSHARED)' -timeout 30m ./e2e
@@ -245,71 +248,71 @@ compile-rest:
 	CGO_ENABLED=1 $(GO) list -race -export -test ./cmd/skein $(RACE_PACKAGES) >/dev/null
 
 .PHONY: fuzz
-fuzz: ## search for new failing inputs: every fuzz target for FUZZTIME (30s)
+fuzz: ## Test one area: search for new failing inputs: every fuzz target for FUZZTIME (30s)
 	@scripts/fuzz.sh $(FUZZTIME)
 
 .PHONY: aof-kill
-aof-kill: build ## kill -9 under load with an append-only file, ROUNDS (200) times with each policy
+aof-kill: build ## Test under faults: kill -9 under load with an append-only file, ROUNDS (200) times with each policy
 	ROUNDS=$(or $(ROUNDS),200) SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 60m -run 'AOFKill' -v ./e2e
 
 KERNEL ?= $(HOME)/.cache/skein-kernel
 
 .PHONY: kernel
-kernel: build ## a node under a memory limit that a real kernel enforces, in a virtual machine; T=BigValue selects
+kernel: build ## Test under faults: a node under a memory limit that a real kernel enforces, in a virtual machine; T=BigValue selects
 	scripts/kernel.sh $(KERNEL)
 	KERNEL=$(abspath $(KERNEL)) GUEST='$(T)' SKEIN_BIN=$(CURDIR)/$(BIN)/skein CGO_ENABLED=0 $(GO) test -C test -count=1 -timeout 60m -run UnderQEMU -v ./kernel
 
 .PHONY: soak
-soak: build test/apps/node/node_modules ## the lifecycle test: every workload through every event, then all features at once and a check for leaks, each for TIME (1h; 0 skips them); T selects tests
+soak: build test/apps/node/node_modules ## Test under faults: the lifecycle test: every workload through every event, then all features at once and a check for leaks, each for TIME (1h; 0 skips them); T selects tests
 	PEERS=$(if $(PEERS),$(abspath $(PEERS))) SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 0 -run '$(T)' -v ./lifecycle -soak $(or $(TIME),1h)
 
 .PHONY: handover
-handover: build tools ## a node killed, stopped or cut off at each point of a slot's move, key by key and atomic, in every combination
+handover: build tools ## Test under faults: a node killed, stopped or cut off at each point of a slot's move, key by key and atomic, in every combination
 	SLOTMOVE=all HANDOVER=all SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 60m -run 'SlotMoveInterrupted|HandoverFaults' -v ./e2e
 
 # make fault SEED=7 replays a seed, SEEDS=1..1000 runs a range, SCHEDULE=name runs a scenario or a file.
 FAULT_RUN = $(if $(SCHEDULE),-run FaultScenarios -schedule '$(if $(wildcard $(SCHEDULE)),$(abspath $(SCHEDULE)),$(SCHEDULE))',-run FaultSeeds -seeds $(SEEDS) -faults $(or $(FAULTS),all))
 
 .PHONY: fault
-fault: ## whole servers under faults in virtual time: SEEDS=1..1000, SEED=7 or SCHEDULE=name; FAULTS=crash,pause selects, LOG=1 prints the logs
+fault: ## Test under faults: whole servers under faults in virtual time: SEEDS=1..1000, SEED=7 or SCHEDULE=name; FAULTS=crash,pause selects, LOG=1 prints the logs
 	cd test/fault && $(GO) test -pgo=off -v -timeout 0 $(FAULT_RUN) $(if $(LOG),-log) $(if $(JOBS),-jobs $(JOBS)) $(if $(SHRINK),-shrink $(SHRINK))
 
 .PHONY: fault-small
-fault-small: ## the same for clusters of one or two shards, in which replicas vote
+fault-small: ## Test under faults: make fault for clusters of one or two shards, in which replicas vote
 	$(MAKE) fault FAULTS=all,small
 
 .PHONY: fault-one-machine
-fault-one-machine: ## the same for three machines of which one falters; no loss or long outage is excused
+fault-one-machine: ## Test under faults: make fault for three machines of which one falters; no loss or long outage is excused
 	$(MAKE) fault FAULTS=one-machine
 
 .PHONY: fault-one-replica
-fault-one-replica: ## the same for three shards with one replica each, with and without safe writes
+fault-one-replica: ## Test under faults: make fault for three shards with one replica each, with and without safe writes
 	$(MAKE) fault FAULTS=one-replica
 
 .PHONY: fault-overload
-fault-overload: ## no fault, but slow links and more load than fits; the cluster may only get slower
+fault-overload: ## Test under faults: no fault, but slow links and more load than fits; the cluster may only get slower
 	$(MAKE) fault FAULTS=overload
 
 .PHONY: mutants
-mutants: ## remove one safeguard at a time, and check that a test notices; T=name selects
+mutants: ## Test under faults: remove one safeguard at a time, and check that a test notices; T=name selects
 	cd test/fault && $(GO) test -pgo=off -v -timeout 0 -run FaultMutants -mutants '$(or $(T),.)' $(if $(LOG),-log)
 
 .PHONY: cover
-cover: ## bin/cover: the code that no unit, process or fault test runs; KINDS="unit fault" and T=name select
+cover: ## Test: bin/cover: the code that no unit, process or fault test runs; KINDS="unit fault" and T=name select
 	@GO=$(GO) T='$(T)' LIBRARY_TESTS='$(LIBRARY_TESTS)' PROCESS_TESTS='$(QUICK_TESTS) ./e2e ./mixed ./guides' \
 		scripts/cover.sh $(CURDIR)/$(BIN)/cover $(or $(KINDS),unit process fault)
 
 .PHONY: sim
-sim: build ## simulate clusters of NODES (50) with faults, SEEDS=1..1000 or SEED=7
+sim: build ## Test under faults: simulate clusters of NODES (50) with faults, SEEDS=1..1000 or SEED=7
 	$(BIN)/skein sim --nodes $(NODES) --seeds $(SEEDS)
 
 .PHONY: sim-long
-sim-long: build ## the scenario of 1000 primaries too (half an hour, 20 GB), and a campaign with the faults of operators
+sim-long: build ## Test under faults: the scenario of 1000 primaries too (half an hour, 20 GB), and a campaign with the faults of operators
 	GOGC=40 SKEIN_LONG=1 $(GO) test -count=1 -timeout 2h -run Scenarios ./internal/cluster/sim
 	$(BIN)/skein sim --nodes 9 --seeds 1..1000 --faults all
 
 .PHONY: sim-report
-sim-report: build ## measure simulated clusters of SIZES (10 to 2000 nodes: hours, and 20 GB at 2000), write docs/dev/sim-report.md and its plots
+sim-report: build ## Measure: measure simulated clusters of SIZES (10 to 2000 nodes: hours, and 20 GB at 2000), write docs/dev/sim-report.md and its plots
 	$(BIN)/skein sim --report docs/dev $(if $(SIZES),--sizes $(SIZES))
 
 .PHONY: sim-smoke
@@ -327,7 +330,7 @@ sim-nightly: build
 	$(BIN)/skein sim --nodes 6 --seeds 1..10000 --voters --safe
 
 .PHONY: bench
-bench: ## Go benchmarks of all packages, briefly
+bench: ## Measure: Go benchmarks of all packages, briefly
 	$(GO) test -run '^$$' -bench . -benchtime 200ms -timeout 30m ./...
 	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
@@ -351,24 +354,24 @@ JOB_LOADS := $(BIN)/bench-asynq test/apps/node/node_modules
 
 results: $(BENCH_NEEDS) $(if $(findstring jobs,$(or $(ONLY),jobs)),$(JOB_LOADS)) $(if $(findstring search,$(or $(ONLY),search)),$(BIN)/bench-search)
 results: $(if $(findstring gain,$(or $(ONLY),gain)),$(BIN)/bench-gain)
-results: ## on an idle machine: measure, and write performance.md and the README's results; needs PEERS=dir; ONLY=cpu,sync selects, TRIAL=1 only tries
+results: ## Measure: on an idle machine: measure, and write performance.md and the README's results; needs PEERS=dir; ONLY=cpu,sync selects, TRIAL=1 only tries
 	$(call RUN_BENCH,results) $(if $(ONLY),--only $(ONLY)) $(if $(TRIAL),--quick)
 
-bench-part: $(BENCH_NEEDS) $(if $(filter jobs,$(PART)),$(JOB_LOADS)) $(addprefix $(BIN)/bench-,$(filter search gain,$(PART))) ## print one part of the results, such as PART=cpu; ARGS=--help lists its flags
+bench-part: $(BENCH_NEEDS) $(if $(filter jobs,$(PART)),$(JOB_LOADS)) $(addprefix $(BIN)/bench-,$(filter search gain,$(PART))) ## Measure: print one part of the results, such as PART=cpu; ARGS=--help lists its flags
 	$(call RUN_BENCH,$(PART))
 
 $(DIAGNOSTICS): $(BENCH_NEEDS)
 	$(call RUN_BENCH,$(@:bench-%=%))
-bench-growth: ## how CPU time grows with the size of the job
-bench-running: ## full caches, expiry and the defragmenter
-bench-scaling: ## requests a second by the number of cores; for machines with four or more
-bench-locks: ## for how long GET, SET and HSET hold locks that all cores share
+bench-growth: ## Measure: how CPU time grows with the size of the job
+bench-running: ## Measure: full caches, expiry and the defragmenter
+bench-scaling: ## Measure: requests a second by the number of cores; for machines with four or more
+bench-locks: ## Measure: for how long GET, SET and HSET hold locks that all cores share
 
 # The last two releases: 0.9.0 and 0.8.0.
 GRID_PEERS := $(patsubst %,$(BIN)/released/%/skein-server,9ec0574c 28b3dd84)
 
 .PHONY: bench-grid
-bench-grid: $(BENCH_NEEDS) $(GRID_PEERS) ## redis-benchmark from 1 to 5,000 connections; fails where an earlier release is clearly faster
+bench-grid: $(BENCH_NEEDS) $(GRID_PEERS) ## Measure: redis-benchmark from 1 to 5,000 connections; fails where an earlier release is clearly faster
 	$(call RUN_BENCH,grid) $(addprefix --peer ,$(GRID_PEERS))
 $(BIN)/released/%/skein-server:
 	d=$$(mktemp -d) && trap 'rm -r "$$d"' EXIT && git archive -o $$d/source.tar $* && tar -x -f $$d/source.tar -C $$d && \
@@ -377,45 +380,45 @@ $(BIN)/released/%/skein-server:
 # Go's compiler reads cmd/skein/default.pgo. An old one does no harm; it only helps less. A profile names the
 # binary's path, so that runs as a copy.
 .PHONY: pgo
-pgo: $(BENCH_NEEDS) $(JOB_LOADS) ## renew the profile that guides the compiler, from the benchmarks cpu and jobs
+pgo: $(BENCH_NEEDS) $(JOB_LOADS) ## Measure: renew the profile that guides the compiler, from the benchmarks cpu and jobs
 	d=$$(mktemp -d) && trap 'rm -r "$$d"' EXIT && cp $(or $(SKEIN),$(BIN)/skein) $$d/skein && \
 		SKEIN_CPU_PROFILE=$$d/cpu.prof $(BIN)/bench cpu --rows . --alone --skein $$d/skein --rounds 1 --keys 1000000 --requests 500000 && \
 		SKEIN_CPU_PROFILE=$$d/jobs.prof $(BIN)/bench jobs --alone --skein $$d/skein --rounds 1 --jobs 30000 && \
 		$(GO) tool pprof -proto -output cmd/skein/default.pgo $$d/cpu.prof $$d/jobs.prof
 
 .PHONY: release
-release: ## dist/: binaries for Linux and macOS, and their checksums; VERSION=1.2.3 names them, else the tag does
+release: ## Release: dist/: binaries for Linux and macOS, and their checksums; VERSION=1.2.3 names them, else the tag does
 	@GO=$(GO) VERSION=$(VERSION) scripts/release.sh
 
 .PHONY: deb
-deb: ## dist/: a Debian package, for ARCH=amd64 or arm64; with VERSION as above, MAINTAINER="Name <address>"
+deb: ## Release: dist/: a Debian package, for ARCH=amd64 or arm64; with VERSION as above, MAINTAINER="Name <address>"
 	@GO=$(GO) VERSION=$(VERSION) ARCH=$(ARCH) MAINTAINER="$(MAINTAINER)" scripts/deb.sh
 
 .PHONY: image
-image: ## dist/: the container image for amd64 and arm64; needs podman
+image: ## Release: dist/: the container image for amd64 and arm64; needs podman
 	@GO=$(GO) VERSION=$(VERSION) scripts/image.sh
 
 .PHONY: dist dist-tools
-dist-tools: ## as root on Debian or Ubuntu: install what make dist needs
+dist-tools: ## Release: as root on Debian or Ubuntu: install what make dist needs
 	apt-get update -q && apt-get install -y -q debhelper podman ca-certificates
-dist: ## dist/: all files of a release, and their checksums
+dist: ## Release: dist/: all files of a release, and their checksums
 	$(MAKE) deb ARCH=amd64
 	$(MAKE) deb ARCH=arm64
 	$(MAKE) image
 	$(MAKE) release
 
 .PHONY: lint-workflows
-lint-workflows: ## check .github/workflows with actionlint
+lint-workflows: ## Test: check .github/workflows with actionlint
 	@$$($(GO) tool -C scripts/staticcheck -n actionlint) -shellcheck= -pyflakes= .github/workflows/*.yml
 
 .PHONY: package-test
-package-test: ## the packages in use: Debian with systemd, a container, a Helm chart, the guide for three machines; T=Debian selects
+package-test: ## Test one area: the packages in use: Debian with systemd, a container, a Helm chart, the guide for three machines; T=Debian selects
 	@scripts/package-tools.sh
 	if command -v dh >/dev/null; then deb=$$(GO=$(GO) scripts/deb.sh) && \
 		$(GO) test -C test -v -count=1 -timeout 20m -run '$(if $(filter .,$(T)),ThreeMachines,$(T))' ./guides -deb "$(CURDIR)/$$deb"; fi
 	cd test/package && PATH="$$PATH:$$HOME/.cache/skein-kubernetes/bin" $(GO) test -v -count=1 -timeout 45m -run '$(T)' .
 
 .PHONY: clean
-clean: ## remove what was built; cluster data in skein-data stays
+clean: ## Run: remove what was built; cluster data in skein-data stays
 	rm -rf $(BIN) dist
 	find . -name '*.test' -o -name '*.prof' | xargs rm -f
