@@ -30,9 +30,13 @@ const atOnce = 8
 
 func TestGuides(t *testing.T) {
 	t.Parallel()
-	pages, err := filepath.Glob(root + "/docs/guides/*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("no guides found: %v", err)
+	var pages []string
+	for _, dir := range []string{"guides", "oncall"} {
+		found, err := filepath.Glob(root + "/docs/" + dir + "/*.md")
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no pages found in docs/%s: %v", dir, err)
+		}
+		pages = append(pages, found...)
 	}
 	createCluster := parseGuide(t, root+"/docs/guides/create-cluster.md")[0].steps
 	var scenarios []scenario
@@ -43,6 +47,9 @@ func TestGuides(t *testing.T) {
 			}
 			if sc.cluster {
 				sc.steps = slices.Concat(createCluster, sc.steps)
+			}
+			if sc.nodes {
+				sc.steps, sc.needs = slices.Concat(createNodes(t), sc.steps), append(sc.needs, "openssl")
 			}
 			scenarios = append(scenarios, sc)
 		}
@@ -65,6 +72,9 @@ func TestGuides(t *testing.T) {
 					}
 				}
 				sh := newShell(t)
+				if sc.nodes {
+					sh.standIns = machinesOnLoopback(filepath.Join(sh.dir, "work"))
+				}
 				for _, st := range sc.steps {
 					runStep(t, sh, st, &edits)
 				}
@@ -95,18 +105,22 @@ func runStep(t *testing.T, sh *shell, st step, edits *edits) {
 		}
 		lastTry := !st.wait || time.Since(began) > patience
 		if err == nil && st.output != nil {
-			if line := missingLine(sh.realPorts(st.output.text), got); line != "" && *update && lastTry {
-				edits.add(st, sh.shownPorts(got))
+			want, seen := st.output.text, sh.shown(got)
+			if st.numbers {
+				want, seen = withoutNumbers(want), withoutNumbers(seen)
+			}
+			if line := missingLine(want, seen); line != "" && *update && lastTry {
+				edits.add(st, sh.shown(got))
 			} else if line != "" {
-				err = fmt.Errorf("the output lacks the line %q", sh.shownPorts(line))
+				err = fmt.Errorf("the output lacks the line %q", line)
 			}
 		}
 		if err == nil {
-			t.Logf("%s:%d took %.1f s:\n%s", filepath.Base(st.page), st.line, time.Since(began).Seconds(), sh.shownPorts(got))
+			t.Logf("%s:%d took %.1f s:\n%s", filepath.Base(st.page), st.line, time.Since(began).Seconds(), sh.shown(got))
 			return
 		}
 		if lastTry {
-			t.Fatalf("%s:%d: %v\n%s\noutput:\n%s\n%s", st.page, st.line, err, st.script, sh.shownPorts(got), sh.logs())
+			t.Fatalf("%s:%d: %v\n%s\noutput:\n%s\n%s", st.page, st.line, err, st.script, sh.shown(got), sh.logs())
 		}
 	}
 }

@@ -14,6 +14,25 @@ func normalize(line string) string {
 	return variable.ReplaceAllString(strings.Join(strings.Fields(line), " "), "#")
 }
 
+var addressOrNumber = regexp.MustCompile(`\d+(\.\d+)*`)
+
+// withoutNumbers replaces all numbers in text by "#", except IP addresses.
+func withoutNumbers(text string) string {
+	return addressOrNumber.ReplaceAllStringFunc(variable.ReplaceAllString(text, "#"), func(n string) string {
+		if strings.Count(n, ".") == 3 {
+			return n
+		}
+		return "#"
+	})
+}
+
+func TestWithoutNumbers(t *testing.T) {
+	const text, want = "10.0.0.1:58374 made 12345678 commands wait 1.2 s, 99.9%", "10.0.0.1:# made # commands wait #, #%"
+	if got := withoutNumbers(text); got != want {
+		t.Errorf("withoutNumbers(%q) = %q, want %q", text, got, want)
+	}
+}
+
 // missingLine returns the first line of want that got lacks, or "" if got has all in order.
 func missingLine(want, got string) string {
 	rest := strings.Split(got, "\n")

@@ -17,12 +17,14 @@ type step struct {
 	condition string
 	wait      bool
 	fails     bool
+	numbers   bool // the numbers in output may differ
 }
 
 // A scenario is a series of steps that share a directory and processes.
 type scenario struct {
 	name     string
 	cluster  bool     // it begins with the first scenario of create-cluster.md
+	nodes    bool     // it begins with the cluster of three-machines.md, on loopback
 	machines bool     // it needs several machines, and has a test of its own
 	needs    []string // programs without which it is skipped
 	steps    []step
@@ -81,9 +83,9 @@ func parseGuide(t *testing.T, page string) []scenario {
 				t.Fatalf("%s:%d: malformed comment %s", page, e.line, e.text)
 			}
 			switch verb, arg := m[1], m[2]; verb {
-			case "new", "cluster":
+			case "new", "cluster", "nodes":
 				finish()
-				current = scenario{name: name + "/" + section, cluster: verb == "cluster"}
+				current = scenario{name: name + "/" + section, cluster: verb == "cluster", nodes: verb == "nodes"}
 			case "machines":
 				current.machines = true
 			case "needs":
@@ -92,6 +94,8 @@ func parseGuide(t *testing.T, page string) []scenario {
 				next.wait = true
 			case "fails":
 				next.fails = true
+			case "numbers":
+				next.numbers = true
 			case "if":
 				next.condition = arg
 			case "file":

@@ -39,6 +39,7 @@ type shell struct {
 	lifeline *os.File // descriptor 3 of the scripts
 	alive    *os.File // descriptor 4, which every process holds until it exits
 	base     int      // the real port for 7000, or 0 if ports are not replaced
+	standIns []string // pairs of an address or path in the guide, and the real one
 	wrapper  []string // the command that runs bash, if any
 }
 
@@ -98,9 +99,9 @@ func bareShell(t *testing.T) *shell {
 
 var number = regexp.MustCompile(`\b\d+\b`)
 
-// realPorts replaces the guide's ports in text by this shell's.
-func (s *shell) realPorts(text string) string {
-	return number.ReplaceAllStringFunc(text, func(n string) string {
+// actual replaces the guide's ports, addresses and paths in text by this shell's.
+func (s *shell) actual(text string) string {
+	text = number.ReplaceAllStringFunc(text, func(n string) string {
 		for i, port := range guidePorts {
 			if n == port && s.base != 0 {
 				return strconv.Itoa(s.base + i)
@@ -108,10 +109,14 @@ func (s *shell) realPorts(text string) string {
 		}
 		return n
 	})
+	return strings.NewReplacer(s.standIns...).Replace(text)
 }
 
-// shownPorts is the reverse of realPorts.
-func (s *shell) shownPorts(text string) string {
+// shown is the reverse of actual.
+func (s *shell) shown(text string) string {
+	for pair := range slices.Chunk(s.standIns, 2) {
+		text = strings.ReplaceAll(text, pair[1], pair[0])
+	}
 	return number.ReplaceAllStringFunc(text, func(n string) string {
 		if port, _ := strconv.Atoi(n); s.base != 0 && port >= s.base && port < s.base+len(guidePorts) {
 			return guidePorts[port-s.base]
@@ -128,7 +133,7 @@ func (s *shell) run(script string) (string, error) {
 		s.t.Fatal(err)
 	}
 	defer out.Close()
-	args := slices.Concat(s.wrapper, []string{"bash", "-c", prologue + s.realPorts(script)})
+	args := slices.Concat(s.wrapper, []string{"bash", "-c", prologue + s.actual(script)})
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Dir, cmd.Env = filepath.Join(s.dir, "work"), append(s.env, "STATE="+filepath.Join(s.dir, "state"))
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = out, out, []*os.File{s.lifeline, s.alive}
@@ -162,5 +167,5 @@ func (s *shell) logs() string {
 		}
 		fmt.Fprintf(&b, "--- %s\n%s", path, strings.Join(lines, ""))
 	}
-	return s.shownPorts(b.String())
+	return s.shown(b.String())
 }
