@@ -26,7 +26,7 @@ const finishJobs = `local n = 0
 while redis.call('LMOVE', KEYS[1], KEYS[2], 'LEFT', 'RIGHT') do n = n + 1 end
 return n`
 
-func (q *queue) start(addr string) {
+func (q *queue) start(addr, db string) {
 	ctx, cancel := context.WithCancel(q.host.t.Context())
 	var wg sync.WaitGroup
 	q.stop = func() { cancel(); wg.Wait() }
@@ -40,6 +40,9 @@ func (q *queue) start(addr string) {
 				}
 				context.AfterFunc(ctx, func() { conn.Close() })
 				c, err := client.On(conn, "", "my-password", patience)
+				if err == nil {
+					_, err = c.Ask(2*patience, "SELECT", db)
+				}
 				for ; err == nil; time.Sleep(5 * time.Millisecond) {
 					err = task(c)
 				}

@@ -52,13 +52,13 @@ func TestThreeMachines(t *testing.T) {
 	redis.do(`seq 500 | sed 's/.*/SET page:& & EX 86400/' | redis-cli -n 1 >/dev/null
 		seq 1000 | sed 's/.*/HSET session:& user &/' | redis-cli -n 2 >/dev/null`)
 	q := &queue{host: app}
-	q.start("10.0.0.9:6379")
+	q.start("10.0.0.9:6379", "0")
 	q.runs("on Redis")
 
 	run(next("settings.conf"), app)
 	run(next("openssl"), app)
 	install, configure := next("apt install"), next("systemctl restart")
-	for _, m := range nodes {
+	startNode := func(m *machine) {
 		m.do(fmt.Sprintf("cp %q %q/{settings.conf,ca.crt,tls.crt,tls.key} .", *deb, app.home()))
 		run(install, m)
 		m.do("systemctl start skein") // as the package does under systemd
@@ -66,18 +66,19 @@ func TestThreeMachines(t *testing.T) {
 		run(configure, m)
 		m.until("skein ping" + tls)
 	}
+	for _, m := range nodes {
+		startNode(m)
+	}
 	run(next("cluster create"), node3)
 	run(next("haproxy"), app)
 	run(next("redis-cli"), app)
 	app.do("export REDISCLI_AUTH=my-password")
 
-	// The reader presses Enter when the target is in sync.
-	handover := next("skein import")
-	handover.script = "set -o pipefail; {\n" + handover.script +
-		"} < <(until grep -qs Enter import.log; do sleep 1; done; echo) 2>&1 | tee import.log"
-	run(handover, node3)
+	app.until(`exec 5<>/dev/tcp/10.0.0.2/9121; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&5; grep -x 'redis_up 1' <&5`)
+
+	run(pressingEnter(next("skein import")), node3)
 	q.stop()
-	q.start("127.0.0.1:6380")
+	q.start("127.0.0.1:6380", "0")
 	redis.do("redis-cli SHUTDOWN")
 	q.runs("after the import")
 
@@ -96,7 +97,7 @@ func TestThreeMachines(t *testing.T) {
 	app.until("grep 'skein/node1 is' haproxy.log | tail -n 1 | grep 'is UP'")
 	node1.do("ip route add blackhole 10.0.0.2/31")
 	app.until("grep 'skein/node1 is' haproxy.log | tail -n 1 | grep 'is DOWN'")
-	app.until("for i in 1 2 3 4 5 6; do timeout 5 redis-cli -e -p 6380 -n 3 INCR probes; done")
+	app.until("for i in 1 2 3 4 5 6; do timeout 5 redis-cli -e -p 6380 -n 4 INCR probes; done")
 	q.runs("beside a node that is cut off")
 	node1.do("ip route del blackhole 10.0.0.2/31")
 	run(status, node3)
@@ -120,8 +121,41 @@ func TestThreeMachines(t *testing.T) {
 	node3.until("skein restore --yes --to $NOW --database 0 --into 5" + tls + "/var/backups/skein 10.0.0.3:6379")
 	q.check("5")
 
+	// The queue moves to an unsharded database, and keeps running while a second shard is added.
+	q.start("127.0.0.1:6380", "0")
+	q.runs("before the second shard")
+	run(pressingEnter(next("skein cluster unshard")), node3)
+	q.stop()
+	q.start("127.0.0.1:6380", "3")
+	run(next("CLIENT UNPAUSE"), node3)
+	run(next("openssl"), app)
+	for _, ip := range []string{"10.0.0.4", "10.0.0.5", "10.0.0.6"} {
+		nodes = append(nodes, add(ip))
+		startNode(nodes[len(nodes)-1])
+	}
+	app.do("openssl s_client -connect 10.0.0.6:6380 -CAfile ca.crt -verify_ip 10.0.0.6 -verify_return_error -brief </dev/null")
+	run(next("skein cluster rebalance"), node3)
+	q.runs("on two shards")
+	app.do(`sed -i -e '/use-server/d' -e '/^backend skein-primary/,$d' /etc/haproxy/haproxy.cfg
+		for n in 4 5 6; do echo "    server node$n 10.0.0.$n:6380"; done >>/etc/haproxy/haproxy.cfg
+		systemctl restart haproxy`)
+	q.runs("through all six nodes")
+	app.until("for i in 1 2 3 4 5 6; do redis-cli -p 6380 -n 1 DBSIZE | grep -x 500; done")
+	q.stop()
+	q.check("3")
+
+	node3.do("export NOW=$(date -u -d '2 seconds' +%FT%TZ)")
+	node3.until("skein restore --yes --to $NOW --database 1 --into 6 --replace" + tls + "/var/backups/skein 10.0.0.3:6379 | grep 'Restored 500 keys'")
+
 	if len(steps) > 0 {
 		t.Errorf("the block in line %d of the guide was not run", steps[0].line)
 	}
 	edits.apply(t)
+}
+
+// pressingEnter returns a step with an import, in which the reader presses Enter when the target is in sync.
+func pressingEnter(st step) step {
+	st.script = "rm -f import.log; {\n" + st.script +
+		"} < <(until grep -qs Enter import.log; do sleep 1; done; echo) >import.log 2>&1 || { cat import.log; false; }; cat import.log"
+	return st
 }
