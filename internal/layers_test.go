@@ -211,6 +211,7 @@ const layers = `
 	server: resp search/* ack acl admin aof aside bus changelog client clientcmd model command compat confcheck config definitions definitions/kinds connlimit defrag recompress disk ondisk engine gate expire evict peers fanout courier proxy proxy/owner unshard function journal logfmt mem memlimit migration/bykey migration/calledoff clock procs rawio netio network nodelogin observe persist process provenance rdb repl role dataload definitions/legacy commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
+	testdocs:
 	testlimit:
 	testport:
 	testredis:
