@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -60,7 +61,7 @@ func toolSection(cmd *cobra.Command, login []string) string {
 	var b strings.Builder
 	level := strings.Repeat("#", len(strings.Fields(cmd.CommandPath())))
 	fmt.Fprintf(&b, "\n%s %s\n\n```\n%s\n```\n", level, cmd.CommandPath(), cmd.UseLine())
-	for paragraph := range strings.SplitSeq(strings.TrimRight(cmd.Long, "\n"), "\n\n") {
+	for paragraph := range strings.SplitSeq(strings.TrimRight(cmp.Or(cmd.Long, cmd.Short+"."), "\n"), "\n\n") {
 		if strings.Contains("\n"+paragraph, "\n ") { // a table or commands
 			fmt.Fprintf(&b, "\n```\n%s\n```\n", paragraph)
 		} else {
