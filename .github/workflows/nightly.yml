@@ -16,12 +16,12 @@ jobs:
       fail-fast: false
       matrix:
         steps: # together, the list NIGHTLY of the Makefile; one job would exceed GitHub's time limit
-          - lint-all cross-all unit smoke routes sim-smoke bench-limits guides clients page apps mixed
+          - lint-all cross-all unit later-go smoke routes sim-smoke bench-limits guides clients page apps mixed
           - race fuzz sim-nightly
           - fault-smoke fault handover aof-kill package-test
           - fault-small fault-one-machine mutants kernel
           - fault-one-replica fault-overload
-          - upstream arm64
+          - bench-grid upstream arm64
     container:
       image: golang:1.26-bookworm
       options: --init --privileged # tests create namespaces, control groups and small file systems
