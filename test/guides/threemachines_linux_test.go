@@ -38,15 +38,6 @@ func TestThreeMachines(t *testing.T) {
 	add := newNetwork(t)
 	node1, node2, node3, redis, app := add("10.0.0.1"), add("10.0.0.2"), add("10.0.0.3"), add("10.0.0.9"), add("10.0.0.20")
 	nodes := []*machine{node1, node2, node3}
-	t.Cleanup(func() {
-		if !t.Failed() {
-			return
-		}
-		for i, m := range nodes {
-			log, _ := m.run("tail -n 30 /var/log/skein/skein.log")
-			t.Logf("node %d:\n%s", i+1, log)
-		}
-	})
 	redis.do("export REDISCLI_AUTH=my-password; redis-server --requirepass my-password --repl-diskless-sync-delay 0 >redis.log &")
 	redis.until("redis-cli -e PING")
 	redis.do(`seq 500 | sed 's/.*/SET page:& & EX 86400/' | redis-cli -n 1 >/dev/null
@@ -59,6 +50,12 @@ func TestThreeMachines(t *testing.T) {
 	run(next("openssl"), app)
 	install, configure := next("apt install"), next("systemctl restart")
 	startNode := func(m *machine) {
+		t.Cleanup(func() {
+			if t.Failed() {
+				log, _ := m.run("ip -brief address show eth0; tail -n 30 /var/log/skein/skein.log")
+				t.Log(log)
+			}
+		})
 		m.do(fmt.Sprintf("cp %q %q/{settings.conf,ca.crt,tls.crt,tls.key} .", *deb, app.home()))
 		run(install, m)
 		m.do("systemctl start skein") // as the package does under systemd
@@ -130,8 +127,7 @@ func TestThreeMachines(t *testing.T) {
 	run(next("CLIENT UNPAUSE"), node3)
 	run(next("openssl"), app)
 	for _, ip := range []string{"10.0.0.4", "10.0.0.5", "10.0.0.6"} {
-		nodes = append(nodes, add(ip))
-		startNode(nodes[len(nodes)-1])
+		startNode(add(ip))
 	}
 	app.do("openssl s_client -connect 10.0.0.6:6380 -CAfile ca.crt -verify_ip 10.0.0.6 -verify_return_error -brief </dev/null")
 	run(next("skein cluster rebalance"), node3)
