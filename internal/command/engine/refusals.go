@@ -45,7 +45,7 @@ func (x *executor) gateSession(spec *command.Spec) string {
 }
 
 // checkGates judges the planned command by the gates and pauses of its terms. It runs under the
-// command's slot locks, after the check for redirects.
+// command's slot locks, after the check for redirects. The commands inside a transaction or a script do not come here.
 func (x *executor) checkGates(spec *command.Spec, a *admission) verdict {
 	g, f := x.terms.gates, spec.CallFlags(x.ctx.Program)
 	if spec == x.e.exec {
@@ -53,7 +53,7 @@ func (x *executor) checkGates(spec *command.Spec, a *admission) verdict {
 		f &^= x.multi.lacking & (command.Stale | command.Loading)
 	}
 	write, replica := f&command.Write != 0, g&gate.Replica != 0
-	postponed := g.PostponesReadOnly() && !x.multi.inAtomicUnit
+	postponed := g.PostponesReadOnly()
 
 	switch {
 	case x.tellsStuck(g, spec):
@@ -105,7 +105,7 @@ func (x *executor) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.refusePassing(ErrLoading)
 	case g&gate.Recovery != 0 && f&command.Loading == 0 && !passesRecovery(g, spec):
 		return a.refusePassing(errRecovery)
-	case g.AnyPause() && !x.multi.inAtomicUnit:
+	case g.AnyPause():
 		return a.waitIf(x.checkPauses(spec, f))
 	}
 	return admitted
