@@ -124,6 +124,20 @@ func TestRepackingKeepsTheOrderOfAHash(t *testing.T) {
 	}
 }
 
+func TestRepackingObeysTheLimitOnFields(t *testing.T) {
+	for maxFields, repacked := range map[int]bool{9: false, 10: true} {
+		k, limits := newKeyspace(t), store.DefaultLimits()
+		k.run(expand([]string{"70 HSET $key column-$i $i", "HSET $key draft " + strings.Repeat(".", 5000), "HDEL $key draft", "60 HDEL $key column-$i"}, "h", 1)...)
+		limits.HashEntries = maxFields
+
+		size := k.Heap.Used()
+		k.each(func(o *store.Obj) { o.Repack(&limits) })
+		if got := k.Heap.Used() < size; got != repacked {
+			t.Errorf("with hash-max-listpack-entries %d, a table of 10 fields was repacked: %v", maxFields, got)
+		}
+	}
+}
+
 // A table that repacking leaves alone needs no sorting, so it is listed in its own order.
 func TestMapsThatAreNeverRepackedAreNotSorted(t *testing.T) {
 	long := strings.Repeat(".", 70)

@@ -23,7 +23,7 @@ func (listpackLayout) Repack(o *store.Obj, _ *store.Limits) {
 func (tableLayout) Repack(o *store.Obj, l *store.Limits) {
 	t := hashTable(o)
 	fits, recordNames := tableFitsBlock(t, min(l.HashValue, maxRepackedMapEntry))
-	if !fits || t.Len() > l.HashEntries {
+	if !fits {
 		return
 	}
 
