@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -451,6 +452,28 @@ func TestConsumersOfAGroupAreServedInOrderWhateverTheirOptions(t *testing.T) {
 			if served := !c.s.Parked(); served != (i <= next) {
 				t.Fatalf("after %d entries, consumer %d is served: %v", next+1, i, served)
 			}
+		}
+	}
+}
+
+// The connection may reuse its input buffer only if nothing that is parked points into it.
+func TestOnlyALinkParksWithACopyOfItsCommand(t *testing.T) {
+	for _, link := range []bool{false, true} {
+		l := newLab(t)
+		s := l.Open(&takingConn{})
+		defer s.Close()
+		if link {
+			s.SetDispatcher(&sharedLink{}, engine.DispatchOptions{Link: true})
+		}
+
+		s.Feed([]byte("BLPOP list 0\r\n"))
+		if !s.Parked() || s.ParkedWithCopy() != link {
+			t.Errorf("link %v: parked %v, with a copy %v", link, s.Parked(), s.ParkedWithCopy())
+		}
+
+		l.dial().is("RPUSH list x", ":1") // may come between the connection's calls of Parked and ParkedWithCopy
+		if s.ParkedWithCopy() {
+			t.Errorf("link %v: parked with a copy after the command was served", link)
 		}
 	}
 }

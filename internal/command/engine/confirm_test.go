@@ -227,3 +227,35 @@ func (silentImporter) BeforeBatch()        {}
 func (silentImporter) Drained()            {}
 func (silentImporter) ImportFailed(string) {}
 func (silentImporter) Closed()             {}
+
+// failingAck is an engine.Acknowledger whose replicas never confirm anything.
+type failingAck struct{ fileWorks bool }
+
+func (a failingAck) AwaitLocal(*engine.Session, bool) bool  { return a.fileWorks }
+func (failingAck) AwaitReplicas(*engine.Session, bool) bool { return false }
+
+// A link that drops its replies invites a retry only if nothing was written, and only the replicas were missing.
+func TestWhenALinkSaysThatNothingWasWritten(t *testing.T) {
+	for _, tt := range []struct {
+		command   string
+		fileWorks bool
+		want      string
+	}{
+		{"GET k", true, engine.NothingWritten},
+		{"SET k v", true, ""},
+		{"GET k", false, ""},
+	} {
+		l, _ := safeLab(t)
+		l.Ack = failingAck{tt.fileWorks}
+		l.HoldReplies(engine.HoldForDisk, true)
+		conn := &takingConn{}
+		s := l.Open(conn)
+		s.SetDispatcher(&sharedLink{}, engine.DispatchOptions{Link: true})
+
+		s.Feed([]byte(tt.command + "\r\n"))
+		if conn.out != tt.want || !s.Closing() {
+			t.Errorf("%s, file works %v: got %q, want %q; closing %v", tt.command, tt.fileWorks, conn.out, tt.want, s.Closing())
+		}
+		s.Close()
+	}
+}

@@ -164,3 +164,22 @@ func TestSuspensionEndsLease(t *testing.T) {
 		t.Errorf("with a new lease: %q", conn.out)
 	}
 }
+
+// The node becomes a replica during a transaction. Its writes will be dropped, but what it has only read was true.
+func TestReplacedPrimaryAnswersOnlyTransactionsThatHaveNotWritten(t *testing.T) {
+	for line, answered := range map[string]bool{"GET k": true, "SET k v": false} {
+		l := longLab(t, ownAll(), func(l *lab) {
+			v := ownAll()
+			v.Replica = true
+			l.SetView(v)
+		})
+		conn := &takingConn{}
+		s := l.Open(conn)
+
+		s.Feed([]byte("MULTI\r\n" + line + "\r\nLONG\r\nEXEC\r\n"))
+		if strings.Contains(conn.out, "*2\r\n") != answered || s.Closing() == answered {
+			t.Errorf("%s: closing %v, got %q", line, s.Closing(), conn.out)
+		}
+		s.Close()
+	}
+}

@@ -8,7 +8,11 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // holdLock takes the lock of a key, as a slow command would. The result releases it.
@@ -119,4 +123,51 @@ func TestOnlySmallDatabasesAreFreedUnderTheGlobalLock(t *testing.T) {
 	if used := l.Store.Heap.Stats().Used; used >= before || l.Store.Lazyfreed() != 0 {
 		t.Errorf("%d bytes before FLUSHDB and %d after, %d objects freed lazily", before, used, l.Store.Lazyfreed())
 	}
+}
+
+// The database is too large to be freed under the global lock. Only with ASYNC does nobody wait for its memory.
+func TestWhenAFlushFreesMemory(t *testing.T) {
+	const keys = 1000
+	for _, tt := range []struct {
+		input     string
+		lazyfreed int64
+	}{
+		{"FLUSHALL ASYNC;", keys},
+		{"FLUSHALL SYNC;PROBE;", 0},
+		{"MULTI;FLUSHALL SYNC;PROBE;EXEC;", 0},
+	} {
+		l := newLab(t, func(o *engine.Options) { o.Store = unlimitedStore(t) })
+		l.SetTable(command.NewTable(engine.Specs(), types.Specs(), []*command.Spec{{Name: "probe", Arity: 1, Run: func(c *command.Ctx) {
+			if n := l.Store.LazyfreePending(); n != 0 {
+				t.Errorf("%s: %d keys still take memory at the next command", tt.input, n)
+			}
+			c.OK()
+		}}}))
+		l.dial().fill("k", keys, "v")
+		s := l.Open(&takingConn{})
+
+		s.Feed([]byte(strings.ReplaceAll(tt.input, ";", "\r\n")))
+		s.Close()
+		l.Store.LockGlobal()
+		awaitFreeing := l.Store.FreeAside(func() {})
+		l.Store.UnlockGlobal()
+		awaitFreeing()
+		if got := l.Store.Lazyfreed(); got != tt.lazyfreed {
+			t.Errorf("%s: lazyfreed_objects is %d, want %d", tt.input, got, tt.lazyfreed)
+		}
+	}
+}
+
+// unlimitedStore has no memory-reserve, under which a flush would always free its memory in place.
+func unlimitedStore(t *testing.T) *store.Store {
+	h, err := mem.New(mem.Options{Shards: 8})
+	if err != nil {
+		t.Fatal(err)
+	}
+	st := store.New(h, types.Table(), 16)
+	t.Cleanup(func() {
+		st.Close()
+		h.Close()
+	})
+	return st
 }

@@ -147,3 +147,16 @@ func TestTransactionsAreAtomic(t *testing.T) {
 	}
 	reader.is("GET counter", "$3 "+strconv.Itoa(2*bumps))
 }
+
+// An EXEC that can only fail does not wait for the locks of watched keys.
+func TestHopelessExecTakesNoLocks(t *testing.T) {
+	l := newLab(t)
+	c := l.dial()
+	c.is("WATCH k", "+OK")
+	l.holdLock("k")
+
+	c.is("EXEC", "-ERR^EXEC^without^MULTI")
+	c.is("MULTI", "+OK")
+	c.do("GET")
+	c.is("EXEC", "-EXECABORT^Transaction^discarded^because^of^previous^errors.")
+}

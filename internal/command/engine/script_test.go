@@ -16,9 +16,9 @@ import (
 	"github.com/skeindb/skein/internal/types"
 )
 
-// scriptLab has two more commands. "SCRIPTED a,b c,d" is a script without declared keys that calls
-// "a b" and "c d", and replies with their replies. HOLD stops a script or a transaction until the
-// test lets it go on.
+// scriptLab has three more commands. "SCRIPTED a,b c,d" is a script without declared keys that calls
+// "a b" and "c d", and replies with their replies. "KEYED k a,b c,d" also declares the key k. HOLD stops
+// a script or a transaction until the test lets it go on.
 type scriptLab struct {
 	*lab
 	holds, resume chan struct{}
@@ -32,7 +32,7 @@ func newScriptLab(t *testing.T, change ...func(*engine.Options)) *scriptLab {
 		c.OK()
 	}
 	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), []*command.Spec{
-		scriptedSpec(),
+		scriptedSpec(), keyedSpec(),
 		{Name: "hold", Group: command.Server, Since: "1.0.0", Arity: 1, Summary: "Waits.", Complexity: "O(1)", Run: hold},
 	}))
 	return l
@@ -40,7 +40,7 @@ func newScriptLab(t *testing.T, change ...func(*engine.Options)) *scriptLab {
 
 func scriptedSpec() *command.Spec {
 	scripted := func(c *command.Ctx) {
-		calls := c.Argv[1:]
+		calls := c.Argv[1+len(c.Keys):]
 		r := engine.SessionOf(c).BeginScript(c)
 		r.AllowCross = true
 		var replies []byte
@@ -53,6 +53,12 @@ func scriptedSpec() *command.Spec {
 	}
 	return &command.Spec{Name: "scripted", Group: command.Scripting, Since: "1.0.0", Arity: -2, Summary: "Runs calls.", Complexity: "O(N)",
 		Program: func([][]byte) *command.Program { return &command.Program{Undeclared: true} }, Run: scripted}
+}
+
+func keyedSpec() *command.Spec {
+	spec := scriptedSpec()
+	spec.Name, spec.Keys = "keyed", command.OneKey(command.RW)
+	return spec
 }
 
 // holding starts a script or a transaction, and returns when that has reached HOLD.
@@ -255,4 +261,18 @@ func TestScriptMayEndASubscriptionAfterRepliesHaveLeft(t *testing.T) {
 	c.is("PING", "+PONG")
 	c.do("SCRIPTED SUBSCRIBE,x UNSUBSCRIBE")
 	c.is("PING", "+PONG")
+}
+
+// A script that was admitted for its declared key may write during the pause of other slots, but not to those.
+func TestScriptWritesOnlyToSlotsThatAreNotPaused(t *testing.T) {
+	l := newLab(t)
+	script := keyedSpec()
+	script.Flags = command.MayReplicate
+	script.Program = func([][]byte) *command.Program { return &command.Program{} } // taken for harmless
+	l.SetTable(command.NewTable(engine.Specs(), types.Specs(), []*command.Spec{script}))
+	c := l.dial()
+
+	l.PauseSlotWrites(onlySlot(slotOf("paused")))
+	c.is("KEYED k SET,k,v SET,other,v GET,paused", "*3 +OK +OK $-1")
+	c.is("KEYED k SET,paused,v", "*1 -ERR^Script^attempted^to^access^a^key^that^cannot^be^locked^now")
 }

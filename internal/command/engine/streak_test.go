@@ -134,12 +134,15 @@ func TestAllKeysOfAnUnshardedDatabaseMakeAStreak(t *testing.T) {
 	}
 }
 
-// Scripts that may not leave their slots run side by side, although they build key names.
+// Scripts that may not leave their slots run side by side, although they build key names. One that declares no
+// key has no slot yet, so it still runs alone.
 func TestConfinedScriptsMakeNoStreak(t *testing.T) {
 	l := newLab(t)
 	spec := scriptedSpec()
 	spec.Keys = command.OneKey(command.RW)
-	l.SetTable(command.NewTable(engine.Specs(), []*command.Spec{spec}))
+	keyless := scriptedSpec()
+	keyless.Name, keyless.Program = "keyless", func(argv [][]byte) *command.Program { return spec.Program(argv) }
+	l.SetTable(command.NewTable(engine.Specs(), []*command.Spec{spec, keyless}))
 	v := without("elsewhere")
 	l.SetView(v)
 	s := l.Open(&takingConn{})
@@ -149,6 +152,9 @@ func TestConfinedScriptsMakeNoStreak(t *testing.T) {
 		spec.Program = func([][]byte) *command.Program { return &command.Program{Undeclared: true, OneSlot: confined} }
 		if got := s.StreakLength([]byte(strings.Repeat("SCRIPTED k\r\nSCRIPTED other\r\n", 4))); got != want {
 			t.Errorf("confined %v: the streak has %d commands, want %d", confined, got, want)
+		}
+		if got := s.StreakLength([]byte(strings.Repeat("KEYLESS PING\r\n", 8))); got != 8 {
+			t.Errorf("confined %v, without keys: the streak has %d commands, want 8", confined, got)
 		}
 	}
 }

@@ -136,3 +136,24 @@ func TestABlockedCommandDoesNotWait(t *testing.T) {
 		t.Errorf("waits: %+v", all)
 	}
 }
+
+// A script without keys keeps the scripts of all slots waiting, whichever slot lock it holds itself.
+func TestASlowScriptWithoutKeysIsNamedForAnySlot(t *testing.T) {
+	clk := new(clock.Clock)
+	l := newScriptLab(t, func(o *engine.Options) { o.Clock = clk })
+	culprit, victim := l.dial(), l.dial()
+	l.holding(culprit, "SCRIPTED HOLD")
+	victim.send("KEYED k GET,k")
+	l.until("the victim waits", func() bool { return l.Waits.Totals(waits.Lock).Waiting > 0 })
+	clk.Move(time.Hour)
+	time.Sleep(time.Millisecond) // longer than a stopwatch tells the time
+	l.goOn()
+	culprit.want("*1 +OK")
+	victim.want("*1 $-1")
+	culprit.hangUp()
+	victim.hangUp()
+
+	if d := l.Waits.Delays(); len(d) != 1 || d[0].Holder.Command != "scripted" {
+		t.Errorf("delays: %+v", d)
+	}
+}
