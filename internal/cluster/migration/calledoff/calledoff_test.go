@@ -233,3 +233,44 @@ func TestMigrateWaitsWhileCopiesAreDeleted(t *testing.T) {
 		}
 	})
 }
+
+// The login of an unanswered MIGRATE is for a target that refuses masteruser.
+func TestLoginOfMigrateIsUsedOnlyIfTheFirstFails(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		before func(*move)
+		used   bool
+	}{
+		{"masteruser succeeds", func(*move) {}, false},
+		{"masteruser fails", func(m *move) { m.down = true }, true},
+		{"a MIGRATE runs", func(m *move) { m.BeginMigrate(slot) }, false},
+		{"a replica lags", func(m *move) { m.lagging = true }, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m, used := newMove(t), false
+				m.migrate(Outcome{Unanswered: [][]byte{[]byte("{b}here")}, Login: func(context.Context) (*client.Conn, error) {
+					m.change(func() { used = true })
+					return nil, errors.New("the password has changed")
+				}})
+				tt.before(m)
+
+				m.Shown(m.calledOff())
+				m.after(time.Minute)
+				m.change(func() {
+					if used != tt.used {
+						t.Errorf("the login of MIGRATE was used: %v, want %v", used, tt.used)
+					}
+				})
+			})
+		})
+	}
+}
+
+// A view may end a sweep, and drop the slot's state, just after a pass has got its turn.
+func TestPassAfterTheEndOfItsSweepDoesNothing(t *testing.T) {
+	m := newMove(t)
+	if _, deleted, err := m.pass(t.Context(), slot, newPass()); deleted != 0 || !errors.Is(err, errNotLeading) {
+		t.Errorf("%d keys were deleted; the error is %v, want %v", deleted, err, errNotLeading)
+	}
+}
