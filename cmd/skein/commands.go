@@ -132,7 +132,7 @@ func checkRDBCommand() *cobra.Command {
 		Long: `Read an RDB file and report whether it is valid. The exit code is 1 if it is not.
 
 --salvage writes the keys that can still be read into a new RDB file, and leaves FILE as
-it is. The exit code is then 0 if there were any.`,
+it is. The exit code is then 0 if any key was salvaged.`,
 		Example: `  skein check-rdb /var/lib/skein/dump.rdb
   skein check-rdb --salvage salvaged.rdb /var/lib/skein/dump.rdb`,
 		Args:              cmdline.Args(1, 1),

@@ -86,7 +86,7 @@ func commandsDoc(t *testing.T, s *Server) string {
 		contents = append(contents, fmt.Sprintf("[%s](#%[1]s)", group))
 		fmt.Fprintf(&tables, "\n## %s\n\n| Command | Description |\n|---|---|\n%s", group, strings.Join(rows[group], ""))
 	}
-	return "# Commands\n\n" +
+	return "# Commands\n\nThis page lists all commands, with their syntax.\n\n" +
 		"Commands work as in Redis or Valkey, apart from the differences in [Compatibility](compatibility.md). Those that neither has are\n" +
 		"marked **Skein only**. A command that is not listed here gets `ERR unknown command`, and only cluster nodes have `SENTINEL`.\n\n" +
 		"In the syntax, `[x]` is optional, `<x | y>` is a choice, and `...` repeats what precedes it. In [`skein cli`](cli.md), `help set` or\n" +
@@ -132,12 +132,13 @@ func directivesDoc(t *testing.T, c *config.Config) string {
 	redis, valkey := directivesOf(t, "redis-8.8"), directivesOf(t, "valkey-9.1")
 	var b strings.Builder
 	b.WriteString("# Directives\n\n" +
+		"This page lists all configuration directives, with their defaults.\n\n" +
 		"A directive can be given in the configuration file (`maxmemory 2gb`), on the command line (`--maxmemory 2gb`) and, unless it is\n" +
 		"marked *startup only*, with `CONFIG SET`. Names after the first in a row are aliases.\n\n" +
 		"`CONFIG SET` at the proxy port [changes all nodes](definitions.md), unless the directive is marked *belongs to one node*.\n\n" +
-		"Neither Redis 8.8 nor Valkey 9.1 has the directives that are marked **Skein only**, and one of them lacks those marked *not in Redis* or\n" +
-		"*not in Valkey*. They know the directives of the built-in modules only while the matching module is loaded. A server does not start\n" +
-		"with a directive that it lacks, so remove those before you [go back](../guides/migrate.md).\n\n" +
+		"The marks **Skein only**, *not in Redis* and *not in Valkey* show which directives Redis 8.8 or Valkey 9.1 lack. Those servers also lack the\n" +
+		"directives of the built-in modules, unless the matching module is loaded. They do not start with a directive that they lack,\n" +
+		"so remove such directives before you [go back](../guides/migrate.md#the-way-back).\n\n" +
 		"Unless other values are listed in parentheses, a switch takes `yes` or `no`, a number is 0 or more, and any other directive takes text.\n" +
 		"A size is a number of bytes with an optional unit: kb, mb and gb are powers of 1024, and k, m and g powers of 1000.\n\n" +
 		"A file may also have the lines `include FILE`, `user NAME RULE...` and `rename-command OLD NEW`, which work as in Redis,\n" +

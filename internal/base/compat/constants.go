@@ -16,7 +16,7 @@ const (
 	noFork       = "Skein does not fork."
 	noIOThreads  = "Skein has no separate I/O threads."
 	noMainThread = "Skein has no main thread."
-	noModules    = "Skein has no modules."
+	noModules    = "Skein loads no modules."
 	noResizing   = "Skein does not resize reply buffers periodically."
 )
 

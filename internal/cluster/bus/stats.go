@@ -57,7 +57,7 @@ func (b *Bus) ResetStat() {
 
 // CollectCounters adds the state of nodes.conf and the counters of the links to CLUSTER INFO.
 func (b *Bus) CollectCounters(s *stats.Set) {
-	s.Gauge("cluster_config_save_status", stats.State(b.unsaved.Load() == nil, "ok", "err"), "1 if the last attempt to save nodes.conf succeeded.")
+	s.Gauge("cluster_config_save_status", stats.State(b.unsaved.Load() == nil, "ok", "err"), "Whether the last attempt to save nodes.conf succeeded.")
 	b.sent.collectMessages(s, "sent")
 	b.received.collectMessages(s, "received")
 	s.Counter("total_cluster_links_buffer_limit_exceeded", stats.Int(b.limitHits.Load()), "Links closed because of cluster-link-sendbuf-limit.")

@@ -64,7 +64,7 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 				sub("saveconfig", 2, admin, "3.0.0", "", "Writes nodes.conf.", func(cl *Cluster, c *command.Ctx) { cl.Admin(c, model.SaveConfig{}) }),
 				sub("meet", -4, admin|command.AllowRecovery, "3.0.0", "ip port [cluster-bus-port:integer@4.0.0]", "Introduces this node to another.", meet),
 				sub("forget", 3, admin|command.AllowRecovery, "3.0.0", "node-id", "Removes a node from this node's list of cluster nodes.", forget),
-				sub("replicate", -3, admin|command.LocksLate, "3.0.0", "<args: node-id | {no-one@9.0.0: NO ONE}>", "Makes this node a replica of another, or an empty primary.", replicate),
+				sub("replicate", -3, admin|command.LocksLate, "3.0.0", "<args: node-id | {no-one@9.0.0: NO ONE}>", "Makes this node a replica of another node. NO ONE makes it an empty primary.", replicate),
 				sub("failover", -2, admin|command.AllowRecovery, "3.0.0", "[options: FORCE | TAKEOVER]", "Makes this replica the primary of its shard.", failover),
 				sub("acceptdata", 2, f|command.Admin|command.Loading, "7.2.4", "", "Makes a restarted primary serve the data that it has loaded, although a replica may have newer data.", acceptData),
 				sub("acceptid", 3, admin|command.AllowRecovery, "7.2.4", "cluster-id", "Lets nodes with another cluster ID meet this node for ten minutes.", acceptID),

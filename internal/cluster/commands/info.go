@@ -54,13 +54,13 @@ func (cl *Cluster) collectClusterInfo(s *stats.Set) {
 		}
 	}
 	refusal := cmp.Or(v.SafeRefusal(), cl.bus.WhyLeaseOver(v))
-	s.Gauge("cluster_state", stats.State(v.State == model.StateOK && refusal.IsZero(), "ok", "fail"), "1 if the cluster is ok.")
+	s.Gauge("cluster_state", stats.State(v.State == model.StateOK && refusal.IsZero(), "ok", "fail"), "Whether the node serves clients.")
 	collectReason(s, "cluster_state_reason", "cluster_reason_code", cmp.Or(refusal, v.Reason))
 	s.Gauge("cluster_slots_assigned", stats.Int(assigned), "Slots with an owner.")
 	s.Gauge("cluster_slots_ok", stats.Int(ok), "Slots with a healthy owner.")
 	s.Gauge("cluster_slots_pfail", stats.Int(pfail), "Slots whose owner may have failed.")
 	s.Gauge("cluster_slots_fail", stats.Int(fail), "Slots whose owner has failed.")
-	s.Gauge("cluster_known_nodes", stats.Int(len(v.Nodes)), "Nodes known.")
+	s.Gauge("cluster_known_nodes", stats.Int(len(v.Nodes)), "Nodes of the cluster that this node knows, including itself.")
 	s.Gauge("cluster_size", stats.Int(v.Size), "Primaries with slots.")
 	s.Gauge("cluster_current_epoch", stats.Uint(v.CurrentEpoch), "The cluster's epoch.")
 	if safe := v.Safe; safe.On || safe.Mixed {
@@ -75,9 +75,9 @@ func (cl *Cluster) collectClusterInfo(s *stats.Set) {
 		if safe.Holds() && safe.Leads && cl.opt.Engine.Gates.Closed(gate.MinReplicas) {
 			s.Text("cluster_safe_reason", insync.ReadOnlyReason)
 		}
-		s.Gauge("cluster_safe_members", stats.Int(len(safe.Must)), "Size of the in-sync set.")
+		s.Gauge("cluster_safe_members", stats.Int(len(safe.Must)), "On a primary with safe writes, the number of replicas in the in-sync set.")
 		s.Counter("cluster_safe_gaps", stats.Uint(uint64(safe.Gaps)), "Times that the shard may have lost acknowledged writes.")
-		s.Gauge("cluster_safe_last_gap_time", stats.Int(int64(safe.LastGap/1000)), "Unix time of the last gap since the node started, or 0.")
+		s.Gauge("cluster_safe_last_gap_time", stats.Int(int64(safe.LastGap/1000)), "The Unix time at which cluster_safe_gaps last rose, or 0 if it has not since the node started.")
 		s.Gauge("cluster_safe_stalled", stats.Flag(safe.Unconfirmed), "1 while this primary has had no write confirmed for a node timeout.")
 	}
 	cl.collectDiagnosis(s, v)
@@ -101,7 +101,7 @@ func (cl *Cluster) collectClusterInfo(s *stats.Set) {
 	}
 	cl.bus.CollectBytes(s)
 	nodes, voters := failing(v, model.FlagPFail)
-	s.Gauge("cluster_nodes_pfail", stats.Int(nodes), "Nodes that may have failed.")
+	s.Gauge("cluster_nodes_pfail", stats.Int(nodes), "Nodes that this node suspects to have failed.")
 	s.Gauge("cluster_voting_nodes_pfail", stats.Int(voters), "Primaries with slots that may have failed.")
 	nodes, voters = failing(v, model.FlagFail)
 	s.Gauge("cluster_nodes_fail", stats.Int(nodes), "Nodes that have failed.")
@@ -128,7 +128,7 @@ func (cl *Cluster) collectMigration(s *stats.Set) {
 	started := trims.Started.Load()
 	s.Gauge("cluster_slot_migration_active_tasks", stats.Int(tasks), "Active tasks of CLUSTER MIGRATION.")
 	s.Gauge("cluster_slot_migration_active_trim_running", stats.Int(started-completed), "Running trims, which delete the keys of slots that the node does not own.")
-	s.Gauge("cluster_slot_migration_active_trim_current_job_keys", stats.Int(trims.Keys.Load()), "Keys at the start of the latest trim.")
+	s.Gauge("cluster_slot_migration_active_trim_current_job_keys", stats.Int(trims.Keys.Load()), "Keys that the latest trim had to delete. A trim deletes the keys of slots that the node does not own.")
 	s.Gauge("cluster_slot_migration_active_trim_current_job_trimmed", stats.Int(trims.Trimmed.Load()), "Keys that the latest trim has deleted.")
 	s.Counter("cluster_slot_migration_stats_active_trim_started", stats.Int(started), "Trims started.")
 	s.Counter("cluster_slot_migration_stats_active_trim_completed", stats.Int(completed), "Trims completed.")

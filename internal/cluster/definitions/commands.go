@@ -41,7 +41,7 @@ func (cs Commands) Specs() []*command.Spec {
 	}
 	return []*command.Spec{
 		spec("exchange", command.Peers|command.Loading, cs.answer, "entries [checksum...]", "Used between nodes to exchange their definitions."),
-		spec("definitions", 0, cs.serve, "<action: SUMS | EXPORT | SOURCES | PROBLEMS | COMPARE | SET | SHARE | RESET> [argument...]", "Used by tools to compare, copy and set the definitions of a cluster."),
+		spec("definitions", 0, cs.serve, "<action: SUMS | EXPORT | SOURCES | PROBLEMS | COMPARE | SET | SHARE | RESET> [argument...]", "Compares, copies or sets the users, settings and other definitions that the nodes of a cluster share."),
 	}
 }
 

@@ -21,7 +21,7 @@ const holdTime = time.Minute
 func Spec(k *Keeper) *command.Spec {
 	return &command.Spec{Name: "unshard", Group: command.Cluster, Since: "8.0.0", Arity: -4,
 		Flags:      command.Session | command.Admin | command.NoScript | command.NoMulti | command.Stale | command.Internal,
-		Complexity: "O(N) with the databases.", Summary: "Used by skein cluster unshard to change the rule of a database on one node.",
+		Complexity: "O(N) with the databases.", Summary: "Used by skein cluster unshard to make a database unsharded, or sharded again, on one node.",
 		Run: func(c *command.Ctx) {
 			if k == nil {
 				c.Error(command.ErrNoCluster)

@@ -48,7 +48,7 @@ func (a *admin) specs() []*command.Spec {
 				{Name: "loadex", Group: server, Since: "7.0.0", Arity: -3, Complexity: "O(1)", Summary: "Loads a module with settings. Not supported.",
 					Syntax: "path [CONFIG {configs: name value}+...] [ARGS args...]",
 					Flags:  command.Session | command.Admin | command.NoScript | command.NoAsyncLoading, Run: a.moduleLoad},
-				{Name: "unload", Group: server, Since: "4.0.0", Arity: 3, Complexity: "O(1)", Summary: "Unloads a module.", Syntax: "name",
+				{Name: "unload", Group: server, Since: "4.0.0", Arity: 3, Complexity: "O(1)", Summary: "Unloads a module. Not supported.", Syntax: "name",
 					Flags: command.Session | command.Admin | command.NoScript | command.NoAsyncLoading, Run: a.moduleUnload},
 				{Name: "help", Group: server, Since: "5.0.0", Arity: 2, Complexity: "O(1)",
 					Summary: "Describes the subcommands.", Flags: anyone, Run: moduleHelp},

@@ -239,7 +239,7 @@ func (d *Defragmenter) Collect(s *stats.Set) {
 		}
 		s.Gauge("active_defrag_hits", stats.Int(d.hits.Load()), "Allocations that the defragmenter has moved.")
 		s.Gauge("active_defrag_misses", stats.Int(d.misses.Load()), "Allocations that the defragmenter has left in place.")
-		s.Gauge("active_defrag_key_hits", stats.Int(d.keyHits.Load()), "Keys of which the defragmenter has moved something.")
+		s.Gauge("active_defrag_key_hits", stats.Int(d.keyHits.Load()), "Keys whose memory the defragmenter has moved, wholly or in part.")
 		s.Gauge("active_defrag_key_misses", stats.Int(d.keyMisses.Load()), "Keys that the defragmenter has left in place.")
 		s.Counter("total_active_defrag_time", stats.Millis((time.Duration(d.total.Load()) + current).Milliseconds()), "Total time for which the defragmenter has been running.")
 		s.Gauge("current_active_defrag_time", stats.Millis(current.Milliseconds()), "For how long the defragmenter has been running.")

@@ -19,8 +19,8 @@ func (e *Engine) Collect(s *stats.Set) {
 		s.Gauge("blocked_clients", stats.Int(st.Blocked()), "Clients in blocking commands.")
 		s.Gauge("tracking_clients", stats.Int(tracking), "Clients with client-side caching.")
 		s.Gauge("total_watched_keys", stats.Int(e.Watches.Len()), "Keys that clients watch.")
-		s.Gauge("total_blocking_keys", stats.Int(keys), "Keys that clients wait for.")
-		s.Gauge("total_blocking_keys_on_nokey", stats.Int(gone), "Keys whose deletion clients wait for, too.")
+		s.Gauge("total_blocking_keys", stats.Int(keys), "Keys on which clients are blocked.")
+		s.Gauge("total_blocking_keys_on_nokey", stats.Int(gone), "Keys whose blocked clients are also woken if the key is deleted, as in XREADGROUP.")
 		s.Gauge("stuck_lock", stats.Flag(e.Gates.Closed(gate.Stuck)), "1 while a lock has been held for longer than stuck-lock-threshold.")
 	}
 	if s.Begin(stats.Memory) {
@@ -28,7 +28,7 @@ func (e *Engine) Collect(s *stats.Set) {
 		s.Gauge("lazyfreed_objects", stats.Int(e.Store.Lazyfreed()), "Objects freed in the background.")
 		lists, listBytes := e.Store.Names.Size()
 		s.Gauge("hash_name_lists", stats.Int(lists), "Distinct lists of field names that hashes refer to.")
-		s.Gauge("hash_name_list_bytes", stats.Bytes(listBytes), "Memory of those lists of field names.")
+		s.Gauge("hash_name_list_bytes", stats.Bytes(listBytes), "Memory of the lists of field names that hashes share. It is part of used_memory.")
 		s.Gauge("hash_packing_saved_bytes", stats.Bytes(max(e.Store.Names.Saved()-listBytes, 0)), "About how much more memory hashes would take without shared names and packing.")
 		s.Gauge("mem_oom", stats.Flag(e.Gates.Closed(gate.OOM)), "1 while writes are refused for lack of memory.")
 	}
@@ -61,7 +61,7 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Counter("expired_subkeys", fields, "Hash fields that have expired.") // the name in Redis
 	s.Counter("expired_fields", fields, "Hash fields that have expired.")  // the name in Valkey
 	s.Counter("expired_subkeys_active", stats.Int(st.ActiveExpiredFields.Load()), "Expired hash fields that the periodic search has deleted.")
-	s.Gauge("expired_stale_perc", stats.Float(st.StalePercent(), 2), "Share of keys that may have expired and are still there.")
+	s.Gauge("expired_stale_perc", stats.Float(st.StalePercent(), 2), "Estimated percentage of keys that have expired but are not deleted yet.")
 	s.Counter("expired_time_cap_reached_count", stats.Int(st.ExpireCapped.Load()), "Searches for expired keys that ran out of time.")
 	s.Counter("expire_cycle_cpu_milliseconds", stats.Millis(st.ExpireNanos.Load()/1e6), "Time spent on finding expired keys.")
 	s.Counter("evicted_keys", stats.Int(st.Evicted()), "Keys evicted because of maxmemory.")
@@ -80,8 +80,8 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	_, keys, items, prefixes := e.Tracking.Counts()
 	s.Gauge("tracking_total_keys", stats.Int(keys), "Keys that clients cache.")
 	s.Gauge("tracking_total_items", stats.Int(items), "Pairs of a client and a key that it caches.")
-	s.Gauge("tracking_total_prefixes", stats.Int(prefixes), "Prefixes that clients cache.")
-	s.Counter("unexpected_error_replies", stats.Int(st.Unexpected.Load()), "Errors of commands from a primary or a file.")
+	s.Gauge("tracking_total_prefixes", stats.Int(prefixes), "Key prefixes that clients track with CLIENT TRACKING BCAST.")
+	s.Counter("unexpected_error_replies", stats.Int(st.Unexpected.Load()), "Commands from the primary or from the append-only file that have failed.")
 	s.Counter("given_up_writes", stats.Int(st.GivenUp.Load()), "Writes that were not run, because their client had waited and then closed its connection.")
 	if e.View().Cluster {
 		st.hidden.Collect(s, e.since(0))
@@ -94,7 +94,7 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Counter("acl_access_denied_cmd", stats.Int(st.DeniedCommand.Load()), "Commands refused for the user's rights.")
 	s.Counter("acl_access_denied_key", stats.Int(st.DeniedKey.Load()), "Commands refused for their keys.")
 	s.Counter("acl_access_denied_channel", stats.Int(st.DeniedChannel.Load()), "Commands refused for their channels.")
-	s.Counter("acl_access_denied_tls_cert", stats.Int(st.DeniedCertificate.Load()), "Certificates that name no user.")
+	s.Counter("acl_access_denied_tls_cert", stats.Int(st.DeniedCertificate.Load()), "TLS connections whose certificate named no existing user.")
 	s.Counter("acl_access_denied_db", stats.Int(st.DeniedDatabase.Load()), "Commands refused for their database.")
 }
 

@@ -22,6 +22,6 @@ func (l *Libraries) Collect(s *stats.Set) {
 	}
 	if s.Begin(stats.Stats) {
 		_, _, evicted := l.Scripts()
-		s.Counter("evicted_scripts", stats.Int(evicted), "Scripts of EVAL that were forgotten.")
+		s.Counter("evicted_scripts", stats.Int(evicted), "Scripts of EVAL that were evicted from the script cache.")
 	}
 }

@@ -28,7 +28,7 @@ func (ob *Observer) availability() []sampled {
 		}
 	}
 
-	refusing := sampled{metric: metric{"skein_refusing", gauge, "1 while this primary refuses or holds clients for this reason. Always 0 on a cluster node without slots."}}
+	refusing := sampled{metric: metric{"skein_refusing", gauge, "1 while this primary refuses commands, or makes them wait, for this reason. Always 0 on a cluster node without slots."}}
 	for _, r := range []struct {
 		reason  string
 		applies bool

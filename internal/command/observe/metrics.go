@@ -37,7 +37,7 @@ func (ob *Observer) Metrics() []byte {
 	set := ob.collect(append(sections, stats.ClusterInfo), 0, false)
 	addRefusalCounters(set)
 
-	b := metric{"up", gauge, "1: the node answers."}.appendTo(nil, " 1")
+	b := metric{"up", gauge, "Always 1, because the node has answered the scrape."}.appendTo(nil, " 1")
 	var labels []string
 	for _, name := range instanceLabels {
 		labels = append(labels, name+"="+label(set.Value(name).String()))

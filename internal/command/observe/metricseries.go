@@ -34,17 +34,17 @@ func (ob *Observer) others() (all []sampled) {
 	add("slowlog_last_id", "ID of the last slow log entry.", id)
 	add("last_slow_execution_duration_seconds", "Duration of the last slow command.", took)
 	add("commandlog_slow_length", "Entries of the slow log.", ob.Slow.Len())
-	add("commandlog_execution_slower_than", "Setting, microseconds.", c.SlowlogLogSlowerThan.Get())
+	add("commandlog_execution_slower_than", "The directive slowlog-log-slower-than, in microseconds.", c.SlowlogLogSlowerThan.Get())
 	add("commandlog_slow_execution_max_len", "Setting.", c.SlowlogMaxLen.Get())
 	add("commandlog_large_request_length", "Entries in the log of large requests.", ob.Requests.Len())
 	add("commandlog_large_request_max_len", "Setting.", c.CommandlogLargeRequestMaxLen.Get())
-	add("commandlog_request_larger_than", "Setting, bytes.", c.CommandlogRequestLargerThan.Get())
+	add("commandlog_request_larger_than", "The directive commandlog-request-larger-than, in bytes.", c.CommandlogRequestLargerThan.Get())
 	add("commandlog_large_reply_length", "Entries in the log of large replies.", ob.Replies.Len())
 	add("commandlog_large_reply_max_len", "Setting.", c.CommandlogLargeReplyMaxLen.Get())
-	add("commandlog_reply_larger_than", "Setting, bytes.", c.CommandlogReplyLargerThan.Get())
-	add("config_io_threads", "Setting io-threads, which has no effect.", c.IOThreads.Get())
+	add("commandlog_reply_larger_than", "The directive commandlog-reply-larger-than, in bytes.", c.CommandlogReplyLargerThan.Get())
+	add("config_io_threads", "The directive io-threads, which has no effect.", c.IOThreads.Get())
 
-	limits := sampled{metric: metric{"config_client_output_buffer_limit_bytes", gauge, "Setting client-output-buffer-limit."}}
+	limits := sampled{metric: metric{"config_client_output_buffer_limit_bytes", gauge, "The sizes in the directive client-output-buffer-limit."}}
 	overcome := sampled{metric: metric{"config_client_output_buffer_limit_overcome_seconds", gauge, "Seconds for which the soft output buffer limit may be exceeded."}}
 	for _, of := range []struct {
 		class int

@@ -79,8 +79,8 @@ func (l *SlowLog) collect(s *stats.Set) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.Counter("slowlog_commands_count", stats.Int(l.totals.count), "Commands that have entered the slow log.")
-	s.Gauge("slowlog_commands_time_ms_max", stats.Float(float64(l.totals.maxMicros)/1000, 2), "Milliseconds that the slowest of them took.")
-	s.Counter("slowlog_commands_time_ms_sum", stats.Float(float64(l.totals.sumMicros)/1000, 2), "Milliseconds that they took together.")
+	s.Gauge("slowlog_commands_time_ms_max", stats.Float(float64(l.totals.maxMicros)/1000, 2), "The run time in milliseconds of the slowest command that has entered the slow log.")
+	s.Counter("slowlog_commands_time_ms_sum", stats.Float(float64(l.totals.sumMicros)/1000, 2), "The total run time in milliseconds of the commands that have entered the slow log.")
 }
 
 // Len returns the number of entries.

@@ -52,6 +52,6 @@ func (r *Record) Collect(s *stats.Set, now time.Duration) {
 	s.Counter("hidden_cluster_errors", stats.Int(r.count), "Errors that hide-cluster-errors has replaced with LOADING or a closed connection.")
 	if r.count > 0 {
 		s.Text("hidden_cluster_error_last", r.last)
-		s.Gauge("hidden_cluster_error_seconds_ago", stats.Int(int64((now-r.lastAt)/time.Second)), "Age of the last hidden error.")
+		s.Gauge("hidden_cluster_error_seconds_ago", stats.Int(int64((now-r.lastAt)/time.Second)), "Seconds since hide-cluster-errors last hid an error.")
 	}
 }

@@ -170,6 +170,6 @@ func (r *Repacker) Collect(s *stats.Set) {
 	s.Gauge("idle_compression_after_seconds", stats.Seconds(st.IdleAfter()), "For how long a key must be unused before its value is compressed.")
 	s.Gauge("idle_compression_converting", stats.Flag(r.hasIdleWork() && len(r.turn) > 0), "Whether values are being compressed or expanded in the background.")
 	s.Gauge("idle_compression_values", stats.Int(now.Values), "Values that compress-idle-after has compressed.")
-	s.Gauge("idle_compression_saved_bytes", stats.Bytes(now.Saved), "How much more memory those values would take without compression.")
-	s.Gauge("idle_compression_short_of_memory", stats.Flag(short), "Whether keys in use have been compressed, or left so, for lack of memory in the last minute.")
+	s.Gauge("idle_compression_saved_bytes", stats.Bytes(now.Saved), "How much more memory the idle values would take without compression.")
+	s.Gauge("idle_compression_short_of_memory", stats.Flag(short), "Whether, in the last minute, a lack of memory has made the node compress keys that are not idle, or keep them compressed.")
 }

@@ -63,7 +63,7 @@ func (f *follower) accepted() {
 
 func (f *follower) collectFailure(s *stats.Set) {
 	if last := f.failure.Load(); last != nil {
-		s.Gauge("master_sync_failures", stats.Int(last.attempts), "Attempts to sync with the primary that have failed in a row.")
+		s.Gauge("master_sync_failures", stats.Int(last.attempts), "Attempts to sync with the primary that have failed in a row. The field is missing while the link is up.")
 		last.collect(s, "master_sync_")
 	}
 }

@@ -22,9 +22,9 @@ func (r *Repl) Collect(s *stats.Set) {
 		received := st.BytesIn.Load()
 		s.Counter("total_net_repl_input_bytes", stats.Bytes(received), "Bytes received from the primary.")
 		s.Counter("total_net_repl_output_bytes", stats.Bytes(st.BytesOut.Load()), "Bytes sent to replicas.")
-		s.Counter("sync_full", stats.Int(st.Full.Load()), "Full synchronisations given to replicas.")
-		s.Counter("sync_partial_ok", stats.Int(st.PartialOK.Load()), "Partial synchronisations given to replicas.")
-		s.Counter("sync_partial_err", stats.Int(st.PartialErr.Load()), "Partial synchronisations denied.")
+		s.Counter("sync_full", stats.Int(st.Full.Load()), "Full syncs that this node has served to replicas.")
+		s.Counter("sync_partial_ok", stats.Int(st.PartialOK.Load()), "Requests for a partial sync that this node has accepted.")
+		s.Counter("sync_partial_err", stats.Int(st.PartialErr.Load()), "Requests for a partial sync that this node has refused.")
 		s.Contribute("total_net_input_bytes", received)
 		s.Contribute("client_output_buffer_limit_disconnections", st.CutOff.Load())
 	}
@@ -53,13 +53,13 @@ func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 	s.Text("role", "slave")
 	s.Text("master_host", st.Host)
 	s.Text("master_port", strconv.Itoa(st.Port))
-	s.Gauge("master_link_status", stats.State(st.LinkUp, "up", "down"), "1 if the link to the primary is up.")
+	s.Gauge("master_link_status", stats.State(st.LinkUp, "up", "down"), "Whether the link to the primary is up.")
 	io := int64(-1)
 	if st.SinceIO >= 0 && st.LinkUp {
 		io = int64(st.SinceIO / time.Second)
 	}
-	s.Gauge("master_last_io_seconds_ago", stats.Seconds(io), "Seconds since the primary was heard.")
-	s.Gauge("master_sync_in_progress", stats.Flag(st.Sync), "1 during a full synchronisation with the primary.")
+	s.Gauge("master_last_io_seconds_ago", stats.Seconds(io), "Seconds since the replica last received anything from its primary.")
+	s.Gauge("master_sync_in_progress", stats.Flag(st.Sync), "1 during a full sync with the primary.")
 	s.Gauge("slave_read_repl_offset", stats.Int(max(st.Offset, f.readTo.Load())), "Offset that this replica has received.")
 	s.Gauge("slave_repl_offset", stats.Int(st.Offset), "Offset that this replica has applied.")
 	if settings.RDBChannel || settings.DualChannel {
@@ -76,25 +76,25 @@ func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 		s.Gauge("master_sync_read_bytes", stats.Bytes(st.SyncRead), "Bytes of the snapshot received.")
 		s.Gauge("master_sync_left_bytes", stats.Bytes(left), "Bytes of the snapshot still to come.")
 		s.Gauge("master_sync_perc", stats.Float(perc, 2), "Progress of the transfer, in percent.")
-		s.Gauge("master_sync_last_io_seconds_ago", stats.Seconds(now.Sub(f.syncIO.Time())/time.Second), "Time since a part of the snapshot came.")
+		s.Gauge("master_sync_last_io_seconds_ago", stats.Seconds(now.Sub(f.syncIO.Time())/time.Second), "Time since the replica last received a part of the snapshot.")
 	}
 	if !st.LinkUp {
 		down := int64(-1)
 		if !st.NeverUp {
 			down = int64(st.DownFor / time.Second)
 		}
-		s.Gauge("master_link_down_since_seconds", stats.Seconds(down), "Time since the link went down, -1: it was never up.")
+		s.Gauge("master_link_down_since_seconds", stats.Seconds(down), "Time since the link to the primary went down, or -1 if it was never up.")
 	}
 	f.collectFailure(s)
 	if failed := f.lastFailure.Load(); failed != nil {
 		s.Text("master_last_failed_command", failed.name)
 		if wait := failed.retryAt.Sub(now); wait > 0 && !st.LinkUp {
-			s.Gauge("master_sync_retry_in_seconds", stats.Seconds(wait/time.Second), "Time until the full sync that a failed command has made necessary.")
+			s.Gauge("master_sync_retry_in_seconds", stats.Seconds(wait/time.Second), "Time until the replica asks for a full sync, after it could not apply a write.")
 		}
 	}
-	s.Gauge("slave_priority", stats.Int(r.priority(&settings, f)), "Priority for promotion by Sentinel, 0: never.")
-	s.Gauge("slave_read_only", stats.Flag(settings.ReadOnly), "Setting replica-read-only.")
-	s.Gauge("replica_announced", stats.Flag(settings.Announced), "Setting replica-announced.")
+	s.Gauge("slave_priority", stats.Int(r.priority(&settings, f)), "Priority for promotion by Sentinel, which prefers lower values; 0 means never.")
+	s.Gauge("slave_read_only", stats.Flag(settings.ReadOnly), "The directive replica-read-only.")
+	s.Gauge("replica_announced", stats.Flag(settings.Announced), "The directive replica-announced.")
 }
 
 // collectReplicas adds a row for each replica of this node, and for each tool that follows it. A tool confirms
@@ -105,7 +105,7 @@ func (r *Repl) collectReplicas(s *stats.Set, now time.Time) {
 	defer r.mu.Unlock()
 	// Redis leaves out connections that carry only a snapshot. Valkey shows them.
 	peers := slices.DeleteFunc(slices.Clone(r.peers), func(p *peer) bool { return p.observer || (p.isSide && p.way == redisWay) })
-	s.Gauge("connected_slaves", stats.Int(len(peers)), "Replicas attached.")
+	s.Gauge("connected_slaves", stats.Int(len(peers)), "Replicas that are connected.")
 	if settings.MinReplicas > 0 && settings.MinReplicasMaxLag > 0 {
 		s.Gauge("min_slaves_good_slaves", stats.Int(r.goodReplica), "Replicas within min-replicas-max-lag.")
 	}
@@ -151,8 +151,8 @@ func (r *Repl) columnsLocked(p *peer, now time.Time) []stats.Column {
 // collectHistory adds the throttling of writers, the replication IDs and the backlog.
 func (r *Repl) collectHistory(s *stats.Set) {
 	s.Gauge("repl_sync_buffer_bytes", stats.Bytes(r.snapshotHeld()), "Memory of snapshot data that waits for replicas.")
-	s.Gauge("repl_sync_disk_bytes", stats.Bytes(r.ahead.onDisk.Load()), "Changes from the time of a full sync that wait on the disk of this replica.")
-	s.Gauge("repl_write_limit_bytes_per_sec", stats.Int(r.pace.limit()), "Rate to which writers are slowed during a full sync.")
+	s.Gauge("repl_sync_disk_bytes", stats.Bytes(r.ahead.onDisk.Load()), "Writes that have arrived during a full sync, and wait on this replica's disk.")
+	s.Gauge("repl_write_limit_bytes_per_sec", stats.Int(r.pace.limit()), "Rate to which writers are slowed for a replica that cannot keep up, or 0 if there is no limit.")
 	s.Counter("repl_write_limit_waits", stats.Int(r.pace.waits.Load()), "Times that writers were slowed.")
 	s.Counter("repl_write_limit_wait_msec", stats.Millis(r.pace.waited.Load()/1e6), "Time for which writers were slowed.")
 
@@ -164,7 +164,7 @@ func (r *Repl) collectHistory(s *stats.Set) {
 	s.Text("master_replid", h.ID)
 	s.Text("master_replid2", h.ID2)
 	s.Gauge("master_repl_offset", stats.Int(h.Next-1), "Replication offset.")
-	s.Gauge("second_repl_offset", stats.Int(h.Second), "Offset up to which the second replication id holds, -1: none.")
+	s.Gauge("second_repl_offset", stats.Int(h.Second), "Offset up to which the previous replication ID is valid, or -1 if there is none.")
 	s.Gauge("repl_backlog_active", stats.Flag(h.Backlog), "1 if there is a backlog.")
 	s.Gauge("repl_backlog_size", stats.Bytes(r.o.Settings().BacklogSize), "Size of the backlog.")
 	s.Gauge("repl_backlog_first_byte_offset", stats.Int(h.First), "Oldest offset in the backlog.")

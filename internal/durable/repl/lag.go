@@ -84,7 +84,7 @@ func (r *Repl) collectLag(s *stats.Set, now time.Time) {
 	if share == upkeep.Unlimited {
 		share = 0
 	}
-	s.Gauge("repl_write_limit_cores", stats.Float(float64(share), 2), "Run time to which writers are slowed for the replicas, 0: no limit.")
+	s.Gauge("repl_write_limit_cores", stats.Float(float64(share), 2), "Cores of run time to which writes are limited so that replicas can keep up, or 0 if there is no limit.")
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

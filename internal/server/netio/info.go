@@ -43,11 +43,11 @@ func (s *Server) Collect(set *stats.Set) {
 	set.Counter("total_connections_received", stats.Int(t.Accepted), "Connections accepted.")
 	set.Counter("total_net_input_bytes", stats.Bytes(t.BytesIn), "Bytes received.")
 	set.Counter("total_net_output_bytes", stats.Bytes(t.BytesOut), "Bytes sent.") // replicas are among the clients
-	set.Counter("rejected_connections", stats.Int(t.Rejected), "Connections turned away.")
+	set.Counter("rejected_connections", stats.Int(t.Rejected), "Connections that were refused, for example because of maxclients.")
 	if b := s.opt.Budget; b != nil {
 		strangers, closed := b.Stats()
 		set.Gauge("anonymous_connections", stats.Int(strangers), "Connections to the bus, metrics and Sentinel ports that have not logged in.")
-		set.Counter("anonymous_connections_closed", stats.Int(closed), "Such connections that were closed after login-timeout, or to make room.")
+		set.Counter("anonymous_connections_closed", stats.Int(closed), "Connections without a login that were closed after login-timeout, or to make room.")
 	}
 	set.Counter("total_reads_processed", stats.Int(t.ReadCalls), "Reads from sockets.")
 	set.Counter("total_writes_processed", stats.Int(t.SendCalls), "Writes to sockets.")

@@ -33,7 +33,7 @@ func Command(remote archive.Remote) *cobra.Command {
 time. DEST is a folder or s3://bucket/prefix. Use one DEST for each cluster.
 
 With --follow the command keeps running and archives every change, so that
-"skein restore --to" can restore any time since.`,
+"skein restore --to" can restore any time since the backup began.`,
 		Example: `  skein backup :7000 /var/backups/skein
   skein backup --follow --retain 7d :7000 s3://backups/sessions`,
 		Args:              cmdline.Args(2, 2),
@@ -47,10 +47,10 @@ With --follow the command keeps running and archives every change, so that
 	fs.BoolVar(&r.Users, "users", false, "also save the ACL users, with their password hashes")
 	fs.StringArrayVar(&o.Recipients, "encrypt-to", nil, "encrypt for this age public `key`, or the keys in this file; may be repeated")
 	every := fs.String("snapshot-every", "6h", "with --follow, the `period` between two snapshots")
-	retain := fs.String("retain", "0", "delete what is not needed to restore this last `period`, such as 7d; 0 keeps everything")
+	retain := fs.String("retain", "0", "keep only what is needed to restore any time within this `period`, such as 7d; 0 keeps everything")
 	fs.IntVar(&r.Retain.Keep, "keep", archive.DefaultKeep, "with --retain, "+keepUsage)
-	commit := fs.String("commit-interval", "", "with --follow, save the changes once in this `period` (default 500ms, or 1s for S3)")
-	idle := fs.String("idle-interval", "", "with --follow, the `period` between two commits while nothing changes (default: --commit-interval, and at least 20s for S3)")
+	commit := fs.String("commit-interval", "", "with --follow, write the latest changes to DEST once in each `period` (default 500ms, or 1s for S3)")
+	idle := fs.String("idle-interval", "", "with --follow, the `period` between two updates of DEST while nothing changes (default: --commit-interval, and at least 20s for S3)")
 	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "do not wait for a primary that is down, and exit with 0 even if its shard cannot be saved")
 	cmd.MarkFlagsMutuallyExclusive("follow", "allow-partial")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -121,7 +121,8 @@ func listCommand(o archive.Options) *cobra.Command {
 		SuggestFor: []string{"ls", "show", "status", "info"},
 		Short:      "Show the times that can be restored",
 		Long: `Show each backup in DEST with the times that it can restore, its gaps, and the number
-of keys at the end of each period. Only "skein backup verify" reads the data.`,
+of keys at the end of each period. The command does not check the data; use
+"skein backup verify" for that.`,
 		Example: `  skein backup list /var/backups/skein`,
 		Args:    cmdline.Args(1, 1),
 	}

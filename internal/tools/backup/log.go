@@ -21,7 +21,7 @@ func logCommand(o archive.Options) *cobra.Command {
 		Use:   "log [flags] DEST [COMMAND [ARGUMENT...]]",
 		Short: "Find a command in the archived changes",
 		Long: `Print the last archived writes, oldest first, with their times and databases. With
-COMMAND, print only those with this name that have all the given arguments, such as a key.
+COMMAND, print only the calls of that command that have all the given arguments, such as a key.
 Pass a time to "skein restore --to" to get the data as it was just before that command.
 The exit code is 1 if nothing is found.
 

@@ -46,7 +46,7 @@ stopped or was never started. No private key is needed.`,
 	}
 	o.EndpointFlag(cmd.Flags())
 	listen := cmd.Flags().String("listen", "", "keep running, and serve the metrics over HTTP at this `address`")
-	maxAge := cmd.Flags().String("max-age", "0", "the alert fires above this `period`; 0 means 1m for a continuous backup, and otherwise 26h")
+	maxAge := cmd.Flags().String("max-age", "0", "let the alert fire when the last restorable time is older than this `period`; 0 means 1m for a continuous backup, and otherwise 26h")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		e := &exporter{out: terminal.NewProgress(cmd.ErrOrStderr())}
 		if e.maxAge, err = archive.ParsePeriod(*maxAge); err != nil {
@@ -157,13 +157,13 @@ func (e *exporter) collect(ctx context.Context) (string, error) {
 	}
 	gauge("readable", "Whether the destination and its manifests could be read.", readable)
 	gauge("last_restorable_timestamp_seconds", "The last time that can be restored, or 0.", b.To.Sub(0).Seconds())
-	gauge("last_restorable_age_seconds", "How long ago that time is, or +Inf.", age)
-	gauge("max_age_seconds", "The age above which the alert fires.", cmp.Or(e.maxAge, maxAge).Seconds())
-	gauge("snapshot_age_seconds", "The age of the oldest snapshot that the last time needs, or +Inf.", snapshotAge)
-	gauge("max_snapshot_age_seconds", "The age of that snapshot above which the alert fires.", (maxSnapshotAge + snapshotTime).Seconds())
-	gauge("missing_files", "Files of the latest backup that its writer did not find.", float64(b.MissingFiles))
+	gauge("last_restorable_age_seconds", "The age of the last restorable time. It is +Inf if there is none, or if the destination cannot be read.", age)
+	gauge("max_age_seconds", "The age at which the alert fires: --max-age, or else 1 minute (at least twice --idle-interval) for a continuous backup, and 26 hours for single backups.", cmp.Or(e.maxAge, maxAge).Seconds())
+	gauge("snapshot_age_seconds", "The age of the oldest snapshot that the last restorable time needs, or +Inf.", snapshotAge)
+	gauge("max_snapshot_age_seconds", "The age of that snapshot at which its alert fires: twice --snapshot-every, plus one hour.", (maxSnapshotAge + snapshotTime).Seconds())
+	gauge("missing_files", "Files that the running backup did not find when it last looked.", float64(b.MissingFiles))
 	gauge("keys", "The approximate number of keys at the last restorable time.", float64(b.Keys()[len(b.Gaps)]))
-	gauge("gaps", "Periods in the latest backup that cannot be restored.", float64(len(b.Gaps)))
-	gauge("last_gap_timestamp_seconds", "The end of the last such period, or 0.", gapEnd.Sub(0).Seconds())
+	gauge("gaps", "Gaps in the latest backup, which are periods that cannot be restored.", float64(len(b.Gaps)))
+	gauge("last_gap_timestamp_seconds", "The end of the last gap, or 0.", gapEnd.Sub(0).Seconds())
 	return text.String(), err
 }

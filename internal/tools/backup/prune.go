@@ -23,9 +23,10 @@ func pruneCommand(o archive.Options) *cobra.Command {
 		Long: `Delete at once what "skein backup --retain" would delete over time. This needs no
 server and no private key. It works while DEST is full, and while a backup is running.
 
-The newest state from before the period always stays, and so do --keep backups. If the
-number of keys has fallen to less than half, the backups from before that stay too,
-unless you add --accept-fewer-keys.`,
+The newest state from before the period is always kept, and so are at least as many
+backups as --keep says. If the number of keys has fallen to less than half, that may be
+an unnoticed loss, so the backups from before the fall are kept too, unless you add
+--accept-fewer-keys.`,
 		Example:           `  skein backup prune --retain 3d --dry-run /var/backups/skein`,
 		Args:              cmdline.Args(1, 1),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
@@ -33,7 +34,7 @@ unless you add --accept-fewer-keys.`,
 	var p archive.Policy
 	fs := cmd.Flags()
 	o.EndpointFlag(fs)
-	retain := fs.String("retain", "", "keep what is needed to restore this last `period`, such as 7d")
+	retain := fs.String("retain", "", "keep what is needed to restore any time within this `period`, such as 7d")
 	fs.IntVar(&p.Keep, "keep", archive.DefaultKeep, keepUsage)
 	fs.BoolVar(&p.AcceptFewerKeys, "accept-fewer-keys", false, "confirm that a fall in the number of keys was intended")
 	dryRun := fs.Bool("dry-run", false, "only show what would be deleted")

@@ -94,7 +94,7 @@ func (o *options) define(fs *pflag.FlagSet) {
 	fs.IntVarP(&o.repeat, "repeat", "r", 1, "run the command this `number` of times; -1 means forever")
 	fs.Float64VarP(&o.interval, "interval", "i", 0, "`seconds` between repeats, SCAN calls or samples; may be a fraction")
 	fs.BoolVarP(&o.stdinLast, "stdin", "x", false, "read the last argument from standard input")
-	fs.StringVarP(&o.stdinTag, "stdin-tag", "X", "", "replace the argument `tag` with standard input")
+	fs.StringVarP(&o.stdinTag, "stdin-tag", "X", "", "replace the argument that equals `tag` with standard input")
 	fs.BoolVar(&o.quotedInput, "quoted-input", false, `decode arguments as quoted strings, such as '"a\x00b"'`)
 	fs.BoolVarP(&o.stopOnError, "stop-on-error", "e", false, "print an error reply to standard error and exit with code 1")
 	fs.StringVar(&o.evalFile, "eval", "", "run the Lua script in this `file`; a comma separates keys from arguments")
@@ -114,7 +114,7 @@ func (o *options) define(fs *pflag.FlagSet) {
 	}
 	fs.StringVarP(&o.delimiter, "delimiter", "d", "\n", "`text` between the elements of a raw reply")
 	fs.StringVarP(&o.replyDelimiter, "reply-delimiter", "D", "\n", "`text` after each raw reply")
-	fs.StringVar(&o.showPushes, "show-pushes", "", "print RESP3 push messages: `yes` or no (default: on a terminal)")
+	fs.StringVar(&o.showPushes, "show-pushes", "", "print RESP3 push messages: `yes|no` (default: yes on a terminal)")
 
 	fs.BoolVar(&o.scan, "scan", false, "list all keys")
 	fs.BoolVar(&o.bigKeys, "bigkeys", false, "find the keys with the most elements")

@@ -28,7 +28,7 @@ func Command() *cobra.Command {
 		Short: "Create, resize and repair a cluster",
 		Long: `Create, resize and repair a cluster of Skein, Redis or Valkey nodes.
 
-Each command except call shows its plan and asks before it changes anything. If a
+Each command except "call" shows its plan and asks before it changes anything. If a
 command is interrupted, run it again to continue.
 
 HOST:PORT is any node of the cluster. NODE is a node's address, or the beginning
@@ -232,15 +232,15 @@ func (t *tool) fitCommand() *cobra.Command {
 	var witnesses []string
 	cmd := &cobra.Command{
 		Use:   "fit [flags] HOST:PORT[,HOST:PORT...] ...",
-		Short: "Apply a topology declaratively",
+		Short: "Make the cluster match a list of shards and their nodes",
 		Long: `Bring the cluster into the given shape. Each argument lists the nodes of one
 shard, separated by commas. The command creates the cluster if there is none, adds
 nodes, moves slots, and removes the nodes that are not listed. It is safe to repeat.
 
 --only-join and --no-join divide the work between two processes, as in the Helm
-chart. The first runs until it is stopped. It forms the cluster, and adds listed
-nodes that are new or have lost their data. The second waits for that, and does
-the rest.`,
+chart. With --only-join, the command runs until it is stopped. It forms the cluster,
+and adds listed nodes that are new or have lost their data. With --no-join, the
+command waits until the nodes have been added, and then does the remaining steps.`,
 		Example: `  # Three shards of two nodes each
   skein cluster fit --yes a:6379,b:6379 c:6379,d:6379 e:6379,f:6379
 
@@ -272,7 +272,7 @@ the rest.`,
 	}
 	cmd.Flags().BoolVar(&onlyJoin, "only-join", false, "keep running, and add listed nodes to the cluster; move no slots")
 	cmd.Flags().BoolVar(&noJoin, "no-join", false, "first wait until another process has added the listed nodes")
-	cmd.Flags().BoolVar(&t.keepShares, "keep-shares", false, "move slots only if a shard is removed, so that the result of rebalance --by stays")
+	cmd.Flags().BoolVar(&t.keepShares, "keep-shares", false, "move slots only if a shard is removed, so that a rebalance by memory or load is not undone")
 	cmd.Flags().BoolVar(&shrink, "shrink", false, "only remove the nodes that are not listed")
 	cmd.Flags().BoolVar(&checkRestart, "check-restart", false, "fail if the cluster cannot spare the last listed node of a shard, which Kubernetes restarts first")
 	cmd.Flags().StringSliceVar(&witnesses, "witness", nil, "the `HOST:PORT` of a node with cluster-witness yes; may be repeated")
@@ -286,7 +286,7 @@ func (t *tool) checkCommand() *cobra.Command {
 		Use:   "check [flags] HOST:PORT",
 		Short: "Check the cluster for faults",
 		Long: `Check that all nodes run and accept clients, all replicas are in sync, and every
-slot is served and not open. The exit code is 1 otherwise.
+slot is served and not in the middle of a move. The exit code is 1 otherwise.
 
 Risks, such as a primary that was never given a replica, are printed but do not
 change the exit code. "skein status --strict" exits with 1 for those too.`,
@@ -342,8 +342,9 @@ func (t *tool) abandonCommand() *cobra.Command {
 SHARD ARE LOST. Its slots go, empty, to another primary, and the cluster forgets
 its nodes. The command refuses while any node of the shard is running.
 
-If the shard had most of the voters of a small cluster, the command also runs
-CLUSTER VOTERS RESET. It refuses to do so while any other voter is down.`,
+In a cluster of one or two shards, the lost shard may have had most of the nodes that
+vote in elections. The command then also runs CLUSTER VOTERS RESET, but refuses to do
+so while any other voter is down.`,
 		Example: `  skein cluster abandon 10.0.0.1:6379 10.0.0.3:6379
 
   # Give the slots to a new, empty node
@@ -351,7 +352,7 @@ CLUSTER VOTERS RESET. It refuses to do so while any other voter is down.`,
 		Args: cmdline.Args(2, 2),
 		RunE: t.action(func(args []string) error { return t.abandon(client.Addr(args[0]), args[1], to) }),
 	}
-	cmd.Flags().StringVar(&to, "to", "", "the primary or new `NODE` that receives the slots (default: the primary with the fewest)")
+	cmd.Flags().StringVar(&to, "to", "", "the primary or new `NODE` that receives the slots (default: the primary with the fewest slots)")
 	return cmd
 }
 
@@ -428,13 +429,15 @@ func (t *tool) addPasswordCommand() *cobra.Command {
 		Short: "Prepare all nodes for a new password",
 		Long: `Prepare a cluster for a change of requirepass and masterauth. All nodes then accept
 the new password (--pass) beside the old one, and use it to log in to each other.
-A node may forget that when it restarts, so store it with "skein cluster call":
+A node may forget the new password when it restarts. To prevent that, send these
+commands with "skein cluster call":
 
   CLUSTER DEFINITIONS SHARE passwords default
   CLUSTER DEFINITIONS SHARE setting masterauth
 
-Then move the clients to the new password, and remove the old one likewise. A node
-without a password stays open until then.
+Then move the clients to the new password. Finally, remove the old password by sending
+the next command in the same way. Until then, a node that had no password still
+accepts clients without one.
 
   CLUSTER DEFINITIONS SET setting requirepass NEW
 
@@ -458,6 +461,6 @@ Put the new password into their configuration before they start.`,
 	}
 	cmd.Flags().StringVar(&old, "old-pass", "", "the `password` that the nodes have now (default $SKEIN_OLD_AUTH)")
 	old = os.Getenv("SKEIN_OLD_AUTH") // not the flag's default, which --help would print
-	cmd.Flags().BoolVar(&none, "none", false, "let the nodes accept clients without a password")
+	cmd.Flags().BoolVar(&none, "none", false, "prepare for having no password: let the nodes accept clients without one")
 	return cmd
 }

@@ -24,17 +24,20 @@ func (t *tool) settingsCommand() *cobra.Command {
 	var reset string
 	cmd := &cobra.Command{
 		Use:   "settings [flags] HOST:PORT",
-		Short: "List or reset settings and users that differ from the files",
-		Long: `List each setting and user that differs from a node's files, or between nodes.
-Passwords are not shown. The exit code is 1 if a node could not be asked.
+		Short: "List or reset settings and users that differ from the configuration",
+		Long: `List each setting and user that differs from a node's configuration, or between
+nodes. The output calls the configuration "the files": the configuration file with
+its includes, the aclfile, the command line and the environment. Passwords are not
+shown. The exit code is 1 if a node could not be asked.
 
-SOURCE is "cluster" for a change that was made for all nodes, "node" for one at the
-node's ordinary port, "files" for its own configuration, and "other-nodes" for a
-value that it took from the others when it joined or returned.
+SOURCE says where the value came from: "cluster" for a change that was made for all
+nodes, "node" for a change at the node's ordinary port, "files" for the node's own
+configuration, and "other-nodes" for a value that the node took from the others when
+it joined or returned.
 
---reset gives a setting or a user back to the files, as they are on each node's disk
-now. A user that is not in them is deleted. Write user:NAME for a user that has the
-name of a directive.`,
+--reset undoes the changes that commands have made to a setting or a user. Each node
+goes back to the configuration that is on its disk now, and deletes the user if that
+configuration lacks it. Write user:NAME for a user that has the name of a directive.`,
 		Example: `  skein cluster settings 10.0.0.1:6379
   skein cluster settings --reset maxmemory-policy 10.0.0.1:6379`,
 		Args: cmdline.Args(1, 1),
@@ -51,7 +54,7 @@ name of a directive.`,
 		t.listSettings(all)
 		return errors.Join(all.down, all.refused)
 	})
-	cmd.Flags().StringVar(&reset, "reset", "", "give the setting or user with this `NAME` back to the files")
+	cmd.Flags().StringVar(&reset, "reset", "", "reset the setting or user with this `NAME` to what each node's configuration says")
 	return cmd
 }
 

@@ -21,15 +21,15 @@ func (t *tool) unshardCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unshard [flags] HOST:PORT DB",
 		Short: "Keep all keys of a database together on one shard",
-		Long: `Declare that all keys of a database live together in one slot. Clients of
+		Long: `Put all keys of a database into one slot, and so on one shard. Clients of
 the proxy port can then use any of its keys together, as on a standalone server.
 
 While the cluster has one shard, the database may have keys and clients. With
 several shards it must be empty: use "skein import" to copy another database into it.
 
-DB is 1 or higher. A database up to 15 is added if the cluster lacks it. All nodes
-must be running. Afterwards, Redis, Valkey and older releases of Skein can neither
-hold the cluster's data nor read its files, until the change is undone.`,
+DB is 1 or higher. If the cluster has fewer databases, they are added, up to number 15.
+All nodes must be running. Until you undo the change, Redis and Valkey can neither hold
+the cluster's data nor read its files.`,
 		Example: `  skein cluster unshard 10.0.0.1:6379 1
   skein cluster unshard --maxmemory-policy noeviction 10.0.0.1:6379 2
   skein cluster unshard --undo 10.0.0.1:6379 1`,
@@ -45,7 +45,7 @@ hold the cluster's data nor read its files, until the change is undone.`,
 			return t.unshard(client.Addr(args[0]), db, to, policy, undo)
 		}),
 	}
-	cmd.Flags().StringVar(&to, "to", "", "the primary `NODE` that gets the database (default: the one with the fewest)")
+	cmd.Flags().StringVar(&to, "to", "", "the primary `NODE` that gets the database (default: the one with the fewest unsharded databases)")
 	cmd.Flags().BoolVar(&undo, "undo", false, "spread the database over all shards again; it must be empty")
 	cmd.Flags().StringVar(&policy, "maxmemory-policy", "", "give the database its own eviction `policy` on all nodes, such as noeviction for a queue")
 	cmd.MarkFlagsMutuallyExclusive("maxmemory-policy", "undo")

@@ -41,7 +41,7 @@ server, or any node of an empty Skein cluster. Write each as HOST:PORT or as a U
 redis[s]://[user:password@]HOST:PORT[/DB]. With /DB only that database is copied,
 and the target may be another database of the same server or cluster.
 
---user and --pass apply to the target.`,
+--user and --pass apply to the target. For the origin, use --origin-user and --origin-a.`,
 		Example: `  skein import old.example.com:6379 10.0.0.1:6379
   skein import --now rediss://app:secret@old.example.com:6380/2 10.0.0.1:6379`,
 		Args: cmdline.Args(2, 2),
@@ -66,9 +66,9 @@ and the target may be another database of the same server or cluster.
 	fs.BoolVar(&t.noReplication, "no-replication", false, "do not connect to the origin as a replica; use client tracking")
 	fs.BoolVar(&t.now, "now", false, "hand over as soon as the target is in sync")
 	fs.BoolVar(&t.stopped, "stopped", false, "do not pause the origin, because its writers have been stopped")
-	fs.DurationVar(&t.hold, "hold", time.Minute, "how long writes at the origin stay paused after the hand-over")
+	fs.DurationVar(&t.hold, "hold", time.Minute, "how long writes at the origin stay paused after the handover, while you switch the clients")
 	fs.BoolVar(&t.assumeRoom, "assume-room", false, "go ahead although the data is estimated not to fit into the memory of the target")
-	fs.BoolVar(&o.noCheck, "no-check", false, "do not compare the keys")
+	fs.BoolVar(&o.noCheck, "no-check", false, "do not compare the target's keys with those of the origin")
 	return cmd
 }
 

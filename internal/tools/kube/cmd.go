@@ -39,8 +39,8 @@ func rollCommand() *cobra.Command {
 		Use:   "roll [flags] SELECTOR",
 		Short: "Replace outdated pods while the cluster can spare them",
 		Long: `Keep running, and evict the outdated pods of the StatefulSets that match the label
-SELECTOR, one at a time. A pod stays while it is the last serving copy of a shard
-with replicas, or is needed for the majority of the voters.`,
+SELECTOR, one at a time. A pod is not evicted while it is the last serving copy of a
+shard with replicas, or while elections would have no majority without it.`,
 		Example: "  skein kubernetes roll app.kubernetes.io/instance=shop",
 		Args:    cmdline.Args(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {

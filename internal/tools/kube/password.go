@@ -17,10 +17,10 @@ func withPasswordCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "with-password -- PROGRAM [ARG...]",
 		Short: "Run a program with the password that the nodes have now",
-		Long: `Read the password that SKEIN_PASSWORD_SOURCE names as SECRET/KEY, and run PROGRAM with
-it in SKEIN_OLD_AUTH. A rollback needs that, because the older revision does not know
-the newer password. Nothing is run if no Secret is named, or if its password is the
-one in REDISCLI_AUTH.`,
+		Long: `Read a password from the Kubernetes Secret that SKEIN_PASSWORD_SOURCE names as
+SECRET/KEY, and run PROGRAM with that password in SKEIN_OLD_AUTH. A Helm rollback needs
+this, because the older revision does not know the newer password. PROGRAM is not run
+if no Secret is named, or if the Secret's password equals REDISCLI_AUTH.`,
 		Example: "  skein kubernetes with-password -- /usr/bin/skein cluster add-password --yes :6379",
 		Args:    cmdline.Args(1, -1),
 		RunE: func(cmd *cobra.Command, program []string) error {

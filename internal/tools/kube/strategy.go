@@ -14,8 +14,9 @@ func onDeleteCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "set-on-delete STATEFULSET...",
 		Short: "Give StatefulSets the update strategy OnDelete",
-		Long: `Stop Kubernetes from replacing the pods of these StatefulSets by itself. Server-side
-apply cannot make that change if the old strategy was a default. No pod restarts.`,
+		Long: `Set the update strategy of these StatefulSets to OnDelete, so that Kubernetes does not
+replace their pods by itself. No pod restarts. The chart needs this command because
+server-side apply cannot replace a strategy that was set by default.`,
 		Example: "  skein kubernetes set-on-delete shop-skein-0",
 		Args:    cmdline.Args(1, -1),
 		RunE: func(cmd *cobra.Command, names []string) error {

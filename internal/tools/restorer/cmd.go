@@ -71,7 +71,8 @@ SOURCE is the DEST of "skein backup", or RDB files, or an append-only folder. It
 checked completely before the target is changed. The target must be empty, unless
 --add, --merge or --replace is given. A restore that fails says how to complete it.
 
-With --database, all of that applies to one database, and the others are left alone.`,
+With --database, only that database is restored and has to be empty. The target's
+other databases are left alone.`,
 		Example: `  skein restore /var/backups/skein :7000
   skein restore --to 2026-03-01T12:30:00Z --match 'user:*' --merge s3://backups/sessions :7000
   skein restore --to "10m ago" --database 1 --into 5 /var/backups/skein :7000
@@ -86,13 +87,13 @@ With --database, all of that applies to one database, and the others are left al
 	fs.StringVar(&r.Match, "match", "", "restore only keys that match this glob `pattern`, and no functions")
 	fs.BoolVar(&r.Yes, "yes", false, "do not ask")
 	fs.IntVar(&r.Database, "database", 0, "restore only the database with this `number` (default: the one in NODE's URL, or all)")
-	fs.IntVar(&r.Into, "into", 0, "with --database, the `number` that it gets at the target (default: the one in NODE's URL, or its own)")
+	fs.IntVar(&r.Into, "into", 0, "with --database, restore into the database with this `number` (default: the one in NODE's URL, or the same number)")
 	fs.BoolVar(&r.Add, "add", false, "restore only what the target lacks; overwrite and delete nothing")
 	fs.BoolVar(&r.Merge, "merge", false, "overwrite the target's keys and function libraries of the same names, and keep the others")
 	fs.BoolVar(&r.Replace, "replace", false, "first delete the target's keys and functions; with --match, only the matching keys")
-	fs.BoolVar(&r.ShiftTTL, "shift-ttl", false, "give keys the TTL that they had at the time of the data")
+	fs.BoolVar(&r.ShiftTTL, "shift-ttl", false, "give keys the remaining TTL that they had at the restored time, instead of their original expiry times")
 	fs.BoolVar(&r.Users, "users", false, "also restore the ACL users")
-	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "restore a backup that lacks a shard, or a time at which a slot move leaves a transaction or script restored in part")
+	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "go ahead although the backup lacks a shard, or slots were moving and a transaction or script can only be restored in part")
 	fs.BoolVar(&r.RequireKeys, "require-keys", false, "fail, and change nothing, if there is no key to restore")
 	fs.BoolVar(&r.AssumeRoom, "assume-room", false, "go ahead although the data is estimated not to fit into the memory of the target")
 	cmdline.FallbackFlag(fs, &r.Fallbacks)

@@ -43,7 +43,7 @@ must accept reads and writes, and a replica must be in sync. In cluster mode the
 node must be a member of a cluster and report cluster_state:ok. Only --ready
 needs --user and --pass.
 
-With --proxy-port, that port of the node must be able to serve too. A replica then
+With --proxy-port, the node's proxy port must be able to serve too. A replica then
 stays ready during a failover, because its clients wait there for the new primary.
 
 The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`,
@@ -85,7 +85,7 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 	cmd.Flags().BoolVar(&ready, "ready", false, "require that the node serves clients")
 	cmd.Flags().BoolVar(&allow.ReadOnly, "allow-read-only", false, "with --ready, accept a primary that serves reads but refuses writes")
 	cmd.Flags().BoolVar(&allow.LostShard, "allow-lost-shard", false, "with --ready, accept a node that answers CLUSTERDOWN while another shard has failed")
-	cmd.Flags().Uint16Var(&proxyPort, "proxy-port", 0, "with --ready, also check the node's proxy port with this number (default $SKEIN_READY_PROXY)")
+	cmd.Flags().Uint16Var(&proxyPort, "proxy-port", 0, "with --ready, also check the node's proxy port, which has this `number` (default $SKEIN_READY_PROXY)")
 	cmdline.AuthFlags(cmd.Flags(), &user, &password)
 	cmdline.TLSFlags(cmd.Flags(), &tls)
 	return cmd

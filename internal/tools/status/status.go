@@ -52,10 +52,11 @@ REDISCLI_AUTH before you paste the command.
 The exit code is 0 if all is healthy, 1 if something needs attention, 2 if reads
 or writes are refused, and 3 if the state could not be determined.
 
-If clients wait noticeably, it says for what. That does not change the exit code.
+If clients wait noticeably, for example for a lock or the disk, the output names the
+cause. That does not change the exit code.
 
 A layout in which failover is not automatic (fewer than three voters, or
-cluster-replica-no-failover) is reported, but gives 1 only with --strict.`,
+cluster-replica-no-failover) is reported, but causes exit code 1 only with --strict.`,
 		Example: `  skein status 10.0.0.1:7000
   skein status --watch :7000
   skein status --json :7000 | jq .verdict`,

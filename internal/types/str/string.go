@@ -56,7 +56,7 @@ func stringSpecs() []*command.Spec {
 			Flags: command.Write | command.DenyOOM, Keys: command.KeyRange(1, -1, 2, command.OW|command.Insert),
 			Run: msetnx},
 		{Name: "msetex", Group: stringGroup, Since: "8.4.0", Arity: -4, Complexity: "O(N), N being the number of keys.",
-			Summary: "Sets the string values of several keys, and when they expire, if all or none of them exist.",
+			Summary: "Sets the string values of several keys, and when they expire; optionally only if all or none of them exist.",
 			Syntax:  "numkeys {data: key value}... [condition: NX | XX] [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
 			Flags:   command.Write | command.DenyOOM, Keys: []command.KeySpec{{Flags: command.OW | command.Update, Index: 1, KeyNum: true, First: 1, Step: 2}},
 			Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"}, Run: msetex},

@@ -70,16 +70,16 @@ func (m *Mover) Collect(s *stats.Set) {
 	}
 	m.mu.Unlock()
 	st := &m.stats
-	s.Gauge("slot_migration_active_exports", stats.Int(exports), "Slot migrations that send.")
-	s.Gauge("slot_migration_active_imports", stats.Int(imports), "Slot migrations that receive.")
+	s.Gauge("slot_migration_active_exports", stats.Int(exports), "Running slot migrations of which this node is the source.")
+	s.Gauge("slot_migration_active_imports", stats.Int(imports), "Running slot migrations of which this node is the target.")
 	s.Counter("slot_migration_succeeded", stats.Int(st.Succeeded.Load()), "Slot migrations that succeeded.")
 	s.Counter("slot_migration_failed", stats.Int(st.Failed.Load()), "Slot migrations that failed.")
 	s.Counter("slot_migration_cancelled", stats.Int(st.Cancelled.Load()), "Slot migrations that were cancelled.")
 	s.Counter("slot_migration_keys_sent", stats.Int(st.KeysOut.Load()), "Keys sent by slot migrations.")
 	s.Counter("slot_migration_bytes_sent", stats.Bytes(st.BytesOut.Load()), "Bytes sent by slot migrations.")
-	s.Gauge("slot_migration_lag_bytes", stats.Bytes(lag), "Bytes that targets of slot migrations have not run yet.")
+	s.Gauge("slot_migration_lag_bytes", stats.Bytes(lag), "Bytes of writes that the targets of slot migrations have not applied yet.")
 	s.Counter("slot_migration_throttle_pulses", stats.Int(st.Pulses.Load()), "Times that writers of moving slots were slowed down.")
 	s.Counter("slot_migration_throttle_usec", stats.Micros(st.ThrottleMicros.Load()), "Time for which writers of moving slots were slowed down.")
-	s.Gauge("slot_migration_last_pause_usec", stats.Micros(st.LastPauseMicros.Load()), "Pause of writes at the last hand-over of slots.")
-	s.Gauge("slot_migration_max_pause_usec", stats.Micros(st.MaxPause.Load()), "Longest pause of writes at a hand-over of slots.")
+	s.Gauge("slot_migration_last_pause_usec", stats.Micros(st.LastPauseMicros.Load()), "Pause of writes at the last handover of slots.")
+	s.Gauge("slot_migration_max_pause_usec", stats.Micros(st.MaxPause.Load()), "Longest pause of writes at a handover of slots.")
 }
