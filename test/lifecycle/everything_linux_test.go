@@ -47,7 +47,7 @@ type experience struct {
 }
 
 // Goal: the features work together, for a long time.
-// Method: a cluster with all of them is upgraded from the last release, and then goes through the episodes. No
+// Method: a cluster with all of them is upgraded from the last release, taken back and upgraded again. Then it goes through the episodes. No
 // round that begins after the first third of the time restarts a process, so that leaks add up. The log ends with tables of
 // what applications have seen, and of the live heap and other levels after each round.
 func TestEverything(t *testing.T) {
@@ -71,7 +71,10 @@ func TestEverything(t *testing.T) {
 	defer m.reportLevels()
 	defer m.report()
 
-	m.program, m.args = current, append(m.args, "--string-compression", "yes")
+	for _, m.program = range []proc.Program{current, old} {
+		m.run(upgrade)
+	}
+	m.program, m.args = current, append(m.args, "--string-compression", "yes", "--compress-idle-after", "1")
 	m.run(upgrade)
 	m.fillTombstones(balancer)
 	backup := startBackup(m.deployment)
@@ -247,11 +250,13 @@ func (m *marathon) round(withRestarts bool) levels {
 	return after
 }
 
-// checkCompressed fails unless every node holds a good part of the cache's strings compressed.
+// checkCompressed fails unless every node holds a good part of the cache's strings, and of its idle hashes, compressed.
 func (m *marathon) checkCompressed() {
 	for _, n := range m.nodes {
-		if saved := n.InfoInt("memory", "string_compression_saved_bytes"); saved < 1<<20 {
-			m.t.Errorf("compression saves only %d bytes on %s", saved, n)
+		for _, field := range []string{"string_compression_saved_bytes", "idle_compression_saved_bytes"} {
+			if saved := n.InfoInt("memory", field); saved < 1<<20 {
+				m.t.Errorf("%s is only %d on %s", field, saved, n)
+			}
 		}
 	}
 }
