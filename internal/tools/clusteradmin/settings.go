@@ -241,7 +241,7 @@ func (t *tool) resetSetting(all clusterSettings, asked string) error {
 		}
 	}
 	name := names[0]
-	fmt.Fprintf(t.out, "Give %s back to the files of each node\n", name)
+	fmt.Fprintf(t.out, "Reset %s to what the configuration of each node says\n", name)
 	err = t.confirm()
 	if err != nil {
 		return err
