@@ -99,6 +99,9 @@ func (m *meter) ran() int64            { return m.ranAt(m.lap()) }
 // resume continues the run time after a wait, before which it was ran.
 func (m *meter) resume(now, ran int64) { m.runStart, m.waited = max(now-ran, m.runStart), true }
 
+// hasWaited reports whether the running command has waited.
+func (m *meter) hasWaited() bool { return m.runStart != m.began }
+
 // noteIdle records a wait that stays run time.
 func (m *meter) noteIdle(l *waits.Ledger, d time.Duration) {
 	m.openTab(l).Idle += d

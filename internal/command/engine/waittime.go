@@ -39,6 +39,12 @@ func (x *executor) timeWait(cause waits.Cause, block func()) {
 	m.resume(end, ran)
 }
 
+// passLocksOn releases the locks of a command that had to wait, and for which others are probably waiting. Go then gives
+// this goroutine's processor to the next waiter, and the time until it runs again is not the command's.
+func (x *executor) passLocksOn() {
+	x.timeWait(waits.Lock, func() { x.locks.unlock(x.e.Store) })
+}
+
 // timeWork calls block, whose time stays run time.
 func (x *executor) timeWork(block func()) {
 	ran := x.meter.ran()

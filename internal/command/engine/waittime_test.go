@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"runtime"
 	"testing"
 	"time"
 
@@ -119,6 +120,39 @@ func TestASlowCommandIsChargedAndNamedInsteadOfItsVictim(t *testing.T) {
 	}
 	if d := l.Waits.Delays(); len(d) != 1 || d[0].Cause != waits.Lock || d[0].Holder.Command != "stall" {
 		t.Errorf("delays: %+v", d)
+	}
+}
+
+// A client that releases a wanted lock gives its processor to the next one, whose run time must not become its own.
+func TestCommandsAtAHotKeyAreNotChargedForEachOther(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const clients = 40
+	l := stallLab(t, func(_ *engine.Session, hour func()) { hour() })
+	slot := command.MakeKey(0, []byte("k")).Slot
+	l.Store.Lock(slot)
+	var all []*client
+	for range clients {
+		c := l.dial()
+		c.send("STALL k")
+		all = append(all, c)
+	}
+	for l.Waits.Totals(waits.Lock).Waiting < clients {
+		time.Sleep(time.Millisecond)
+	}
+	for range 2 { // Go hands a mutex over once a waiter has woken up in vain
+		time.Sleep(2 * time.Millisecond)
+		l.Store.Unlock(slot)
+		l.Store.Lock(slot)
+	}
+	l.Store.Unlock(slot)
+	for _, c := range all {
+		c.want("+OK")
+		c.hangUp()
+	}
+
+	// A few clients may be preempted before they have read the clock.
+	if ran := l.hoursRun("stall"); ran < clients || ran > clients*5/4 {
+		t.Errorf("%d commands of an hour have run for %d h", clients, ran)
 	}
 }
 
