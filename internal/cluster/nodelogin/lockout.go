@@ -67,18 +67,31 @@ func (l *Logins) vets(c *command.Ctx) bool {
 	return s.Dispatcher() != nil && !s.ChangesRulesInSteps() && len(l.o.View().Nodes) > 1
 }
 
-// compare returns errLockout if a login that works now would fail with other settings and users.
+// compare returns errLockout if a login that is in use would fail with other settings and users.
 func (l *Logins) compare(settings *config.Config, users *acl.ACL) error {
 	next := &Logins{o: Options{Config: settings, ACL: users, Engine: l.o.Engine}}
 	before, after := l.Credentials(context.Background()).list(), next.Credentials(context.Background()).list()
 
-	for _, user := range append(users.Names(), Internal.user) {
+	for user := range l.usersInUse() {
 		needed := user == Internal.user || users.ByName(user) != nil
 		if needed && l.acceptsAny(before, user) && !next.acceptsAny(after, user) {
 			return errLockout
 		}
 	}
 	return nil
+}
+
+// usersInUse returns the users for whom nodes are known to log in: their own, and those who are connected to this node's
+// proxy port, or whose commands another node forwards here. Other users may never need that, such as one for monitoring.
+func (l *Logins) usersInUse() map[string]bool {
+	users := map[string]bool{Internal.user: true}
+	for _, s := range l.o.Engine.Clients() {
+		if s.Dispatcher() != nil {
+			user, _ := s.Access()
+			users[user] = true
+		}
+	}
+	return users
 }
 
 // acceptsAny reports whether this node would give the rights of a user for one of the credentials.

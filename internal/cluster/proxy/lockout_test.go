@@ -37,6 +37,20 @@ func TestChangeThatTakesTheNodesLoginIsRefused(t *testing.T) {
 	c.reachesAllShards()
 }
 
+func TestDefaultUserMayLoseRightsUnlessNodesActForAnotherUser(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 3, 0).Nodes()
+	c := dial(t, nodes[0].ProxyAddr())
+	c.want("ACL SETUSER monitor on >pw +info; ACL SETUSER app on >pw ~* +@all", "OK; OK")
+	dial(t, nodes[0].Addr()).want("AUTH monitor pw", "OK")
+	c.want("ACL SETUSER default -flushall", "OK")
+	c.reachesAllShards()
+	c.want("ACL SETUSER default +@all", "OK")
+
+	dial(t, nodes[1].ProxyAddr()).want("AUTH app pw; MGET a b c", "OK; [nil nil nil]")
+	c.want("ACL SETUSER default -flushall", lockout)
+}
+
 func TestRefusedPasswordChangeNamesOneThatWorks(t *testing.T) {
 	t.Parallel()
 	c := dial(t, skeintest.Cluster(t, 3, 0).Nodes()[0].ProxyAddr())
