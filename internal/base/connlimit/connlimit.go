@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/gostats"
 	"github.com/skeindb/skein/internal/base/procs"
 )
 
@@ -50,7 +51,7 @@ type Budget struct {
 // New returns a budget without connections.
 func New(o Options) *Budget {
 	processors := procs.Count()
-	return &Budget{o: o, turns: turns{free: max(processors/2, 1), maxExtra: max(4*processors, 16), runnable: runnableGoroutines}}
+	return &Budget{o: o, turns: turns{free: max(processors/2, 1), maxExtra: max(4*processors, 16), runnable: gostats.Runnable}}
 }
 
 // Ticket is a connection's place in the budget.

@@ -2,8 +2,6 @@ package connlimit
 
 import (
 	"sync"
-
-	"github.com/skeindb/skein/internal/base/gostats"
 )
 
 // A lane is a queue of TLS handshakes.
@@ -24,7 +22,7 @@ const (
 // goroutine that waits for one, which keeps the handshakes' share near half.
 type turns struct {
 	maxExtra int
-	runnable func() int // see runnableGoroutines; unused if maxExtra is 0
+	runnable func() int // gostats.Runnable; unused if maxExtra is 0
 
 	mu      sync.Mutex // a leaf
 	free    int        // negative while extra turns are in use
@@ -85,10 +83,4 @@ func (t *turns) nextLane() (l lane, found bool) {
 		l = t.last
 	}
 	return l, true
-}
-
-// runnableGoroutines returns about how many goroutines wait for a processor, or 0 if that is unknown.
-func runnableGoroutines() int {
-	n, _ := gostats.Runnable()
-	return n
 }

@@ -1,46 +1,69 @@
-// Package gostats reads what Go's runtime counts about itself. Go may withdraw any of these metrics in a later
-// release, with which others can build Skein. So each function says whether it has a value.
+// Package gostats reads what Go's runtime counts about itself. Go may withdraw any of its metrics in a later release,
+// with which others can build Skein. The values for memory then come from runtime.MemStats, which Go's promise of
+// compatibility covers, but which stops all goroutines for a moment.
 package gostats
 
-import "runtime/metrics"
+import (
+	"runtime"
+	"runtime/metrics"
+)
 
-// read returns the values of up to two metrics that are whole numbers, or zeros and false.
-func read(names ...string) (values [2]int64, ok bool) {
+// read returns the values of metrics that are whole numbers, or zeros and false.
+func read(names ...string) (values []int64, ok bool) {
 	samples := make([]metrics.Sample, len(names))
 	for i, name := range names {
 		samples[i].Name = name
 	}
 	metrics.Read(samples)
 
+	values = make([]int64, len(names))
 	for i, s := range samples {
 		if s.Value.Kind() != metrics.KindUint64 {
-			return [2]int64{}, false
+			clear(values)
+			return values, false
 		}
 		values[i] = int64(s.Value.Uint64())
 	}
 	return values, true
 }
 
-// Runnable returns about how many goroutines wait for a processor.
-func Runnable() (goroutines int, ok bool) {
-	v, ok := read("/sched/goroutines/runnable:goroutines")
-	return int(v[0]), ok
+// Runnable returns about how many goroutines wait for a processor, or 0 if Go does not say.
+func Runnable() int {
+	v, _ := read(runnable)
+	return int(v[0])
 }
 
-// Memory returns how much memory the runtime has from the system. That is what debug.SetMemoryLimit limits.
-func Memory() (bytes int64, ok bool) {
-	v, ok := read("/memory/classes/total:bytes", "/memory/classes/heap/released:bytes")
-	return v[0] - v[1], ok
+const runnable = "/sched/goroutines/runnable:goroutines"
+
+// Memory describes the memory of the runtime, in bytes.
+type Memory struct {
+	// Total is what the runtime has from the system. That is what debug.SetMemoryLimit limits.
+	Total int64
+	// Objects is the size of the objects on the heap, including garbage that has not been collected.
+	Objects int64
+	// Live is the part of those that the last collection found in use. Without that metric, it equals Objects.
+	Live int64
+	// Allocated is the sum of all allocations since the start.
+	Allocated int64
 }
 
-// HeapObjects returns the size of the objects on Go's heap, including garbage that has not been collected.
-func HeapObjects() (bytes int64, ok bool) {
-	v, ok := read("/memory/classes/heap/objects:bytes")
-	return v[0], ok
+// ReadMemory returns the present values.
+func ReadMemory() Memory {
+	m, ok := memoryFromMetrics()
+	if !ok {
+		return memoryFromStats()
+	}
+	return m
 }
 
-// Allocation returns the bytes allocated on Go's heap since the start, and those that the last collection found in use.
-func Allocation() (allocated, live int64, ok bool) {
-	v, ok := read("/gc/heap/allocs:bytes", "/gc/heap/live:bytes")
-	return v[0], v[1], ok
+func memoryFromMetrics() (Memory, bool) {
+	v, ok := read("/memory/classes/total:bytes", "/memory/classes/heap/released:bytes", "/memory/classes/heap/objects:bytes",
+		"/gc/heap/live:bytes", "/gc/heap/allocs:bytes")
+	return Memory{Total: v[0] - v[1], Objects: v[2], Live: v[3], Allocated: v[4]}, ok
+}
+
+func memoryFromStats() Memory {
+	var s runtime.MemStats
+	runtime.ReadMemStats(&s)
+	return Memory{Total: int64(s.Sys - s.HeapReleased), Objects: int64(s.HeapAlloc), Live: int64(s.HeapAlloc), Allocated: int64(s.TotalAlloc)}
 }

@@ -2,13 +2,14 @@ package gostats
 
 import (
 	"runtime"
+	"slices"
 	"testing"
 )
 
 func TestMetricThatIsGoneHasNoValue(t *testing.T) {
 	const present, histogram = "/memory/classes/total:bytes", "/sched/latencies:seconds"
 	for _, names := range [][]string{{"/gone:bytes"}, {present, "/gone:bytes"}, {histogram}} {
-		if values, ok := read(names...); ok || values != [2]int64{} {
+		if values, ok := read(names...); ok || !slices.Equal(values, make([]int64, len(names))) {
 			t.Errorf("read(%q) = %v, %v, want zeros and false", names, values, ok)
 		}
 	}
@@ -16,22 +17,22 @@ func TestMetricThatIsGoneHasNoValue(t *testing.T) {
 
 // This test fails on a release of Go that has withdrawn one of the metrics.
 func TestThisGoHasEveryMetric(t *testing.T) {
-	const size = 8 << 20
+	_, hasRunnable := read(runnable)
+	_, hasMemory := memoryFromMetrics()
+	if !hasRunnable || !hasMemory {
+		t.Errorf("Go has the metric for goroutines: %v, and those for memory: %v", hasRunnable, hasMemory)
+	}
+}
+
+func TestBothSourcesSeeALargeObject(t *testing.T) {
+	const size = 32 << 20
 	kept := make([]byte, size)
 	runtime.GC()
 	defer runtime.KeepAlive(kept)
 
-	if _, ok := Runnable(); !ok {
-		t.Error("Runnable has no value")
-	}
-	objects, ok := HeapObjects()
-	if !ok || objects < size {
-		t.Errorf("HeapObjects() = %d, %v, with %d bytes in use", objects, ok, size)
-	}
-	if total, ok := Memory(); !ok || total < objects {
-		t.Errorf("Memory() = %d, %v, with %d bytes of objects", total, ok, objects)
-	}
-	if allocated, live, ok := Allocation(); !ok || live < size || allocated < live {
-		t.Errorf("Allocation() = %d, %d, %v, with %d bytes in use", allocated, live, ok, size)
+	for name, m := range map[string]Memory{"metrics": ReadMemory(), "MemStats": memoryFromStats()} {
+		if m.Live < size || m.Objects < size || m.Allocated < m.Objects || m.Total <= m.Objects {
+			t.Errorf("%s: %+v, with %d bytes in use", name, m, size)
+		}
 	}
 }

@@ -57,9 +57,8 @@ func osName() string {
 }
 
 // goMemory returns how much live memory is on Go's heap, and how much Go's runtime has from
-// the system, each 0 if it is unknown. Neither contains data of the keyspace.
+// the system. Neither contains data of the keyspace.
 func goMemory() (heap, total int64) {
-	heap, _ = gostats.HeapObjects()
-	total, _ = gostats.Memory()
-	return heap, total
+	m := gostats.ReadMemory()
+	return m.Objects, m.Total
 }

@@ -156,9 +156,8 @@ func (l *Limiter) look() {
 			excess = min(excess, c.excess.Load())
 		}
 		c.excess.Store(excess)
-		ofGo, _ := gostats.Memory() // if it is unknown, Go gets less than it could have
-		if !c.fixed {               // the rest is Go's, which collects garbage sooner when that is little
-			debug.SetMemoryLimit(lowerLimit(max(hard-limit/32-(resident-ofGo), containerBase*3/4), l.goMemoryLimit()))
+		if !c.fixed { // the rest is Go's, which collects garbage sooner when that is little
+			debug.SetMemoryLimit(lowerLimit(max(hard-limit/32-(resident-gostats.ReadMemory().Total), containerBase*3/4), l.goMemoryLimit()))
 		}
 	}
 	buffered, _ := l.engine.Store.SnapshotBuffer()

@@ -69,11 +69,10 @@ func (l *Limiter) ReleaseGarbage(ctx context.Context) {
 			return
 		case <-t.C:
 		}
-		allocated, live, _ := gostats.Allocation() // without these values, only clients that leave cause a collection
-		freed := l.net.Freed()
-		due := b.ended(allocated, live)
+		heap, freed := gostats.ReadMemory(), l.net.Freed()
+		due := b.ended(heap.Allocated, heap.Live)
 		if tick%(tidyEvery/burstTick) == 0 {
-			due = due || worthTidying(freed-done, live, freed == last)
+			due = due || worthTidying(freed-done, heap.Live, freed == last)
 			last = freed
 		}
 		if due {
