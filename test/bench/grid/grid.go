@@ -17,11 +17,18 @@ import (
 // leastShare is how much of the best earlier release's rate each cell must have.
 const leastShare = 0.8
 
+// leastRate is the thousands of requests a second below which a cell has measured nothing.
+const leastRate = 0.1
+
+// patience is how long a server may leave a measurement unfinished. It is then killed, which ends the benchmark.
+const patience = 2 * time.Minute
+
 // A load is one of redis-benchmark's commands, with or without the append-only file.
 type load struct {
 	name       string
 	args       []string
 	appendOnly string
+	stored     int // keys that the server gets beforehand
 }
 
 // A cell is a load at one number of connections and one depth of pipeline.
@@ -35,10 +42,11 @@ func (c cell) String() string {
 }
 
 func cells() (all []cell) {
-	get, set, incr := []string{"-t", "get", "-r", "100000"}, []string{"-t", "set", "-r", "100000"}, []string{"-t", "incr"}
+	const keys = 100_000
+	get, set, incr := []string{"-t", "get", "-r", strconv.Itoa(keys)}, []string{"-t", "set", "-r", strconv.Itoa(keys)}, []string{"-t", "incr"}
 	for _, l := range []load{
-		{"GET", get, "no"}, {"SET", set, "no"}, {"INCR of one key", incr, "no"},
-		{"SET with the file", set, "yes"}, {"INCR of one key with the file", incr, "yes"},
+		{"GET", get, "no", keys}, {"SET", set, "no", 0}, {"INCR of one key", incr, "no", 0},
+		{"SET with the file", set, "yes", 0}, {"INCR of one key with the file", incr, "yes", 0},
 	} {
 		for _, conns := range []int{1, 10, 50, 500, 5000} {
 			for _, depth := range []int{1, 16, 128, 1000} {
@@ -71,6 +79,9 @@ func Run(r *rig.Rig) {
 		rates := compare(*rounds, r.Programs(), func(p rig.Program) float64 { return measure(r, p, c, *window) / 1000 })
 		rig.Higher(c.String(), rates)
 		measured++
+		if slices.Max(rates) < leastRate {
+			rig.Check(fmt.Errorf("%v: redis-benchmark has put no load on any server", c))
+		}
 		if tooSlow(rates) {
 			slow = append(slow, c.String())
 		}
@@ -101,6 +112,12 @@ func tooSlow(rates []float64) bool { return rates[0] < leastShare*slices.Max(rat
 func measure(r *rig.Rig, p rig.Program, c cell, window time.Duration) float64 {
 	s := r.Start(p, "--appendonly", c.appendOnly, "--auto-aof-rewrite-percentage", "0")
 	defer s.Remove()
+	defer time.AfterFunc(patience, s.Kill).Stop()
+	s.Fill(func(send func(args ...string)) {
+		for i := range c.stored {
+			send("SET", fmt.Sprintf("key:%012d", i), "xxx")
+		}
+	})
 	client := s.SpawnBenchmark(slices.Concat(c.args, []string{"-c", strconv.Itoa(c.conns), "-P", strconv.Itoa(c.depth), "-n", "2000000000", "-q"})...)
 	defer client.Kill()
 
@@ -108,7 +125,8 @@ func measure(r *rig.Rig, p rig.Program, c cell, window time.Duration) float64 {
 	time.Sleep(window / 2)
 	before, began := s.Info("total_commands_processed"), time.Now()
 	time.Sleep(window)
-	rate := (s.Info("total_commands_processed") - before) / time.Since(began).Seconds()
+	completed := s.Info("total_commands_processed") - before - 1 // without the first INFO
+	rate := completed / time.Since(began).Seconds()
 
 	if refused, left := s.Info("total_error_replies"), s.Info("connected_clients"); refused > 0 || left <= float64(c.conns) {
 		rig.Check(fmt.Errorf("%s, %v: %v error replies, and %v connections are left", p.Name, c, refused, left-1))
