@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/compat"
-	"github.com/skeindb/skein/internal/testkit/testsettings"
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -36,11 +35,7 @@ func TestValuesPassBetweenReleases(t *testing.T) {
 	proc.Long(t)
 	t.Parallel()
 	old := proc.Released(t, proc.LastRelease)
-	inRounds(t, 0, func(r *round) {
-		// 0.8.0 damages hashes above this limit by itself.
-		r.fixed = r.fixed.With(testsettings.Set{{Name: "hash-max-listpack-value", Value: "102"}})
-		r.exchange(old, r.values)
-	})
+	inRounds(t, 0, func(r *round) { r.exchange(old, r.values) })
 }
 
 // exchange sends the values from the peer to Skein and back, by each route that they have in common.

@@ -55,7 +55,8 @@ func NeedsShortBacklens(info map[string]string) bool {
 
 // ReadsBothBacklens reports whether the server with these fields of INFO is Skein 0.9.0 or later.
 func ReadsBothBacklens(info map[string]string) bool {
-	return VersionNumber(info["skein_version"]) >= VersionNumber("0.9.0")
+	version, _, _ := strings.Cut(info["skein_version"], "-") // as in 0.10.0-rc.1
+	return VersionNumber(version) >= VersionNumber("0.9.0")
 }
 
 // SubscribeDeniesOOM reports whether a Redis version refuses new subscriptions while it is out of
