@@ -18,8 +18,10 @@ func (c *lastToAnswer) Culprit() waits.Culprit {
 		return waits.Culprit{}
 	}
 
-	n := c.p.o.View().Node(l.Key().Node)
-	if n == nil {
+	// If this node has answered, it has taken the slot over meanwhile, or has counted the cause on its end of the link.
+	v := c.p.o.View()
+	n := v.Node(l.Key().Node)
+	if n == nil || (n == v.Myself() && c.pausedAt == nil) {
 		return waits.Culprit{}
 	}
 	return waits.Culprit{Name: net.JoinHostPort(n.Addr.IP, strconv.Itoa(int(cmp.Or(n.Addr.Port, n.Addr.TLSPort)))), Node: n.ID.String(), Paused: c.pausedAt != nil}

@@ -135,6 +135,17 @@ func TestWriteDoesNotRunAfterItsLinkToTheOwnNodeWasClosed(t *testing.T) {
 	admin.want("GET b", "nil")
 }
 
+func TestNodeIsNotNamedAsTheOtherNodeThatItWaitsFor(t *testing.T) {
+	t.Parallel()
+	_, home, script := slowShard(t, busyFor("2.5"))
+	dial(t, home.ProxyAddr()).want("MGET a c; INCR b", "[nil nil]; 1") // the write takes a link to the own node
+	script.hears("1")
+
+	if info := dial(t, home.Addr()).do("INFO waitstats"); strings.Contains(info, "by="+home.Addr()) {
+		t.Errorf("the node waits for itself:\n%s", info)
+	}
+}
+
 func TestFlushAtTheOrdinaryPortStaysBehindWaitingWrites(t *testing.T) {
 	t.Parallel()
 	_, home, script := slowShard(t, busyFor("2.5"))
