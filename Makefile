@@ -120,7 +120,7 @@ race-bin:
 .PHONY: unit libraries
 unit: libraries
 	$(GO) test $(UNIT_FLAGS) ./...
-libraries:
+libraries: ## Test one area: the public Go packages, skein and skeintest
 	$(GO) test -C test $(UNIT_FLAGS) $(LIBRARY_TESTS)
 
 # The locks in the form that they have on a release of Go that nobody has checked.
@@ -150,7 +150,7 @@ mixed-smoke: test-bin
 
 # The packages of the module test/ that no other target names, such as the commands of the guides.
 .PHONY: guides
-guides: test-bin
+guides: test-bin ## Test one area: the commands and links in the manual, the alert rules, and the effects of directives
 	$(call PROCESS_TEST,test) $(SHORT) -p 1 -parallel 4 \
 		$$($(GO) list -C test ./... | grep -vF $(patsubst .%,-e /test%,$(LIBRARY_TESTS) $(QUICK_TESTS) ./e2e ./mixed ./fault))
 
