@@ -72,6 +72,7 @@ type process struct {
 	clock        *clock.Clock
 	release      func()        // ends a pause; nil if the process is not paused
 	cpuWait      time.Duration // see slowCPU
+	claimsUntil  time.Duration // see claimTime
 	throttled    bool          // the goroutine of slowCPU runs
 	startedAt    time.Duration
 	pausedAt     time.Duration

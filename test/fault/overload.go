@@ -133,13 +133,14 @@ func (r *run) newMarker(g *group) string {
 
 // countRequests fails the run if nodes pass a request on twice, unless its slot moves. Then it may be sent to the
 // new owner, and before that on a private link, if the slot's owner has replied SLOW between the first two attempts.
+// The owner may also reply SLOW right after a long command, to keep the write behind those that have waited for it.
 func (r *run) countRequests(from *memnet.Process, data []byte) {
 	if len(r.requests) == 0 || from == r.office {
 		return
 	}
 	if bytes.Contains(data, slowReply) {
 		for _, g := range r.groups {
-			if len(g.moves) > 0 && g.owner.process != nil && g.owner.process.net == from {
+			if (len(g.moves) > 0 || r.now() < g.owner.claimsUntil) && g.owner.process != nil && g.owner.process.net == from {
 				g.divertedAt = r.now()
 			}
 		}

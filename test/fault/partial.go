@@ -77,17 +77,21 @@ func (r *run) slowCPU(n *node, args []string) {
 	}()
 }
 
+// claimTime is how long the writes that a long command has held up may take to run, and so keep their claims (package writeorder).
+const claimTime = 100 * time.Millisecond
+
 // longCommand locks all of n's data for a time, as FLUSHALL does. Its replicas then take as long.
 func (r *run) longCommand(n *node, args []string) {
-	hold := func() { // it begins late if another long command has the locks, and then ends late
+	hold := func(n *node) { // it begins late if another long command has the locks, and then ends late
 		r.longCommands++
 		time.Sleep(duration(args[0]))
 		r.longCommands--
+		n.claimsUntil = r.now() + claimTime
 	}
 	occupy := func(nodes ...*node) {
 		for _, n := range nodes {
 			if n.up() {
-				go n.server.WithDataLocked(hold)
+				go n.server.WithDataLocked(func() { hold(n) })
 			}
 		}
 		time.Sleep(duration(args[0]))
