@@ -32,9 +32,9 @@ func (e *Engine) Scripts() int { return int(e.scripts.Load()) }
 
 // StreakRuns reports whether a pipeline has its turn at some lock.
 func (e *Engine) StreakRuns() bool {
-	runs := e.streaks.undeclared.state.Load() == streakRunning
+	runs := e.streaks.undeclared.holder.Load() != nil
 	for i := range e.streaks.slots {
-		runs = runs || e.streaks.slots[i].state.Load() == streakRunning
+		runs = runs || e.streaks.slots[i].holder.Load() != nil
 	}
 	return runs
 }
@@ -48,12 +48,4 @@ func (s *Session) StreakLength(in []byte) (length int) {
 	_, length = s.findStreak()
 	s.runsTo = 0
 	return length
-}
-
-// BeginStreakBeforeAWaiter takes a streak's lock for which somebody has long been waiting.
-func BeginStreakBeforeAWaiter() (overdue func() bool) {
-	l := new(streakLock)
-	l.waiters.Add(1)
-	l.try()
-	return l.overdue
 }

@@ -15,7 +15,7 @@ import (
 
 const (
 	shortestStreak = 8
-	// streakPatience is how long a streak may keep others waiting. It may contain a script that never ends, and they must get BUSY.
+	// streakPatience is how long a streak may keep the next one waiting. It may contain a script that never ends, and they must get BUSY.
 	streakPatience = 5 * time.Millisecond
 )
 
@@ -25,46 +25,43 @@ type streakLocks struct {
 	undeclared streakLock
 }
 
-// streakLock is held during a streak. It guards nothing, so waiters go on without it once its holder is overdue.
+// streakLock is held during a streak. It guards nothing, so the next waiter takes it from a holder that is overdue.
+//
+// Only one waiter goes on each time. If all did, they would slow each other so much that every later streak is overdue too.
 type streakLock struct {
 	mu      spin.Mutex
-	state   atomic.Uint32 // a streakState
+	holder  atomic.Pointer[executor] // whoever clears it unlocks mu
 	waiters atomic.Int32
 
 	timerMade sync.Once
 	timer     *time.Timer // runs only if somebody waits, because its end wakes a thread
 }
 
-type streakState = uint32
+// try takes the lock for x if it is free.
+func (l *streakLock) try(x *executor) (taken bool) {
+	taken = l.mu.TryLock()
+	if taken {
+		l.begin(x)
+	}
+	return taken
+}
 
-const (
-	streakNone    streakState = iota
-	streakRunning             // its session has mu
-	streakOverdue             // the timer has released mu; nobody begins a streak until this one ends
-)
-
-// try takes the lock if it is free.
-func (l *streakLock) try() (taken bool) { return l.mu.TryLock() && l.begin() }
-
-// take waits for the lock, and returns false if its holder is overdue.
-func (l *streakLock) take() (taken bool) {
+// take waits for the lock.
+func (l *streakLock) take(x *executor) {
 	if waiters := l.waiters.Add(1); waiters == 1 {
 		l.startTimer()
 	}
 	l.mu.Lock()
 	l.waiters.Add(-1)
-	return l.begin()
+	l.begin(x)
 }
 
 // begin follows the locking of mu.
-func (l *streakLock) begin() (taken bool) {
-	taken = l.state.CompareAndSwap(streakNone, streakRunning)
-	if !taken {
-		l.mu.Unlock()
-	} else if l.waiters.Load() > 0 {
+func (l *streakLock) begin(x *executor) {
+	l.holder.Store(x)
+	if l.waiters.Load() > 0 {
 		l.startTimer()
 	}
-	return taken
 }
 
 func (l *streakLock) startTimer() {
@@ -76,15 +73,14 @@ func (l *streakLock) expire() {
 	if l.waiters.Load() == 0 {
 		return
 	}
-	if overdue := l.state.CompareAndSwap(streakRunning, streakOverdue); overdue {
+	if overdue := l.holder.Swap(nil); overdue != nil {
 		l.mu.Unlock()
 	}
 }
 
-func (l *streakLock) overdue() bool { return l.state.Load() == streakOverdue }
-
-func (l *streakLock) release() {
-	if was := l.state.Swap(streakNone); was == streakRunning {
+// release unlocks l, unless it has been taken from x.
+func (l *streakLock) release(x *executor) {
+	if held := l.holder.CompareAndSwap(x, nil); held {
 		l.mu.Unlock()
 	}
 }
@@ -134,28 +130,25 @@ func countWhile(cmds []planned, is func(*planned) bool) (n int) {
 func (x *executor) nextStreak() (end int) {
 	x.endStreak()
 	lock, length := x.findStreak()
-	if lock == nil || lock.overdue() {
+	if lock == nil {
 		return -1
 	}
 
-	taken := lock.try()
-	if !taken {
+	if taken := lock.try(x); !taken {
 		x.locks.kind = heldNone
 		if p := &x.batch[x.running]; lock != &x.e.streaks.undeclared { // the wait is counted for the slot, so that a hot key is found
 			x.locks.kind, x.locks.slot = heldSlot, x.db().SlotOf(p.argv[p.key.Arg])
 		}
-		taken = x.waitFor(ForLocks, lock.take)
+		x.wait(ForLocks, func() { lock.take(x) })
 	}
-	if taken {
-		x.streak = lock
-	}
+	x.streak = lock
 	return x.running + length
 }
 
 // endStreak lets the next pipeline run.
 func (x *executor) endStreak() {
 	if x.plans != nil && x.streak != nil {
-		x.streak.release()
+		x.streak.release(x)
 		x.streak = nil
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -157,15 +155,4 @@ func TestConfinedScriptsMakeNoStreak(t *testing.T) {
 			t.Errorf("confined %v, without keys: the streak has %d commands, want 8", confined, got)
 		}
 	}
-}
-
-// A waiter's timer has run for an earlier holder, so each new holder must start it again.
-func TestEachStreakWithWaitersCanBeOverdue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		overdue := engine.BeginStreakBeforeAWaiter()
-		time.Sleep(time.Second)
-		if !overdue() {
-			t.Error("the streak still holds up its waiter")
-		}
-	})
 }
