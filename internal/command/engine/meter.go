@@ -49,6 +49,8 @@ type meter struct {
 	skipped bool
 	// waited says that the session has waited, or evicted keys, since admission last read the clock.
 	waited bool
+	// contended says that the session has waited for a lock since a command last released its locks.
+	contended bool
 	// evicting says that the session is evicting keys.
 	evicting bool
 	// batch is the number of commands whose replies the waits in tab delay.
@@ -99,8 +101,8 @@ func (m *meter) ran() int64            { return m.ranAt(m.lap()) }
 // resume continues the run time after a wait, before which it was ran.
 func (m *meter) resume(now, ran int64) { m.runStart, m.waited = max(now-ran, m.runStart), true }
 
-// hasWaited reports whether the running command has waited.
-func (m *meter) hasWaited() bool { return m.runStart != m.began }
+// noteContention records whether others probably wait for the locks that the session takes next, or holds.
+func (m *meter) noteContention(contended bool) { m.contended = contended }
 
 // noteIdle records a wait that stays run time.
 func (m *meter) noteIdle(l *waits.Ledger, d time.Duration) {

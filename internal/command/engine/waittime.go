@@ -20,6 +20,10 @@ func (x *executor) ledger() *waits.Ledger {
 // timeWait calls block, and counts its time under a cause. A wait within another belongs to the outer one.
 func (x *executor) timeWait(cause waits.Cause, block func()) {
 	m := &x.meter
+	if cause == waits.Lock {
+		m.noteContention(true)
+	}
+
 	began := m.lap()
 	ran := m.ranAt(began)
 	if cause == waits.None || m.openTab(x.ledger()).Waiting() {
@@ -43,6 +47,7 @@ func (x *executor) timeWait(cause waits.Cause, block func()) {
 // this goroutine's processor to the next waiter, and the time until it runs again is not the command's.
 func (x *executor) passLocksOn() {
 	x.timeWait(waits.Lock, func() { x.locks.unlock(x.e.Store) })
+	x.meter.noteContention(false)
 }
 
 // timeWork calls block, whose time stays run time.

@@ -156,6 +156,23 @@ func TestCommandsAtAHotKeyAreNotChargedForEachOther(t *testing.T) {
 	}
 }
 
+func TestCommandsAfterAWaitDoNotWait(t *testing.T) {
+	for _, kind := range []engine.WaitKind{engine.ForLocks, engine.ForFileWrite} {
+		l := stallLab(t, func(s *engine.Session, hour func()) { s.Wait(kind, hour) })
+		s := l.Open(&takingConn{})
+		s.Feed([]byte("STALL k\r\n"))
+		before := l.Waits.Totals(waits.Lock).Calls
+		for range 10 {
+			s.Feed([]byte("INCR k\r\n"))
+		}
+		s.Close()
+
+		if counted := l.Waits.Totals(waits.Lock).Calls - before; counted != 0 {
+			t.Errorf("kind %d: %d of 10 later commands are counted as having waited for a lock", kind, counted)
+		}
+	}
+}
+
 func TestABlockedCommandDoesNotWait(t *testing.T) {
 	clk := new(clock.Clock)
 	l := newLab(t, func(o *engine.Options) { o.Clock = clk })
