@@ -105,16 +105,19 @@ func TestStreakPausesWhileRepliesAreSent(t *testing.T) {
 	}
 }
 
+// The pipelines behind a streak may not need what it waits for, as readers need no memory.
 func TestLongWaitEndsAStreak(t *testing.T) {
-	var s *engine.Session
-	held := true
-	l := longLab(t, &route.View{}, func(l *lab) { s.Wait(engine.ForOutside, func() { held = l.StreakRuns() }) })
-	s = l.Open(&takingConn{})
-	defer s.Close()
+	for _, kind := range []engine.WaitKind{engine.ForOutside, engine.ForTurn, engine.ForMemory} {
+		var s *engine.Session
+		held := true
+		l := longLab(t, &route.View{}, func(l *lab) { s.Wait(kind, func() { held = l.StreakRuns() }) })
+		s = l.Open(&takingConn{})
 
-	s.Feed([]byte("SCRIPTED LONG\r\n" + strings.Repeat("SCRIPTED PING\r\n", 7)))
-	if held {
-		t.Error("the streak goes on during the wait")
+		s.Feed([]byte("SCRIPTED LONG\r\n" + strings.Repeat("SCRIPTED PING\r\n", 7)))
+		s.Close()
+		if held {
+			t.Errorf("kind %d: the streak goes on during the wait", kind)
+		}
 	}
 }
 
