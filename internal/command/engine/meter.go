@@ -49,7 +49,7 @@ type meter struct {
 	skipped bool
 	// waited says that the session has waited, or evicted keys, since admission last read the clock.
 	waited bool
-	// contended says that the session has waited for a lock since a command last released its locks.
+	// contended says that the session has waited for a lock in this batch, since it last passed its locks on.
 	contended bool
 	// evicting says that the session is evicting keys.
 	evicting bool
@@ -147,6 +147,7 @@ func (m *meter) closeTab() {
 	}
 	m.tab.Close(max(int(m.batch), 1))
 	m.tab = nil
+	m.contended = false
 }
 
 // noteWaited is for other work between two attempts to admit a command.

@@ -173,6 +173,24 @@ func TestCommandsAfterAWaitDoNotWait(t *testing.T) {
 	}
 }
 
+func TestCommandsAfterAWaitOfABlockingCommandDoNotWait(t *testing.T) {
+	l := newLab(t)
+	c := l.dial()
+	l.Store.LockGlobal()
+	c.send("BLPOP list 0.01")
+	l.until("BLPOP waits for its lock", func() bool { return l.Waits.Totals(waits.Lock).Waiting > 0 })
+	l.Store.UnlockGlobal()
+	c.want("*-1")
+	l.until("the wait is counted", func() bool { return l.Waits.Totals(waits.Lock).Calls > 0 })
+
+	before := l.Waits.Totals(waits.Lock).Calls
+	c.is("INCR other", ":1")
+	c.hangUp()
+	if counted := l.Waits.Totals(waits.Lock).Calls - before; counted != 0 {
+		t.Errorf("%d later commands are counted as having waited for a lock", counted)
+	}
+}
+
 func TestABlockedCommandDoesNotWait(t *testing.T) {
 	clk := new(clock.Clock)
 	l := newLab(t, func(o *engine.Options) { o.Clock = clk })
