@@ -82,16 +82,17 @@ const claimTime = 100 * time.Millisecond
 
 // longCommand locks all of n's data for a time, as FLUSHALL does. Its replicas then take as long.
 func (r *run) longCommand(n *node, args []string) {
-	hold := func(n *node) { // it begins late if another long command has the locks, and then ends late
+	hold := func(p *process) { // it begins late if another long command has the locks, and then ends late
 		r.longCommands++
 		time.Sleep(duration(args[0]))
 		r.longCommands--
-		n.claimsUntil = r.now() + claimTime
+		p.claimsUntil = r.now() + claimTime
 	}
 	occupy := func(nodes ...*node) {
 		for _, n := range nodes {
 			if n.up() {
-				go n.server.WithDataLocked(func() { hold(n) })
+				p := n.process // the node may crash meanwhile
+				go p.server.WithDataLocked(func() { hold(p) })
 			}
 		}
 		time.Sleep(duration(args[0]))
