@@ -18,7 +18,8 @@ func TestOverdueStreakLetsOneWaiterGoOn(t *testing.T) {
 		if !l.try(second) {
 			t.Fatal("the overdue streak still holds up its waiters")
 		}
-		if l.release(first); l.try(third) {
+		l.release(first)
+		if l.try(third) {
 			t.Fatal("the end of the overdue streak has released the lock of the next")
 		}
 
@@ -26,7 +27,8 @@ func TestOverdueStreakLetsOneWaiterGoOn(t *testing.T) {
 		if !l.try(third) {
 			t.Fatal("the second streak cannot become overdue")
 		}
-		if l.release(third); !l.try(first) {
+		l.release(third)
+		if !l.try(first) {
 			t.Error("the lock is not free after the last streak")
 		}
 	})
