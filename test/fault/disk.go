@@ -87,6 +87,16 @@ func (d *machineDisk) paths(set fileSet) (paths []string) {
 	return paths
 }
 
+// switchTime returns how long writes may wait while a rewrite begins a new incremental file, or 0 if none has been begun.
+// They wait for three fsyncs in a row: of the old file, the manifest and the folder.
+func (d *machineDisk) switchTime() time.Duration {
+	increments := slices.DeleteFunc(d.paths("aof"), func(path string) bool { return !strings.HasSuffix(path, ".incr.aof") })
+	if len(increments) < 2 {
+		return 0
+	}
+	return 3 * (d.slowest + syncTime)
+}
+
 // offline changes files while no server runs, on a disk that works, and makes the names durable.
 func (d *machineDisk) offline(change func()) {
 	d.files.Fail(nil)
