@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -110,6 +111,10 @@ func (h *Handshake) awaitTurn(l lane) error {
 	h.delayed.Store(true)
 	<-h.turns.request(l) // after ctx has ended, those ahead give their turns up at once
 	h.hasTurn = true
+
+	// Go runs a goroutine that another has woken ahead of those that the network has woken. Without this,
+	// handshakes would pass the processors to each other while connected clients wait.
+	runtime.Gosched()
 	return h.ctx.Err()
 }
 

@@ -9,7 +9,10 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -145,5 +148,42 @@ func TestHandshakesKeepTheirShareOfABusyServer(t *testing.T) {
 		if queue.active != step.want {
 			t.Errorf("beside %d goroutines, %d handshakes compute, want %d", others, queue.active, step.want)
 		}
+	}
+}
+
+// Method: on one processor, a goroutine that keeps yielding waits where Go puts those that the network has woken.
+func TestHandshakesDoNotPassWaitingGoroutines(t *testing.T) {
+	const handshakes = 200
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
+	queue := new(turns) // all wait until the release below
+	var begun atomic.Int32
+	var all sync.WaitGroup
+	for range handshakes {
+		all.Go(func() {
+			h := &Handshake{turns: queue, ctx: t.Context()}
+			if err := h.awaitTurn(remoteLane); err != nil {
+				t.Error(err)
+			}
+			begun.Add(1)
+			queue.release()
+		})
+	}
+	for waiting := 0; waiting < handshakes; runtime.Gosched() {
+		queue.mu.Lock()
+		waiting = len(queue.waiting[remoteLane])
+		queue.mu.Unlock()
+	}
+
+	var most int32
+	queue.release()
+	for seen := int32(0); seen < handshakes; {
+		runtime.Gosched()
+		now := begun.Load()
+		most, seen = max(most, now-seen), now
+	}
+	all.Wait()
+	if most > 5 {
+		t.Errorf("%d handshakes in a row have passed a goroutine that waited for the processor", most)
 	}
 }
