@@ -373,6 +373,7 @@ func (b *Bus) Start(loaded model.Position) error {
 	}
 	b.apply.drain(&b.apply.toShow, b.apply.showItem)
 	b.apply.drain(&b.apply.toCarry, b.apply.carryItem)
+	b.running.Store(true) // before clients and replicas are let in; their events wait in the queue
 	b.recovery.begun = true
 	b.endRecovery(b.view.Load())
 	b.openData(b.view.Load())
@@ -382,7 +383,6 @@ func (b *Bus) Start(loaded model.Position) error {
 	go b.apply.runRecheck()
 	go b.watchDivided()
 	b.wg.Add(1)
-	b.running.Store(true)
 	go b.drive()
 	for _, l := range b.lns {
 		b.wg.Add(1)

@@ -53,7 +53,8 @@ type fakeRepl struct {
 	foreign atomic.Bool // Distrust was called
 	age     atomic.Int64
 
-	ticked atomic.Pointer[func()] // called in each tick
+	ticked    atomic.Pointer[func()] // called in each tick
+	recovered func()                 // called in EndRecovery; set before the start
 
 	replicas   atomic.Int64 // that take SETSLOT
 	acks, late atomic.Bool  // what Confirm finds
@@ -87,10 +88,14 @@ func (f *fakeRepl) Stopping() bool           { return false }
 func (f *fakeRepl) SlotReplicas() int        { return int(f.replicas.Load()) }
 func (f *fakeRepl) SetSafe(insync.State)     {}
 func (f *fakeRepl) SetEpoch(uint64)          {}
-func (f *fakeRepl) EndRecovery()             {}
 func (f *fakeRepl) Generation(string) uint64 { return 0 }
 func (f *fakeRepl) Position() model.Position { return model.Position{} }
 func (f *fakeRepl) Silence(bool)             {}
+func (f *fakeRepl) EndRecovery() {
+	if f.recovered != nil {
+		f.recovered()
+	}
+}
 func (f *fakeRepl) SafeProgress() insync.Progress {
 	return insync.Progress{}
 }

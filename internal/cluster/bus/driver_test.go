@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/testkit/testport"
 )
 
 // Goal: log lines about a node have the name that cluster-announce-human-nodename gave it.
@@ -21,5 +23,20 @@ func TestEventsNameNodes(t *testing.T) {
 	lines := strings.Split(log.String(), "\n")
 	if strings.Contains(lines[0], "-name=") || !strings.Contains(lines[1], " node-name=rack-7 ") || strings.Contains(lines[1], "other-name") {
 		t.Errorf("got\n%s", log.String())
+	}
+}
+
+// Goal: a client that has been let in finds the bus running, so CLUSTER MEET after the first PONG gets no LOADING.
+// Method: Start ends the recovery just before it opens the data.
+func TestBusRunsBeforeTheDataOpens(t *testing.T) {
+	n := &node{t: t, dir: t.TempDir(), port: testport.Free(t), repl: &fakeRepl{}}
+	var first sync.Once
+	var running bool
+	n.repl.recovered = func() { first.Do(func() { running = n.Running() }) }
+	n.open()
+	defer n.Close()
+	first.Do(func() { t.Error("Start has not ended the recovery of a new node") })
+	if !running {
+		t.Error("the data opens before the bus takes commands")
 	}
 }
