@@ -99,7 +99,7 @@ func (x *executor) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.refuse(errSubContext1 + spec.Full + errSubContext2)
 	case g&gate.Stale != 0 && f&command.Stale == 0:
 		return a.refusePassing(errMasterDown)
-	case g.PostponesLoading() && g&(gate.Loading|gate.Recovery) != 0 && f&command.Loading == 0:
+	case g.PostponesLoading() && f&command.Loading == 0:
 		return a.waitFor(x.e.Gates.WaitForStart())
 	case g&(gate.Loading|gate.OtherData) != 0 && f&command.Loading == 0, g&gate.AsyncLoading != 0 && f&command.NoAsyncLoading != 0:
 		return a.refusePassing(ErrLoading)

@@ -103,3 +103,15 @@ type anyone struct{}
 
 func (anyone) Name() string          { return "default" }
 func (anyone) Rights() engine.Rights { return nil }
+
+// The data may be open before a short start ends. PING must not report the node as ready in between.
+func TestCommandsWaitUntilAShortStartEnds(t *testing.T) {
+	l := newLab(t)
+	c := l.dial()
+	l.BeginPause(gate.ShortStart, gate.Forever, false)
+	c.is("ECHO hello", "$5 hello") // runs during a load too
+	c.send("PING")
+	l.awaitCall("(*executor).await(")
+	l.Gates.Resume(gate.ShortStart)
+	c.want("+PONG")
+}
