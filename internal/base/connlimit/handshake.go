@@ -112,8 +112,8 @@ func (h *Handshake) awaitTurn(l lane) error {
 	<-h.turns.request(l) // after ctx has ended, those ahead give their turns up at once
 	h.hasTurn = true
 
-	// Go runs a goroutine that another has woken ahead of those that the network has woken. Without this,
-	// handshakes would pass the processors to each other while connected clients wait.
+	// The previous handshake has woken this one, so Go's scheduler has put it first in line.
+	// Move to the end of the line, or a storm of handshakes would starve the connected clients.
 	runtime.Gosched()
 	return h.ctx.Err()
 }
