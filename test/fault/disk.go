@@ -27,6 +27,7 @@ type machineDisk struct {
 	hasFailed bool          // at any time
 	damaged   bool          // the server may refuse to load the data files
 	backup    *backup
+	aofSyncs  syncRun
 
 	aofSyncFailed bool // since the last call of noteFailedSync
 }
@@ -85,16 +86,6 @@ func (d *machineDisk) paths(set fileSet) (paths []string) {
 		}
 	}
 	return paths
-}
-
-// switchTime returns how long writes may wait while a rewrite begins a new incremental file, or 0 if none has been begun.
-// They wait for three fsyncs in a row: of the old file, the manifest and the folder.
-func (d *machineDisk) switchTime() time.Duration {
-	increments := slices.DeleteFunc(d.paths("aof"), func(path string) bool { return !strings.HasSuffix(path, ".incr.aof") })
-	if len(increments) < 2 {
-		return 0
-	}
-	return 3 * (d.slowest + syncTime)
 }
 
 // offline changes files while no server runs, on a disk that works, and makes the names durable.
@@ -172,6 +163,10 @@ func (p processFS) fs() *disktest.FS {
 
 // awaitSync takes the time of an fsync. A long one ends within a second of the disk's repair.
 func (p processFS) awaitSync(path string) {
+	if strings.Contains(path, aofDir) {
+		p.aofSyncs.begin()
+		defer p.aofSyncs.end()
+	}
 	left := syncTime
 	if !p.onlyAOF || strings.HasSuffix(path, ".aof") || strings.HasSuffix(path, ".incr") { // after a full sync, it was opened under a temporary name
 		left += p.delay
@@ -212,6 +207,9 @@ type processFile struct {
 
 func (f processFile) Write(b []byte) (int, error) {
 	f.fs.proc.Wait()
+	if strings.Contains(f.Name(), ".incr") {
+		f.fs.aofSyncs.noteWrite()
+	}
 	return f.File.Write(b)
 }
 

@@ -19,7 +19,7 @@ func (r *run) noteHandOver(primary *node, record slog.Record) {
 		return
 	}
 	stalled := r.safe && r.mayHaveStalled(primary)
-	slow := primary.disk.slowest >= primary.timeout() || primary.disk.switchTime() >= 2*primary.timeout()
+	slow := primary.disk.slowest >= primary.timeout() || primary.disk.aofSyncs.length() >= 2*primary.timeout()
 	hung := slow && r.diskAt > r.now()-primary.timeout()
 	if !primary.disk.hasFailed && !hung && !stalled {
 		r.fail(checkDeposed, "%s asks to be replaced, although its disk has never failed or hung and nothing has stalled its stream", primary)
