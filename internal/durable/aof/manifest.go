@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/textfile"
@@ -49,12 +50,12 @@ const maxLine = 1023
 
 var errFormat = errors.New("Invalid AOF manifest file format: want file <name> seq <number> type <b, h or i>")
 
-// ParseManifest reads the text of a manifest. It ignores lines that start with # and
-// pairs of unknown names. The errors have the words of Redis, for which
-// logs are searched.
+// ParseManifest reads the text of a manifest. It ignores lines that start with #, pairs of unknown names,
+// and blank lines at the end. Any other blank line is an error, because a file may be missing there.
+// The errors have the words of Redis, for which logs are searched.
 func ParseManifest(text []byte) (*Manifest, error) {
-	text = textfile.Decode(text)
-	if len(bytes.TrimSpace(text)) == 0 {
+	text = bytes.TrimRightFunc(textfile.Decode(text), unicode.IsSpace)
+	if len(text) == 0 {
 		return nil, errors.New("aof: manifest: Found an empty AOF manifest")
 	}
 	m := &Manifest{}
@@ -69,7 +70,7 @@ func ParseManifest(text []byte) (*Manifest, error) {
 			return fail("The AOF manifest file contains too long line, of %d bytes", len(line))
 		case bytes.Contains(line, []byte("\rfile ")): // after a comment, it would be ignored
 			return fail("each file needs a line that ends with a line feed")
-		case len(line) == 0 || line[0] == '#':
+		case len(line) > 0 && line[0] == '#':
 			continue
 		}
 		f, err := parseFileInfo(string(line))
