@@ -83,6 +83,8 @@ const (
 	AllowRecovery
 	// AllowWaiting: likewise, but only once that primary waits for other nodes (gate.Waiting).
 	AllowWaiting
+	// AllowFullSync: lacks Loading, but runs on a replica that loads its primary's snapshot, since it changes nothing on a replica.
+	AllowFullSync
 	// HealthCheck: gets BUSY, STUCK and MISCONF although it needs neither locks nor the disk, so that
 	// monitors notice these states. Internal connections may send it.
 	HealthCheck

@@ -22,6 +22,7 @@ func TestUnprintedFlags(t *testing.T) {
 		command.AllowSubscribed:   "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset",
 		command.AllowRecovery:     "cluster|meet cluster|forget cluster|failover cluster|acceptid cluster|voters",
 		command.AllowWaiting:      "ping dbsize sync flushall cluster|reset",
+		command.AllowFullSync:     "cluster|setslot",
 		command.HealthCheck:       "ping",
 		command.RepliesByPush:     "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe",
 		command.FromReplica:       "replconf",

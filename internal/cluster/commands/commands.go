@@ -69,7 +69,7 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 				sub("acceptdata", 2, f|command.Admin|command.Loading, "7.2.4", "", "Makes a restarted primary serve the data that it has loaded, although a replica may have newer data.", acceptData),
 				sub("acceptid", 3, admin|command.AllowRecovery, "7.2.4", "cluster-id", "Lets nodes with another cluster ID meet this node for ten minutes.", acceptID),
 				sub("reset", -2, f|command.Admin|command.NoScript|command.LocksLate|command.AllowWaiting, "3.0.0", "[reset-type: HARD | SOFT]", "Takes this node out of the cluster.", reset),
-				sub("setslot", -4, admin|command.LocksLate, "3.0.0", "slot <subcommand: IMPORTING importing/node-id | MIGRATING migrating/node-id | NODE node/node-id | STABLE> [TIMEOUT timeout@8.0.0]", "Marks a slot as migrating, importing or stable, or assigns it to a node.", setSlot),
+				sub("setslot", -4, admin|command.LocksLate|command.AllowFullSync, "3.0.0", "slot <subcommand: IMPORTING importing/node-id | MIGRATING migrating/node-id | NODE node/node-id | STABLE> [TIMEOUT timeout@8.0.0]", "Marks a slot as migrating, importing or stable, or assigns it to a node.", setSlot),
 				sub("count-failure-reports", 3, f|command.Admin|command.Loading, "3.0.0", "node-id", "Counts the nodes that report another as failing.", countFailureReports),
 				sub("info", 2, f|command.Loading|command.AllowPaused, "3.0.0", "", "Returns the state and counters of the cluster.", infoCommand),
 				sub("nodes", 2, f|command.Loading|command.AllowPaused, "3.0.0", "", "Lists the cluster nodes that this node knows.", nodesCommand),

@@ -101,7 +101,7 @@ func (x *executor) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.refusePassing(errMasterDown)
 	case g.PostponesLoading() && f&command.Loading == 0:
 		return a.waitFor(x.e.Gates.WaitForStart())
-	case g&(gate.Loading|gate.OtherData) != 0 && f&command.Loading == 0, g&gate.AsyncLoading != 0 && f&command.NoAsyncLoading != 0:
+	case g&(gate.Loading|gate.OtherData|gate.AsyncLoading) != 0 && !passesLoad(g, f):
 		return a.refusePassing(ErrLoading)
 	case g&gate.Recovery != 0 && f&command.Loading == 0 && !passesRecovery(g, spec):
 		return a.refusePassing(errRecovery)
@@ -109,6 +109,17 @@ func (x *executor) checkGates(spec *command.Spec, a *admission) verdict {
 		return a.waitIf(x.checkPauses(spec, f))
 	}
 	return admitted
+}
+
+// passesLoad reports whether a command runs although data is being loaded.
+func passesLoad(g gate.Set, f command.Flags) bool {
+	switch {
+	case f&command.AllowFullSync != 0 && g&(gate.Replica|gate.Recovery) == gate.Replica:
+		return true
+	case g&(gate.Loading|gate.OtherData) != 0 && f&command.Loading == 0:
+		return false
+	}
+	return g&gate.AsyncLoading == 0 || f&command.NoAsyncLoading == 0
 }
 
 // passesRecovery reports whether a command that cannot run during a load runs on a primary that may have old data.
