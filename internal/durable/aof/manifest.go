@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/textfile"
@@ -50,11 +49,11 @@ const maxLine = 1023
 
 var errFormat = errors.New("Invalid AOF manifest file format: want file <name> seq <number> type <b, h or i>")
 
-// ParseManifest reads the text of a manifest. It ignores lines that start with #, pairs of unknown names,
-// and blank lines at the end. Any other blank line is an error, because a file may be missing there.
+// ParseManifest reads the text of a manifest. It ignores lines that start with # and pairs of unknown names.
+// A blank line is an error, because a file may be missing there.
 // The errors have the words of Redis, for which logs are searched.
 func ParseManifest(text []byte) (*Manifest, error) {
-	text = bytes.TrimRightFunc(textfile.Decode(text), unicode.IsSpace)
+	text = textfile.Decode(text)
 	if len(text) == 0 {
 		return nil, errors.New("aof: manifest: Found an empty AOF manifest")
 	}

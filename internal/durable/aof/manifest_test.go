@@ -38,7 +38,7 @@ file appendonly.aof.4.incr.aof seq 4 type i
 }
 
 func TestManifestAsAnEditorSavesIt(t *testing.T) {
-	m, err := aof.ParseManifest([]byte("\ufefffile a seq 1 type b \r\n  # by hand\r\n\tfile b seq 1 type i\r\n\r\n"))
+	m, err := aof.ParseManifest([]byte("\ufefffile a seq 1 type b \r\n  # by hand\r\n\tfile b seq 1 type i\r\n"))
 	if err != nil || len(m.Live()) != 2 {
 		t.Errorf("got %+v, %v", m, err)
 	}
@@ -48,6 +48,7 @@ func TestManifestRefused(t *testing.T) {
 	for name, text := range map[string]string{
 		"empty":               "",
 		"only empty lines":    "\ufeff\r\n \n",
+		"empty last line":     "file a seq 1 type b\n\n",
 		"a gap":               "file a seq 1 type b\n\nfile c seq 2 type i\n",
 		"zeros at the end":    "file a seq 1 type b\n\x00\x00",
 		"hidden by a comment": "# c\rfile a seq 1 type b\r",

@@ -14,11 +14,11 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 )
 
-// keepUnlisted moves the files of a log whose manifest is missing into a new subdirectory. A new log
+// keepUnlisted moves the files of a log whose manifest is missing or lists none into a new subdirectory. A new log
 // numbers its files from 1, and would overwrite them. They are no reason to refuse the start, because
 // a crash before the first manifest was written leaves such files too.
 func (a *AOF) keepUnlisted(dir string) error {
-	if m, err := a.manifestIn(dir); err != nil || m != nil {
+	if m, err := a.manifestIn(dir); err != nil || m != nil && len(m.Live()) > 0 {
 		return nil // the caller reports a manifest that cannot be read
 	}
 	all, err := a.o.FS.ReadDir(dir)
@@ -47,7 +47,7 @@ func (a *AOF) keepUnlisted(dir string) error {
 			return err
 		}
 	}
-	a.o.Log.Warn(fmt.Sprintf("The manifest %s is missing, so the existing append-only files are not loaded. They were moved to %s. "+
+	a.o.Log.Warn(fmt.Sprintf("The manifest %s is missing or lists no file, so the existing append-only files are not loaded. They were moved to %s. "+
 		"To use them, see \"A missing manifest\" in the recovery guide", manifestName(a.o.Name), to))
 	return errors.Join(a.o.FS.SyncDir(to), a.o.FS.SyncDir(dir))
 }
