@@ -18,7 +18,7 @@ import (
 // numbers its files from 1, and would overwrite them. They are no reason to refuse the start, because
 // a crash before the first manifest was written leaves such files too.
 func (a *AOF) keepUnlisted(dir string) error {
-	if m, err := a.manifestIn(dir); err != nil || m != nil && len(m.Live()) > 0 {
+	if m, err := a.manifestIn(dir); err != nil || (m != nil && len(m.Live()) > 0) {
 		return nil // the caller reports a manifest that cannot be read
 	}
 	all, err := a.o.FS.ReadDir(dir)
