@@ -109,17 +109,12 @@ func (h *Handshake) Write(b []byte) (int, error) {
 func (h *Handshake) awaitTurn(l lane) error {
 	h.askedAt = time.Now()
 	h.delayed.Store(true)
-	begins := h.turns.request(l)
-	select {
-	case <-begins:
-	default:
-		<-begins // after ctx has ended, those ahead give their turns up at once
-
-		// Another handshake has woken this one, so Go's scheduler has put it first in line.
-		// Move to the end of the line, or a storm of handshakes would starve the connected clients.
-		runtime.Gosched()
-	}
+	<-h.turns.request(l) // after ctx has ended, those ahead give their turns up at once
 	h.hasTurn = true
+
+	// The previous handshake has woken this one, so Go's scheduler has put it first in line.
+	// Move to the end of the line, or a storm of handshakes would starve the connected clients.
+	runtime.Gosched()
 	return h.ctx.Err()
 }
 
