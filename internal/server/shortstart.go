@@ -8,8 +8,8 @@ import (
 )
 
 // A script that waits for the port of an empty server expects its first command to work. The ports open before the
-// files are read or created, so commands wait through a short start instead of getting LOADING. They wait until its
-// very end, so that the first answer to PING means that the other ports are open too.
+// files are read or created, so commands wait through a short start instead of getting LOADING. By then the other
+// ports are open too. A long start answers LOADING before they are.
 
 const (
 	shortStart = 100 * time.Millisecond

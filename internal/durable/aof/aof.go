@@ -348,7 +348,7 @@ func (a *AOF) claim() error {
 	}
 	if err := a.keepUnlisted(a.path("")); err != nil {
 		l.Unlock()
-		return fmt.Errorf("aof: cannot keep the files in %s, whose manifest is missing: %w", a.path(""), err)
+		return fmt.Errorf("aof: cannot keep the files in %s, whose manifest is missing or lists no file: %w", a.path(""), err)
 	}
 	a.lock.Unlock()
 	a.claimed, a.lock = mark, l

@@ -14,9 +14,9 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 )
 
-// keepUnlisted moves the files of a log whose manifest is missing or lists none into a new subdirectory. A new log
-// numbers its files from 1, and would overwrite them. They are no reason to refuse the start, because
-// a crash before the first manifest was written leaves such files too.
+// keepUnlisted moves the log's files into a new subdirectory if the manifest is missing or lists no file.
+// A new log numbers its files from 1, and would overwrite them. They are no reason to refuse the start,
+// because a crash before the first manifest was written leaves such files too.
 func (a *AOF) keepUnlisted(dir string) error {
 	if m, err := a.manifestIn(dir); err != nil || (m != nil && len(m.Live()) > 0) {
 		return nil // the caller reports a manifest that cannot be read
