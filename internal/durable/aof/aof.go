@@ -346,9 +346,14 @@ func (a *AOF) claim() error {
 	if err != nil {
 		return fmt.Errorf("aof: %w", err)
 	}
-	if err := a.keepUnlisted(a.path("")); err != nil {
+	m, err := a.manifestIn(a.path(""))
+	if err != nil {
 		l.Unlock()
-		return fmt.Errorf("aof: cannot keep the files in %s, whose manifest is missing or lists no file: %w", a.path(""), err)
+		return err
+	}
+	if err := a.keepUnlisted(a.path(""), m); err != nil {
+		l.Unlock()
+		return fmt.Errorf("aof: cannot keep the files in %s, whose manifest is missing or incomplete: %w", a.path(""), err)
 	}
 	a.lock.Unlock()
 	a.claimed, a.lock = mark, l

@@ -1,7 +1,6 @@
 package aof_test
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -119,28 +118,6 @@ func TestReloadWithoutALogKeepsTheData(t *testing.T) {
 	l.Client().Do("SET a 1")
 	if err := l.aof.Reload(func() {}); err == nil || l.Client().Do("EXISTS a") != ":1" {
 		t.Errorf("Reload returns %v, and leaves %q", err, l.Data())
-	}
-}
-
-// A new log would overwrite the files of one whose manifest is missing.
-func TestFilesWithoutAManifestAreKept(t *testing.T) {
-	for name, manifest := range map[string]string{"missing": "", "lists no file": "# file appendonly.aof.1.incr.aof seq 1 type i\n"} {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			t.Chdir(dir)
-			err := errors.Join(os.Mkdir("appendonlydir", 0o700), os.WriteFile("appendonlydir/"+firstIncr, cmds("SET a 1"), 0o600))
-			if manifest != "" {
-				err = errors.Join(err, os.WriteFile("appendonlydir/appendonly.aof.manifest", []byte(manifest), 0o600))
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-
-			newLab(t, disk.OS{}, dir, nil).open()
-			if got, err := os.ReadFile("appendonlydir/appendonly.aof.unlisted-1/" + firstIncr); !bytes.Equal(got, cmds("SET a 1")) {
-				t.Errorf("the kept file has %q; error %v", got, err)
-			}
-		})
 	}
 }
 

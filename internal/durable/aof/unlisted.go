@@ -14,21 +14,34 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 )
 
-// keepUnlisted moves the log's files into a new subdirectory if the manifest is missing or lists no file.
-// A new log numbers its files from 1, and would overwrite them. They are no reason to refuse the start,
-// because a crash before the first manifest was written leaves such files too.
-func (a *AOF) keepUnlisted(dir string) error {
-	if m, err := a.manifestIn(dir); err != nil || (m != nil && len(m.Live()) > 0) {
-		return nil // the caller reports a manifest that cannot be read
+// atRisk returns the pattern of the unlisted files that new files would overwrite, or nil. If the manifest lists
+// no file of a kind, the numbers of that kind begin again. m is nil if there is no manifest.
+func (a *AOF) atRisk(m *Manifest) *regexp.Regexp {
+	kinds := `base\.rdb|base\.aof|incr\.aof`
+	switch {
+	case m == nil:
+	case len(m.Incr) > 0:
+		return nil
+	case m.Base != nil:
+		kinds = `incr\.aof`
+	}
+	return regexp.MustCompile(`^` + regexp.QuoteMeta(a.o.Name) + `\.\d+\.(` + kinds + `)$`)
+}
+
+// keepUnlisted moves the files that are at risk into a new subdirectory. They are no reason to refuse
+// the start, because a crash before the first manifest was written leaves such files too.
+func (a *AOF) keepUnlisted(dir string, m *Manifest) error {
+	atRisk := a.atRisk(m)
+	if atRisk == nil {
+		return nil
 	}
 	all, err := a.o.FS.ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	ofLog := regexp.MustCompile(`^` + regexp.QuoteMeta(a.o.Name) + `\.\d+\.(base\.rdb|base\.aof|incr\.aof)$`)
 	names := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
 		size, err := a.o.FS.Stat(filepath.Join(dir, name))
-		return !ofLog.MatchString(name) || errors.Is(err, fs.ErrNotExist) || err == nil && size == 0
+		return !atRisk.MatchString(name) || m.accountsFor(name) || errors.Is(err, fs.ErrNotExist) || (err == nil && size == 0)
 	})
 	// Every start that fails to load the RDB file leaves a copy of it. Keeping those would fill the disk.
 	if len(names) == 0 || len(names) == 1 && sameBytes(a.o.FS, filepath.Join(dir, names[0]), a.o.Saver.Path()) {
@@ -47,9 +60,17 @@ func (a *AOF) keepUnlisted(dir string) error {
 			return err
 		}
 	}
-	a.o.Log.Warn(fmt.Sprintf("The manifest %s is missing or lists no file, so the existing append-only files are not loaded. They were moved to %s. "+
+	a.o.Log.Warn(fmt.Sprintf("The manifest %s is missing or incomplete, so some append-only files are not loaded. They were moved to %s. "+
 		"To use them, see \"A missing manifest\" in the recovery guide", manifestName(a.o.Name), to))
 	return errors.Join(a.o.FS.SyncDir(to), a.o.FS.SyncDir(dir))
+}
+
+// accountsFor reports whether a file is the base, or history that the base has replaced. m may be nil.
+func (m *Manifest) accountsFor(name string) bool {
+	if m == nil || m.Base == nil {
+		return false
+	}
+	return m.Base.Name == name || slices.ContainsFunc(m.History, func(f FileInfo) bool { return f.Name == name })
 }
 
 // sameBytes reports whether both files can be read and have the same content.

@@ -28,3 +28,70 @@ func TestSecondLossOfTheManifestKeepsBothLogs(t *testing.T) {
 		}
 	}
 }
+
+const (
+	baseLine     = "file appendonly.aof.1.base.aof seq 1 type b\n"
+	manifestPath = "appendonlydir/appendonly.aof.manifest"
+	keptIncr     = "appendonlydir/appendonly.aof.unlisted-1/" + firstIncr
+)
+
+// logWithManifest changes into a new directory that has a base, an increment, and the manifest unless that is "".
+func logWithManifest(t *testing.T, manifest string) (dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	t.Chdir(dir)
+	err := errors.Join(os.Mkdir("appendonlydir", 0o700),
+		os.WriteFile("appendonlydir/appendonly.aof.1.base.aof", cmds("SET base 1"), 0o600),
+		os.WriteFile("appendonlydir/"+firstIncr, cmds("SET a 1"), 0o600))
+	if manifest != "" {
+		err = errors.Join(err, os.WriteFile(manifestPath, []byte(manifest), 0o600))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// New files would overwrite those that the manifest does not list.
+func TestUnlistedFilesAreKept(t *testing.T) {
+	for name, c := range map[string]struct {
+		manifest, baseLoaded string
+		kept                 bool
+	}{
+		"no manifest":                   {"", ":0", true},
+		"only comments":                 {"# " + baseLine, ":0", true},
+		"only history":                  {"file " + firstIncr + " seq 1 type h\n", ":0", true},
+		"only the base":                 {baseLine, ":1", true},
+		"a base and its history":        {baseLine + "file " + firstIncr + " seq 1 type h\n", ":1", false},
+		"a base and an increment":       {baseLine + "file " + firstIncr + " seq 1 type i\n", ":1", false},
+		"an increment that is the base": {"file " + firstIncr + " seq 1 type b\nfile gone seq 1 type h\n", ":0", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, disk.OS{}, logWithManifest(t, c.manifest), nil).open()
+
+			if got, err := os.ReadFile(keptIncr); bytes.Equal(got, cmds("SET a 1")) != c.kept {
+				t.Errorf("the kept file has %q, want it kept: %v; error %v", got, c.kept, err)
+			}
+			if got := l.Client().Do("EXISTS base"); got != c.baseLoaded {
+				t.Errorf("EXISTS base: got %s, want %s", got, c.baseLoaded)
+			}
+		})
+	}
+}
+
+// An operator who meets a damaged manifest is likely to delete it, and to try again.
+func TestSwitchOnAfterADamagedManifestKeepsTheFiles(t *testing.T) {
+	l := newLab(t, disk.OS{}, logWithManifest(t, baseLine+"\n"), nil)
+	l.aof.Start()
+	if err := l.aof.SwitchOn(); err == nil {
+		t.Error("SwitchOn accepts a manifest that cannot be read")
+	}
+
+	if err := errors.Join(os.Remove(manifestPath), l.aof.SwitchOn()); err != nil {
+		t.Fatal(err)
+	}
+	l.settled()
+	if got, err := os.ReadFile(keptIncr); !bytes.Equal(got, cmds("SET a 1")) {
+		t.Errorf("the kept file has %q; error %v", got, err)
+	}
+}
