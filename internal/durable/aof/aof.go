@@ -178,6 +178,7 @@ type AOF struct {
 	ctl       control
 	age       age
 	claimed   string     // the path that lock locks, "" if there is no lock yet
+	cleared   bool       // keepUnlisted has succeeded under this lock
 	lock      *disk.Lock // may be nil
 
 	revisionNoted bool // in the increment; guarded by mu
@@ -335,28 +336,31 @@ func (a *AOF) switchOn() (begun bool, err error) {
 // if each has an appendfilename of its own. It also moves away files that a new log would
 // overwrite. The caller holds mu.
 func (a *AOF) claim() error {
-	mark := a.path(a.o.Name + ".lock")
-	if _, ok := a.o.FS.(disk.OS); !ok || a.claimed == mark {
+	if _, ok := a.o.FS.(disk.OS); !ok {
 		return nil
 	}
-	l, err := disk.LockMark(mark)
-	if errors.Is(err, disk.ErrLocked) {
-		return fmt.Errorf("aof: another server uses the append-only file %s in %s: give each a dir or an appendfilename of its own: %w", a.o.Name, a.path(""), err)
+	if mark := a.path(a.o.Name + ".lock"); a.claimed != mark {
+		l, err := disk.LockMark(mark)
+		if errors.Is(err, disk.ErrLocked) {
+			return fmt.Errorf("aof: another server uses the append-only file %s in %s: give each a dir or an appendfilename of its own: %w", a.o.Name, a.path(""), err)
+		}
+		if err != nil {
+			return fmt.Errorf("aof: %w", err)
+		}
+		a.lock.Unlock()
+		a.claimed, a.lock, a.cleared = mark, l, false
 	}
-	if err != nil {
-		return fmt.Errorf("aof: %w", err)
+	if a.cleared {
+		return nil
 	}
-	m, err := a.manifestIn(a.path(""))
-	if err != nil {
-		l.Unlock()
-		return err
+
+	// The caller reports a manifest that cannot be read. The next attempt may find it deleted.
+	if m, err := a.manifestIn(a.path("")); err == nil {
+		if err := a.keepUnlisted(a.path(""), m); err != nil {
+			return fmt.Errorf("aof: cannot keep the files in %s, whose manifest is missing or incomplete: %w", a.path(""), err)
+		}
+		a.cleared = true
 	}
-	if err := a.keepUnlisted(a.path(""), m); err != nil {
-		l.Unlock()
-		return fmt.Errorf("aof: cannot keep the files in %s, whose manifest is missing or incomplete: %w", a.path(""), err)
-	}
-	a.lock.Unlock()
-	a.claimed, a.lock = mark, l
 	return nil
 }
 

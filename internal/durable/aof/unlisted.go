@@ -14,8 +14,8 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 )
 
-// atRisk returns the pattern of the unlisted files that new files would overwrite, or nil. If the manifest lists
-// no file of a kind, the numbers of that kind begin again. m is nil if there is no manifest.
+// atRisk returns the pattern of the files that a start would overwrite with its new ones. It returns nil if the manifest
+// lists an increment, because a start then creates no file. m is nil if there is no manifest.
 func (a *AOF) atRisk(m *Manifest) *regexp.Regexp {
 	kinds := `base\.rdb|base\.aof|incr\.aof`
 	switch {
@@ -75,6 +75,12 @@ func (m *Manifest) accountsFor(name string) bool {
 
 // sameBytes reports whether both files can be read and have the same content.
 func sameBytes(fsys disk.FS, a, b string) bool {
+	sizeA, _ := fsys.Stat(a) // Open fails too
+	sizeB, _ := fsys.Stat(b)
+	if sizeA != sizeB {
+		return false
+	}
+
 	var sums [2]string
 	for i, path := range []string{a, b} {
 		f, err := disk.Open(fsys, path)

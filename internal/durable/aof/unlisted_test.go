@@ -83,14 +83,18 @@ func TestUnlistedFilesAreKept(t *testing.T) {
 func TestSwitchOnAfterADamagedManifestKeepsTheFiles(t *testing.T) {
 	l := newLab(t, disk.OS{}, logWithManifest(t, baseLine+"\n"), nil)
 	l.aof.Start()
-	if err := l.aof.SwitchOn(); err == nil {
-		t.Error("SwitchOn accepts a manifest that cannot be read")
-	}
-
-	if err := errors.Join(os.Remove(manifestPath), l.aof.SwitchOn()); err != nil {
+	if err := l.aof.SwitchOn(); err != nil {
 		t.Fatal(err)
 	}
+	l.aof.SwitchOff()
 	l.settled()
+
+	if err := os.Remove(manifestPath); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.aof.SwitchOn(); err != nil {
+		t.Fatal(err)
+	}
 	if got, err := os.ReadFile(keptIncr); !bytes.Equal(got, cmds("SET a 1")) {
 		t.Errorf("the kept file has %q; error %v", got, err)
 	}
