@@ -32,6 +32,7 @@ func TestSecondLossOfTheManifestKeepsBothLogs(t *testing.T) {
 const (
 	baseLine     = "file appendonly.aof.1.base.aof seq 1 type b\n"
 	manifestPath = "appendonlydir/appendonly.aof.manifest"
+	keptBase     = "appendonlydir/appendonly.aof.unlisted-1/appendonly.aof.1.base.aof"
 	keptIncr     = "appendonlydir/appendonly.aof.unlisted-1/" + firstIncr
 )
 
@@ -74,6 +75,10 @@ func TestUnlistedFilesAreKept(t *testing.T) {
 			}
 			if got := l.Client().Do("EXISTS base"); got != c.baseLoaded {
 				t.Errorf("EXISTS base: got %s, want %s", got, c.baseLoaded)
+			}
+			wantBase := c.kept && c.baseLoaded == ":0"
+			if got, err := os.ReadFile(keptBase); bytes.Equal(got, cmds("SET base 1")) != wantBase {
+				t.Errorf("the kept base has %q, want it kept: %v; error %v", got, wantBase, err)
 			}
 		})
 	}
