@@ -20,13 +20,6 @@ const leastShare = 0.8
 // leastRate is the thousands of requests a second below which a cell has measured nothing.
 const leastRate = 0.1
 
-// A measurement goes on until it covers leastPipelines for each connection, or for mostWindows. With millions
-// of requests in flight, one window would measure only how the server allocates its buffers.
-const (
-	leastPipelines = 3
-	mostWindows    = 8
-)
-
 // patience is how long a server may leave a measurement unfinished. It is then killed, which ends the benchmark.
 const patience = 2 * time.Minute
 
@@ -46,6 +39,15 @@ type cell struct {
 
 func (c cell) String() string {
 	return fmt.Sprintf("%s, %s connections, pipeline %s", c.name, rig.Thousands(c.conns), rig.Thousands(c.depth))
+}
+
+// stretch returns how long the cell is measured. With millions of requests in flight, the usual window is less
+// than one pipeline for each connection, and would show only how a server allocates its buffers.
+func (c cell) stretch(window time.Duration) time.Duration {
+	if c.conns*c.depth >= 1_000_000 {
+		return 8 * window
+	}
+	return window
 }
 
 func cells() (all []cell) {
@@ -68,14 +70,15 @@ func cells() (all []cell) {
 func Run(r *rig.Rig) {
 	r.ServerCores, r.ClientCores = "", "" // as people run it
 	only := r.Flags.String("rows", "", "a regular expression that selects cells")
-	window := r.Flags.Duration("time", 500*time.Millisecond, "how long each measurement takes at least")
+	window := r.Flags.Duration("time", 500*time.Millisecond, "how long each measurement takes; eight times as long with a million requests in flight")
 	rounds := r.Flags.Int("rounds", 7, "rounds for a cell that looks slow, whose medians then count")
 	r.Parse()
 	r.NeedPeer()
 	selected := rig.Must(regexp.Compile(*only))
 	allowOpenFiles()
 
-	rig.Caption("redis-benchmark against a new server, for at least %v from when all connections are busy. Nothing is pinned.", *window)
+	rig.Caption("redis-benchmark against a new server, for %v from when all connections are busy, or eight times "+
+		"as long with a million requests in flight. Nothing is pinned.", *window)
 	r.Comparison("Thousand requests a second")
 	var slow []string
 	measured := 0
@@ -131,25 +134,14 @@ func measure(r *rig.Rig, p rig.Program, c cell, window time.Duration) float64 {
 	rig.Await("redis-benchmark has connected", func() bool { return s.Info("connected_clients") > float64(c.conns) })
 	time.Sleep(window / 2)
 	before, began := s.Info("total_commands_processed"), time.Now()
-	completed := c.count(func() float64 {
-		time.Sleep(window)
-		before++ // the previous INFO
-		return s.Info("total_commands_processed") - before
-	})
+	time.Sleep(c.stretch(window))
+	completed := s.Info("total_commands_processed") - before - 1 // without the first INFO
 	rate := completed / time.Since(began).Seconds()
 
 	if refused, left := s.Info("total_error_replies"), s.Info("connected_clients"); refused > 0 || left <= float64(c.conns) {
 		rig.Check(fmt.Errorf("%s, %v: %v error replies, and %v connections are left", p.Name, c, refused, left-1))
 	}
 	return rate
-}
-
-// count returns the requests that are completed after enough windows. next waits for one more window, and returns the count so far.
-func (c cell) count(next func() float64) (completed float64) {
-	for n := 0; n < mostWindows && completed < float64(leastPipelines*c.conns*c.depth); n++ {
-		completed = next()
-	}
-	return completed
 }
 
 // allowOpenFiles passes this process's limit on to redis-benchmark. Go raises it only for the process itself.

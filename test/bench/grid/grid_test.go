@@ -26,24 +26,3 @@ func TestOnlyACellThatStaysSlowFails(t *testing.T) {
 		}
 	}
 }
-
-func TestMeasurementCoversSeveralPipelines(t *testing.T) {
-	for _, tt := range []struct {
-		name      string
-		perWindow float64
-		want      int
-	}{
-		{"one window is enough", 3000, 1},
-		{"a window has only one pipeline for each connection", 1000, 3},
-		{"the server has collapsed", 0, mostWindows},
-	} {
-		windows := 0
-		completed := cell{conns: 100, depth: 10}.count(func() float64 {
-			windows++
-			return float64(windows) * tt.perWindow
-		})
-		if windows != tt.want || completed != float64(windows)*tt.perWindow {
-			t.Errorf("%s: %v requests in %d windows, want %d windows", tt.name, completed, windows, tt.want)
-		}
-	}
-}
