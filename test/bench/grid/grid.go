@@ -41,10 +41,10 @@ func (c cell) String() string {
 	return fmt.Sprintf("%s, %s connections, pipeline %s", c.name, rig.Thousands(c.conns), rig.Thousands(c.depth))
 }
 
-// stretch returns how long the cell is measured. With millions of requests in flight, the usual window is less
-// than one pipeline for each connection, and would show only how a server allocates its buffers.
+// stretch returns how long the cell is measured. With 500,000 requests in flight, the usual window can be less
+// than one pipeline for each connection, which is too little for a steady rate.
 func (c cell) stretch(window time.Duration) time.Duration {
-	if c.conns*c.depth >= 1_000_000 {
+	if c.conns*c.depth >= 500_000 {
 		return 8 * window
 	}
 	return window
@@ -70,7 +70,7 @@ func cells() (all []cell) {
 func Run(r *rig.Rig) {
 	r.ServerCores, r.ClientCores = "", "" // as people run it
 	only := r.Flags.String("rows", "", "a regular expression that selects cells")
-	window := r.Flags.Duration("time", 500*time.Millisecond, "how long each measurement takes; eight times as long with a million requests in flight")
+	window := r.Flags.Duration("time", 500*time.Millisecond, "how long each measurement takes; eight times as long with 500,000 or more requests in flight")
 	rounds := r.Flags.Int("rounds", 7, "rounds for a cell that looks slow, whose medians then count")
 	r.Parse()
 	r.NeedPeer()
@@ -78,7 +78,7 @@ func Run(r *rig.Rig) {
 	allowOpenFiles()
 
 	rig.Caption("redis-benchmark against a new server, for %v from when all connections are busy, or eight times "+
-		"as long with a million requests in flight. Nothing is pinned.", *window)
+		"as long with 500,000 or more requests in flight. Nothing is pinned.", *window)
 	r.Comparison("Thousand requests a second")
 	var slow []string
 	measured := 0
