@@ -223,7 +223,7 @@ arm64: test-bin ## Test one area: under qemu-user: the dialogues, the vector cod
 	SKEIN_ARM64=$(CURDIR)/$(BIN)/arm64/skein $(call PROCESS_TEST,test) ./arch
 
 # The gate's share of the race detector: the packages with the most locks, and servers under concurrent load.
-RACE_PACKAGES := ./internal/command/engine ./internal/command/locking ./internal/command/effects ./internal/durable/repl
+RACE_PACKAGES := ./internal/command/engine ./internal/command/locking ./internal/command/effects ./internal/durable/repl/...
 RACE_E2E := ^Test(Differential|NoCommandCrashesOrHangs|FailoverUnderWriters|SlotMigration|SafeSlotTravels|ScriptsAreAtomic|SharedUsers|Standalone)$$
 
 .PHONY: race-smoke

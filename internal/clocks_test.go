@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,12 +22,12 @@ const wallReadings = `
 	shown by INFO, LATENCY and the status page: observe.Observer.Attach observe.Observer.ResetStat observe.Observer.notePeak observe.Observer.others observe.hotKeys.get observe.Observer.server observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Collect
 	a forged message of the bus, in tests: fakepeer.Peer.Entry
-	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.transfer.write repl.peer.sendRest
+	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.feed.transfer.write repl.feed.peer.sendRest
 	when keys expire: migration.bykey.Settler.withKey migration.bykey.Settler.carryOut search.*.Catalog.now expire.Expirer.expireAll expire.Expirer.expireLocalKey expire.Expirer.Awaited expire.Expirer.Help expire.Expirer.Reclaim engine.Engine.collectKeyspace
-	when keys of a file expire: aside.Keeper.allExpired aside.Keeper.surveyRDB aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
+	when keys of a file expire: aside.Keeper.allExpired aside.Keeper.surveyRDB aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.follow.Replica.loadOptions
 	when keys were used: evict.Evictor.makeRoom recompress.Repacker.shrink snapshot.Dataset.Begin migration.byslot.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.relock engine.Session.Replay engine.Session.pauseBatch
-	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.publish
+	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.feed.Replicas.Confirm repl.Repl.publish
 	a deadline that is over: progress.Conn.check netio.longAgo migration.byslot.exporter.connect
 	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.expired restorer.restore.countMissing
 	the date functions of FT.AGGREGATE: search.*.timeOf search.*.secondsOf
@@ -48,7 +49,7 @@ const systemReadings = `
 	sockets: netio.Server.watchPatience netio.watchedConn.look netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.Connected netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.link.authenticate bus.Bus.withClient bus.Bus.handshakeHangs netio.Server.displaceStranger
 	the time to log in: netio.newConn netio.Conn.lateForLogin netio.Conn.limitTrial web.newHTTPServer
 	how long work takes, and how much it may: engine.trimmer.run engine.trimmer.empty engine.trimmer.rest server.engineNode.AwaitLogReaders expire.Expirer.Cycle expire.Expirer.Help defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done meter.Stats.OverLimit server.Server.cron memlimit.Limiter.CollapsePages memlimit.Holes.outwait memlimit.Limiter.outwaitSnapshot defrag.Defragmenter.Run
-	a moment's patience with running commands: engine.scriptQueue.await locking.StreakLock.startTimer engine.Engine.awaitUnlessBusy server.Server.watchLocks bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.New netio.Server.now netio.Conn.raiseFence netio.Server.lookAtFences
+	a moment's patience with running commands: engine.scriptQueue.await locking.StreakLock.startTimer engine.Engine.awaitUnlessBusy server.Server.watchLocks bus.Bus.Current bus.Bus.pauseWrites repl.feed.Replicas.Pace repl.feed.rounds.await netio.New netio.Server.now netio.Conn.raiseFence netio.Server.lookAtFences
 	disks: server.Server.beginShortStart server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas shutdown.Coordinator.awaitIndexes shutdown.Coordinator.prepare shutdown.Coordinator.keepRedirecting shutdown.Coordinator.leaveCluster bus.Bus.HandOver
 	the process's memory and log: observe.recent.get memlimit.Limiter.LimitOutput tlsconf.failureLog.add
@@ -60,13 +61,15 @@ const systemReadings = `
 `
 
 func TestNodesGoByTheirClock(t *testing.T) {
-	for _, dir := range []string{"command/engine", "command/admit", "command/clients", "command/locking", "command/meter", "command/parking", "command/effects", "command/expire", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/ondisk", "cluster/bus", "cluster/commands", "cluster/definitions", "server/dataload", "server/shutdown", "server/netio", "server/memlimit", "server/network", "server/tlsconf", "server/web", "server"} {
+	for _, dir := range []string{"command/engine", "command/admit", "command/clients", "command/locking", "command/meter", "command/parking", "command/effects", "command/expire", "command/acl", "command/observe", "durable/changelog", "durable/repl", "durable/repl/feed", "durable/repl/follow", "durable/repl/hold", "durable/repl/local", "cluster/ondisk", "cluster/bus", "cluster/commands", "cluster/definitions", "server/dataload", "server/shutdown", "server/netio", "server/memlimit", "server/network", "server/tlsconf", "server/web", "server"} {
 		var own strings.Builder
 		names, rules := parseRules(t, systemReadings)
 		for _, name := range names {
 			own.WriteString(name + ":")
 			for _, f := range rules[name] {
-				if strings.HasPrefix(f, strings.ReplaceAll(shortName(dir), "/", ".")+".") {
+				rest, below := strings.CutPrefix(f, strings.ReplaceAll(shortName(dir), "/", ".")+".")
+				next, _, _ := strings.Cut(rest, ".")
+				if _, err := os.Stat(filepath.Join(dir, next)); below && err != nil { // else it is in a subpackage
 					own.WriteString(" " + f)
 				}
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/rawio"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
-	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/repl/follow"
 	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/server/process"
 )
@@ -60,7 +60,7 @@ func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.Rea
 		conn.Close()
 		return nil, fmt.Errorf("cannot log in to the primary: %v", err)
 	case loggedIn != nil:
-		return repl.LoggedIn{ReadWriteCloser: s.logins.UntilRotation(rawio.Wrap(conn), conn, primary, secret)}, nil
+		return follow.LoggedIn{ReadWriteCloser: s.logins.UntilRotation(rawio.Wrap(conn), conn, primary, secret)}, nil
 	}
 	return rawio.Wrap(conn), nil
 }

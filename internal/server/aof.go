@@ -46,7 +46,7 @@ func (s *Server) newAOF() {
 func (s *Server) switchAOF() error {
 	if !s.Config.AppendOnly.Get() {
 		s.aof.SwitchOff()
-		s.repl.Unlogged()
+		s.repl.Feed.Unlogged()
 		return nil
 	}
 	if err := s.aof.SwitchOn(); err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/command/rights"
-	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/repl/follow"
+	"github.com/skeindb/skein/internal/durable/repl/local"
 	"github.com/skeindb/skein/internal/server/shutdown"
 )
 
@@ -69,11 +70,11 @@ func (s *Server) WithDataLocked(f func()) {
 func (s *Server) Bus() *bus.Bus { return s.bus }
 
 // AskReplicas makes the replicas report their offsets at once.
-func (s *Server) AskReplicas() { s.repl.AskAcks() }
+func (s *Server) AskReplicas() { s.repl.Feed.AskAcks() }
 
 // InSync reports whether every connected replica has all writes.
 func (s *Server) InSync() bool {
-	in, of, _ := s.repl.InSync()
+	in, of, _ := s.repl.Feed.InSync()
 	return in == of
 }
 
@@ -90,7 +91,7 @@ func (s *Server) HasData() bool {
 	if s.engine.Gates.Closed(gate.Loading | gate.Recovery) {
 		return false
 	}
-	v, st := s.bus.InForce(), s.repl.Status()
+	v, st := s.bus.InForce(), s.repl.Replica.Status()
 	return v != nil && v.Myself().Flags.Has(model.FlagReplica) == st.Replica && (!st.Replica || st.LinkUp)
 }
 
@@ -100,7 +101,7 @@ type State struct {
 	// Loading is set while the node reads its data, or checks whether a replica has
 	// newer data.
 	Loading bool
-	Repl    repl.Status
+	Repl    follow.Status
 	// Unapplied counts the commands of a primary or of the AOF that failed here.
 	Unapplied int64
 	// AOFCurrent is set while a restart would load the present data set from the AOF: the
@@ -112,7 +113,7 @@ type State struct {
 func (s *Server) State() State {
 	durable, logging := s.aof.Durable()
 	v := s.bus.View()
-	return State{View: v, Loading: s.engine.Gates.Closed(gate.Loading|gate.Recovery) || s.engine.Gates.Paused(gate.Definitions) || v.Recovery.Active, Repl: s.repl.Status(),
+	return State{View: v, Loading: s.engine.Gates.Closed(gate.Loading|gate.Recovery) || s.engine.Gates.Paused(gate.Definitions) || v.Recovery.Active, Repl: s.repl.Replica.Status(),
 		Unapplied: s.engine.Stats.Unexpected.Load(), AOFCurrent: logging && durable >= 0 && !s.engine.Gates.Closed(gate.Misconf)}
 }
 
@@ -123,7 +124,7 @@ func (s *Server) SlotKeys(slot int) (keys int, hidden bool) {
 }
 
 // simulatedSpool returns a file of Env.FS that holds the snapshot of a full sync until it is closed.
-func (s *Server) simulatedSpool() (repl.Spool, error) {
+func (s *Server) simulatedSpool() (local.Spool, error) {
 	path := s.Config.Path("temp-repl.rdb")
 	f, err := s.env.FS.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {

@@ -75,7 +75,7 @@ func (s *Server) loaded(fn func() error) error {
 		return engine.ErrLoadRunning
 	}
 	defer s.aof.AwaitCurrent()
-	return s.repl.Suspend(fn)
+	return s.repl.Replica.Suspend(fn)
 }
 
 // stopProcess stops the process, and returns after SIGCONT.

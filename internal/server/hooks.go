@@ -37,7 +37,7 @@ type engineNode struct{ s *Server }
 
 func (n engineNode) Flushed()               { n.s.saver.Flushed() }
 func (n engineNode) ConnectionBytes() int64 { return n.s.net.Held() }
-func (n engineNode) Replicas() int          { return n.s.repl.Replicas() }
+func (n engineNode) Replicas() int          { return n.s.repl.Feed.Count() }
 
 func (n engineNode) AwaitLogReaders(limit time.Duration) bool {
 	const aofSlack = 4 << 20
@@ -46,5 +46,5 @@ func (n engineNode) AwaitLogReaders(limit time.Duration) bool {
 	for n.s.aof.Buffered() > aofSlack && ctx.Err() == nil {
 		time.Sleep(time.Millisecond)
 	}
-	return ctx.Err() == nil && (n.Replicas() == 0 || n.s.repl.Await(ctx, n.s.repl.Offset(), limit, n.s.repl.Online))
+	return ctx.Err() == nil && (n.Replicas() == 0 || n.s.repl.Feed.Await(ctx, n.s.repl.Offset(), limit, n.s.repl.Feed.Online))
 }

@@ -14,8 +14,8 @@ func (s *Server) newObserver() *observe.Observer {
 		Config: s.Config, Heap: s.heap, RunID: s.RunID, Build: Release(), Commit: commit(),
 		Simulated: s.env.simulated(), Events: s.events,
 		Traffic: func() observe.Traffic {
-			n, r := s.net.Totals(), &s.repl.Stats
-			return observe.Traffic{BytesIn: n.BytesIn, BytesOut: n.BytesOut, Reads: n.ReadCalls, ReplIn: r.BytesIn.Load(), ReplOut: r.BytesOut.Load()}
+			n, r := s.net.Totals(), s.repl
+			return observe.Traffic{BytesIn: n.BytesIn, BytesOut: n.BytesOut, Reads: n.ReadCalls, ReplIn: r.Replica.BytesIn.Load(), ReplOut: r.Feed.Stats.BytesOut.Load()}
 		},
 		SlotsPaused: func() bool { return s.mover != nil && s.mover.Pauses() },
 		Membership:  s.membership,
@@ -23,8 +23,8 @@ func (s *Server) newObserver() *observe.Observer {
 		Container:   s.memory.Cgroup,
 		Counted:     s.memory.Used,
 		Buffers: func() observe.Buffers {
-			total, forReplicas, snapshot := s.repl.Buffered()
-			b := observe.Buffers{Backlog: total - forReplicas, Replicas: forReplicas + snapshot, Ahead: s.repl.Ahead(), AOF: s.aof.Buffered()}
+			total, forReplicas, snapshot := s.repl.Feed.Buffered()
+			b := observe.Buffers{Backlog: total - forReplicas, Replicas: forReplicas + snapshot, Ahead: s.repl.Replica.Ahead().InMemory, AOF: s.aof.Buffered()}
 			if s.bus != nil {
 				_, b.Links = s.bus.LinkMemory()
 			}
@@ -68,7 +68,7 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			s.observer.ResetStat()
 			s.net.ResetStat()
 			s.defrag.ResetStat()
-			s.repl.Stats.Reset()
+			s.repl.ResetStats()
 			s.aof.ResetStat()
 			if s.bus != nil && s.Config.Valkey() {
 				s.bus.ResetStat()

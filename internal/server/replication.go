@@ -15,7 +15,11 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/durable/aside"
 	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/insync"
 	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/repl/feed"
+	"github.com/skeindb/skein/internal/durable/repl/follow"
+	"github.com/skeindb/skein/internal/durable/repl/local"
 	"github.com/skeindb/skein/internal/durable/role"
 )
 
@@ -29,18 +33,18 @@ func (s *Server) newRepl() {
 	}
 	if c.ClusterEnabled.Get() {
 		o.Cluster = replCluster{s}
-		o.Members = replCluster{s}.members
+		o.Feed.Members = replCluster{s}.members
 	} else {
 		delay := c.Directive("repl-diskless-sync-delay")
-		o.WantsGrace = func() bool { return len(c.Startup(delay).Lines) == 0 } // whoever writes 0 wants no delay
+		o.Feed.WantsGrace = func() bool { return len(c.Startup(delay).Lines) == 0 } // whoever writes 0 wants no delay
 	}
 	s.repl = repl.New(o)
-	c.OnChanges(func([]config.Change) error { s.repl.ForgetSlow(); return nil }, "client-output-buffer-limit", "repl-write-floor")
+	c.OnChanges(func([]config.Change) error { s.repl.Feed.ForgetSlow(); return nil }, "client-output-buffer-limit", "repl-write-floor")
 	c.OnChanges(func([]config.Change) error { s.repl.Refresh(); return nil },
 		"min-replicas-to-write", "min-replicas-max-lag", "replica-read-only", "replica-serve-stale-data", "repl-backlog-size", "client-output-buffer-limit")
 }
 
-// replCluster implements repl.Cluster. Its methods are called only once the bus exists.
+// replCluster implements local.Cluster. Its methods are called only once the bus exists.
 type replCluster struct{ s *Server }
 
 func (c replCluster) NodeID() string { return c.s.bus.View().Myself().ID.String() }
@@ -57,12 +61,12 @@ func (c replCluster) PrimaryID() string {
 	return ""
 }
 
-// members is repl.Options.Members.
-func (c replCluster) members() (all []repl.Member) {
+// members is feed.Options.Members.
+func (c replCluster) members() (all []feed.Member) {
 	v := c.s.bus.View()
 	for _, n := range v.Nodes {
 		if n.Primary == v.Myself().ID {
-			all = append(all, repl.Member{ID: n.ID.String(), IP: n.Addr.IP, Ports: [2]int{int(n.Addr.Port), int(n.Addr.TLSPort)}, Skein: n.RunsSkein(),
+			all = append(all, feed.Member{ID: n.ID.String(), IP: n.Addr.IP, Ports: [2]int{int(n.Addr.Port), int(n.Addr.TLSPort)}, Skein: n.RunsSkein(),
 				Answers: n.Answers && !n.Flags.Any(model.FlagFail|model.FlagPFail),
 				Standby: n.Flags.Has(model.FlagNoFailover),
 				Unfit:   n.Flags.Has(model.FlagNoFailover) || n.Health.Any(model.HealthCannotServe|model.HealthConfUnsaved)})
@@ -78,15 +82,15 @@ func (r replStorage) KeepSnapshot(received io.Reader) func(bool) {
 	return r.s.saver.KeepSnapshot(received)
 }
 
-func (r replStorage) describe(with repl.Replacement) aside.FullSync {
+func (r replStorage) describe(with follow.Replacement) aside.FullSync {
 	return aside.FullSync{Ancestry: with.Ancestry, Keys: with.Keys, Logged: r.s.aof.Current()}
 }
 
-func (r replStorage) Protect(ctx context.Context, with repl.Replacement) error {
+func (r replStorage) Protect(ctx context.Context, with follow.Replacement) error {
 	return r.s.aside.BeforeFullSync(ctx, r.describe(with))
 }
 
-func (r replStorage) BeforeLoad(with repl.Replacement) {
+func (r replStorage) BeforeLoad(with follow.Replacement) {
 	r.s.aside.Dropping(r.describe(with))
 	r.s.aof.SwitchOff()
 }
@@ -135,7 +139,7 @@ func (s *Server) startRole() {
 }
 
 // newSpool returns a temporary file for the snapshot of a full sync.
-func (s *Server) newSpool() (repl.Spool, error) {
+func (s *Server) newSpool() (local.Spool, error) {
 	if s.env.simulated() {
 		return s.simulatedSpool()
 	}
@@ -180,7 +184,7 @@ func (s *Server) safeReplicas() int {
 	return 1
 }
 
-func (s *Server) replSettings() repl.Settings {
+func (s *Server) replSettings() local.Settings {
 	c := s.Config
 	seconds := func(n int64) time.Duration { return time.Duration(n) * time.Second }
 	out := c.ClientOutputBufferLimit.Get()[config.ClassReplica]
@@ -193,13 +197,13 @@ func (s *Server) replSettings() repl.Settings {
 	}
 	backlog := s.memory.BufferLimit(c.ReplBacklogSize.Get())
 	hard, paced := s.memory.ReplicaLimits(out.Hard, backlog)
-	return repl.Settings{
+	return local.Settings{
 		BacklogSize: backlog, BacklogTTL: seconds(c.ReplBacklogTTL.Get()),
 		PingPeriod: seconds(c.ReplPingReplicaPeriod.Get()), Timeout: seconds(c.ReplTimeout.Get()),
 		Diskless: c.ReplDisklessSync.Get(), TCPDelay: c.ReplDisableTCPNodelay.Get(),
 		DisklessDelay: seconds(c.ReplDisklessSyncDelay.Get()), DisklessMax: int(c.ReplDisklessSyncMaxReplicas.Get()),
 		RDBChannel: c.ReplRDBChannel.Get(), DualChannel: c.DualChannelReplicationEnabled.Get(), SyncBuffer: s.memory.SyncBufferLimit(s.inboxLimit()),
-		SyncDiskLimit: c.ReplicaFullSyncDiskLimit.Get(), OverflowFrom: repl.DefaultOverflowFrom,
+		SyncDiskLimit: c.ReplicaFullSyncDiskLimit.Get(), OverflowFrom: local.DefaultOverflowFrom,
 		OutputHard: hard, OutputPaced: paced, OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
 		MinReplicas: int(c.MinReplicasToWrite.Get()), SafeReplicas: s.safeReplicas(), AwaitDisks: s.ack.RequireDisk.Load(),
 		SafeTimeout: time.Duration(c.ClusterSafeReplicaTimeout.Get()) * time.Millisecond, MinReplicasMaxLag: seconds(c.MinReplicasMaxLag.Get()),
@@ -232,8 +236,11 @@ func (c clusterRepl) Origin() string        { return c.changes.Origin() }
 func (c clusterRepl) SetOrigin(o string)    { c.changes.SetOrigin(o) }
 func (c clusterRepl) MissedWrites() bool    { return c.changes.MissedWrites() }
 
-func (c clusterRepl) Follow(host string, port int, full bool) {
-	c.Repl.Follow(host, port, repl.FollowOptions{Full: full})
+func (c clusterRepl) CatchingUp() bool { return c.Replica.CatchingUp() }
+func (c clusterRepl) Silence(yes bool) { c.Replica.Silence(yes) }
+
+func (c clusterRepl) SafeReport() (joined []insync.Member, failing [][40]byte, number uint64) {
+	return c.Feed.SafeReport()
 }
 func (c clusterRepl) Generation(id string) uint64 { return changelog.Generation(id) }
 func (c clusterRepl) Position() model.Position {
@@ -245,7 +252,7 @@ func (c clusterRepl) Position() model.Position {
 	return p
 }
 func (c clusterRepl) Link() (up bool, age time.Duration) {
-	switch st := c.Status(); {
+	switch st := c.Replica.Status(); {
 	case st.LinkUp:
 		return true, max(st.SinceIO, 0)
 	case st.NeverUp, !st.Replica: // a demoted primary follows only once its running commands have ended

@@ -22,7 +22,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/unshard"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/durable/aof"
-	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/repl/feed"
 )
 
 // newMover makes the node's part in migrations of whole slots.
@@ -40,7 +40,7 @@ func (s *Server) newMover() {
 		AwaitTargets:  s.unsharded.AwaitTargets,
 		LinkDown: func() bool {
 			p := primary()
-			return !s.repl.Status().LinkUp || p != nil && p.Flags.Any(model.FlagFail|model.FlagPFail)
+			return !s.repl.Replica.Status().LinkUp || p != nil && p.Flags.Any(model.FlagFail|model.FlagPFail)
 		},
 		FollowsSkein: func() bool {
 			p := primary()
@@ -61,7 +61,7 @@ func (s *Server) newMover() {
 				InboxLimit:    s.inboxLimit(), WaitsReplicas: c.ClusterMigrateWaitsReplicas.Get()}
 		},
 		Dial: s.peers.DialAddr, LogIn: s.logInForMigration,
-		Repl: moverRepl{s.repl, s}, SyncFile: s.syncAOF, KeyDelay: c.SaveDelay, Functions: s.functions.Sources,
+		Repl: moverRepl{s.repl.Feed, s}, SyncFile: s.syncAOF, KeyDelay: c.SaveDelay, Functions: s.functions.Sources,
 	})
 	s.data.SlotImports = slotImportSection{s.mover}
 	s.data.SlotTask = slotTaskSection{s.mover}
@@ -86,12 +86,12 @@ func (t moverTasks) Imports(slot int) bool  { return t.s.mover.Imports(slot) }
 
 // moverRepl implements byslot.Replication.
 type moverRepl struct {
-	*repl.Repl
+	*feed.Replicas
 	s *Server
 }
 
 func (r moverRepl) OpenTail(begin func() error) (byslot.Tail, error) {
-	t, err := r.Repl.OpenTail(begin)
+	t, err := r.Replicas.OpenTail(begin)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (r moverRepl) OpenTail(begin func() error) (byslot.Tail, error) {
 }
 
 func (r moverRepl) AwaitReplicas(ctx context.Context, limit time.Duration) bool {
-	return moveReplicas{r.s}.await(ctx, r.Offset(), limit)
+	return moveReplicas{r.s}.await(ctx, r.s.repl.Offset(), limit)
 }
 
 func (r moverRepl) UnawareReplica(besides []string) bool {

@@ -1,4 +1,4 @@
-// Package replclient speaks the replica's side of the replication protocol, for package repl and for the
+// Package replclient speaks the replica's side of the replication protocol, for package follow and for the
 // tools. What to do with a snapshot or a stream is left to them.
 //
 // Read replclient.go (the handshake), snapshot.go (its framing) and follow.go (a stream without a snapshot).
@@ -18,7 +18,18 @@ import (
 const (
 	Unsharded = "skein-unsharded" // the replica knows unsharded databases
 	Observer  = "skein-observer"  // it is a tool, and can never serve the data
+	Overflow  = "skein-overflow"  // it can keep the stream on its disk during a full sync
+	HasCopy   = "skein-has-copy"  // it is at the offset 0 and has data; a new server's PSYNC looks the same
 )
+
+// The words of REPLCONF capa by which a replica offers a second connection for the snapshot.
+const (
+	OffersRDBChannel  = "rdb-channel-repl" // in Redis's way
+	OffersDualChannel = "dual-channel"     // in Valkey's way
+)
+
+// EndOff begins the line by which that connection hears where its snapshot is cut, in Valkey's way.
+const EndOff = "$ENDOFF:"
 
 // Capabilities returns the command that announces what this package can read, and more.
 func Capabilities(more ...string) []string {

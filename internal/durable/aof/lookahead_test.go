@@ -17,10 +17,10 @@ func TestLoadingReplicaKnowsWhereItsLogEnds(t *testing.T) {
 		c := l.Client()
 		c.Do("SET old 1")
 		l.rewrite()
-		l.Repl.Append(cmds("PING"))
+		l.Repl.Feed.Append(cmds("PING"))
 		c.Send("SELECT 1", "MULTI", "INCR n", "SELECT 2", "INCR m", "EXEC")
 		want := l.Changes.DataPoint()
-		l.Repl.Append(cmds("PING"))
+		l.Repl.Feed.Append(cmds("PING"))
 
 		n := emptyNode(t)
 		view := *n.E.View()

@@ -19,7 +19,7 @@ import (
 
 // withBacklog makes the node keep a backlog, as its first replica does.
 func (l *lab) withBacklog() *lab {
-	tail, err := l.Repl.OpenTail(func() error { return nil })
+	tail, err := l.Repl.Feed.OpenTail(func() error { return nil })
 	if err != nil {
 		l.T.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 			case 1:
 				c.Send("MULTI", "INCR n", fmt.Sprint("SELECT ", rnd.IntN(3)), "INCR m", "EXEC")
 			case 2:
-				l.Repl.Append(cmds("PING"))
+				l.Repl.Feed.Append(cmds("PING"))
 			default:
 				c.Send(fmt.Sprint("RPUSH l ", i))
 			}
@@ -120,7 +120,7 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 		del := cmds("DEL absent")
 		l.Changes.Append(at.DB, at.DB, bytes.Repeat(del, 2))
 		had[key{at.ID, at.Offset + int64(len(del))}] = l.Data()
-		l.Repl.Append(cmds("PING"))
+		l.Repl.Feed.Append(cmds("PING"))
 		had[key{at.ID, at.Offset + 2*int64(len(del))}] = l.Data()
 		note()
 

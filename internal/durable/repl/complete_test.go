@@ -21,12 +21,12 @@ func TestComplete(t *testing.T) {
 	}
 	becomes := func(when string) {
 		t.Helper()
-		eventually(t, when, r.repl.log.Complete, func() string { return fmt.Sprintf("%+v", r.repl.Status()) })
+		eventually(t, when, r.repl.log.Complete, func() string { return fmt.Sprintf("%+v", r.repl.Replica.Status()) })
 	}
 	p.client().want("SET k v", "+OK")
 	is(true, "a primary")
 	r.links.cut(true) // no connection is made
-	r.repl.Follow("127.0.0.1", p.port, FollowOptions{Full: true})
+	r.repl.Follow("127.0.0.1", p.port, true)
 	is(false, "asked for everything")
 	r.links.cut(false)
 	becomes("full sync")
@@ -35,7 +35,7 @@ func TestComplete(t *testing.T) {
 	is(true, "the link is cut")
 	r.repl.Promote()
 	is(true, "promoted")
-	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	r.repl.Follow("127.0.0.1", p.port, false)
 	is(true, "follows again and may continue")
 	r.repl.log.SetComplete(false)
 	is(false, "distrusted")

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/durable/repl/feed"
 )
 
 // Writes take both ways to the replica, in the right order, and none waits for the tick.
@@ -14,10 +16,10 @@ func TestWritersAndTheFeedShareTheStream(t *testing.T) {
 	primary, replica := newNode(t, nil), newNode(t, nil)
 	c := primary.client()
 	replica.client().want(fmt.Sprint("REPLICAOF 127.0.0.1 ", primary.port), "+OK")
-	eventually(t, "the replica is online", func() bool { return primary.repl.Online() == 1 }, primary.infoText)
+	eventually(t, "the replica is online", func() bool { return primary.repl.Feed.Online() == 1 }, primary.infoText)
 	defer primary.repl.clock.Hold()()
-	for i, sizes := range [][]int{{1}, {directBytes / 2, 1, 1, 1}, {2 * directBytes}, {1}, {1 << 20, 1}, {1}} {
-		time.Sleep(2 * directGap)
+	for i, sizes := range [][]int{{1}, {feed.DirectBytes / 2, 1, 1, 1}, {2 * feed.DirectBytes}, {1}, {1 << 20, 1}, {1}} {
+		time.Sleep(2 * feed.DirectGap)
 		for _, size := range sizes {
 			c.do("APPEND log " + strings.Repeat(fmt.Sprint(i), size))
 		}
@@ -28,16 +30,17 @@ func TestWritersAndTheFeedShareTheStream(t *testing.T) {
 func TestWritersDoNotWaitForAStalledReplica(t *testing.T) {
 	primary, replica := newNode(t, func(s *Settings) { s.Timeout = time.Hour }), newNode(t, func(s *Settings) { s.Timeout = time.Hour })
 	c := primary.client()
+	c.want("PING", "+PONG") // so that the replica's connection is the second
 	replica.client().want(fmt.Sprint("REPLICAOF 127.0.0.1 ", primary.port), "+OK")
-	eventually(t, "the replica is online", func() bool { return primary.repl.Online() == 1 }, primary.infoText)
-	link := primary.repl.allPeers()[0].conn
+	eventually(t, "the replica is online", func() bool { return primary.repl.Feed.Online() == 1 }, primary.infoText)
+	link := primary.accepted(1)
 	syscall.SetsockoptInt(link.FD(), syscall.SOL_SOCKET, syscall.SO_SNDBUF, 16<<10)
 	func() {
 		replica.repl.log.LockApply()
 		defer replica.repl.log.UnlockApply()
 		for i, stuck := 0, 0; stuck < 20; i++ {
-			time.Sleep(2 * directGap)
-			if c.do("APPEND log " + strings.Repeat(fmt.Sprint(i%10), directBytes/2)); link.OutputPending() > 0 {
+			time.Sleep(2 * feed.DirectGap)
+			if c.do("APPEND log " + strings.Repeat(fmt.Sprint(i%10), feed.DirectBytes/2)); link.OutputPending() > 0 {
 				stuck++
 			}
 		}

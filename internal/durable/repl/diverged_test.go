@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/clients"
 )
 
 // A write that cannot be carried out is not passed over: what is behind it is not
@@ -29,7 +27,7 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 			t.Parallel()
 			a := newNode(t, nil)
 			f := newFakePrimary(t)
-			a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+			a.repl.Follow("127.0.0.1", f.port, true)
 			var stream []byte
 			for line := range strings.SplitSeq(tt.stream, "|") {
 				stream = resp.AppendCommandStrings(stream, strings.Fields(line)...)
@@ -47,7 +45,7 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 				w.expect("REPLCONF ACK 100")
 				before := set("before", "1")
 				w.send(before + string(stream) + set("behind", "1"))
-				want := fmt.Sprintf("will be requested in %v", a.repl.retry*pause)
+				want := fmt.Sprintf("will be requested in %v", retry*pause)
 				eventually(t, want, func() bool { return strings.Contains(a.logs.String(), want) }, a.logs.String)
 				if i == 0 && (!a.repl.log.MissedWrites() || !strings.Contains(a.infoText(), "slave_priority:0\r\n")) {
 					t.Errorf("the replica offers itself for promotion:\n%s", a.infoText())
@@ -89,7 +87,7 @@ func TestWritableReplicaStopsAtUnreadablePayload(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, func(s *Settings) { s.ReadOnly = false })
 	f := newFakePrimary(t)
-	a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+	a.repl.Follow("127.0.0.1", f.port, true)
 	w := f.accept()
 	w.shake(a.port)
 	w.expect("PSYNC ? -1")
@@ -100,58 +98,5 @@ func TestWritableReplicaStopsAtUnreadablePayload(t *testing.T) {
 	eventually(t, "the end of the link", a.repl.log.MissedWrites, a.logs.String)
 	if got := a.content(); got["0/before"] == "" || got["0/behind"] != "" {
 		t.Errorf("keys %v, want all up to RESTORE and none behind it", got)
-	}
-}
-
-// A failure is skipped only if a full sync would not fix it.
-func TestFailuresPassedOver(t *testing.T) {
-	t.Parallel()
-	slots := &command.Spec{Name: "cluster", Group: command.Cluster}
-	write := &command.Spec{Name: "rpush", Group: command.Generic}
-	skip, writable := func(s *Settings) { s.SkipModules = true }, func(s *Settings) { s.ReadOnly = false }
-	for _, tt := range []struct {
-		name    string
-		f       clients.Failure
-		change  func(*Settings)
-		skipped bool
-	}{
-		{"slots", clients.Failure{Name: "cluster|setslot", Spec: slots, Unclear: true}, nil, true},
-		{"a module's, whose data are refused", clients.Failure{Name: "graph.query", Unclear: true}, nil, false},
-		{"a module's, whose data are left out", clients.Failure{Name: "graph.query", Unclear: true}, skip, true},
-		{"another unknown one", clients.Failure{Name: "valuenew", Unclear: true}, skip, false},
-		{"other data", clients.Failure{Name: "rpush", Spec: write}, nil, false},
-		{"other data, which clients may have written", clients.Failure{Name: "rpush", Spec: write}, writable, true},
-		{"an unknown option there", clients.Failure{Name: "rpush", Spec: write, Unclear: true}, writable, false},
-	} {
-		n := newNode(t, tt.change)
-		l := &link{r: n.repl}
-		for range 2 {
-			if got := l.failed(&tt.f); got != tt.skipped {
-				t.Errorf("%s: goes on: %v, want %v", tt.name, got, tt.skipped)
-			}
-		}
-		if said := strings.Count(n.logs.String(), "failing commands are skipped"); tt.skipped != (said == 1) {
-			t.Errorf("%s: logged %d times", tt.name, said)
-		}
-	}
-}
-
-// A link that held for long is followed by a short pause again.
-func TestFullSyncBackoff(t *testing.T) {
-	t.Parallel()
-	n := newNode(t, func(s *Settings) { s.SkipModules = true })
-	f := n.repl.follower.Load()
-	step := n.repl.retry
-	for i, tt := range []struct{ up, want time.Duration }{
-		{0, step}, {0, 2 * step}, {0, 4 * step}, {time.Hour, step}, {step, 2 * step},
-	} {
-		now := time.Now()
-		f.scheduleFullSync(&clients.Failure{Name: "x"}, now.Add(-tt.up))
-		if got := f.until.Sub(now); got < tt.want {
-			t.Errorf("pause %d: %v, want %v", i, got, tt.want)
-		}
-		if f.resyncWait != 2*tt.want {
-			t.Errorf("pause %d: the next would be %v, want %v", i, f.resyncWait, 2*tt.want)
-		}
 	}
 }

@@ -1,34 +1,29 @@
-// Package repl keeps replicas in sync with their primary, in both roles.
+// Package repl is a node's replication. It joins the two halves, and does what involves both.
 //
-// As a primary it feeds each replica from the change log (package changelog): either the rest of
-// the stream, or a snapshot first (transfer). As a replica it connects, performs the handshake,
-// loads a snapshot or continues, and applies the stream (follower). A replica of a replica is
-// served from the same log: the bytes, their offsets and the replication ID are those of the top
-// primary.
+//	            repl              changes of role, FAILOVER, the commands' table, INFO
+//	feed                follow    the primary's half and the replica's; neither knows the other
+//	       hold    local          replies that wait for safe writes; settings and the node's parts
 //
-// repl opens no sockets and writes no files. Connections come from Options.Dial and from
+// Callers use Repl.Feed and Repl.Replica directly for what concerns only one half.
+//
+// Replication opens no sockets and writes no files. Connections come from Options.Dial and from
 // sessions that send PSYNC. REPLICAOF or package bus decides who is primary, and package role
-// holds the result. What repl needs from the layers above it is in three interfaces: Cluster, Storage
-// and RoleObserver.
+// holds the result. Only this package makes a replica a primary or a primary a replica.
 //
-// Read repl.go, roles.go, peer.go, copies.go, successors.go, transfer.go, follower.go, handshake.go, fullsync.go, apply.go,
-// diverged.go, then the commands: commands.go, wait.go, failover.go, info.go. A full sync over two connections is in
-// side.go, sidelink.go and ahead.go. Safe writes are in safe.go.
+// Read repl.go, roles.go, commands.go and failover.go, then the comments of feed and follow.
 //
 // # Goroutines and locks
 //
-// One goroutine does the periodic work; one feeds each replica; one makes snapshots while
-// replicas wait for them; one follows the primary, and another one acknowledges to it.
-// Commands run on the goroutines of their sessions. Take locks in this order:
+// One goroutine does the periodic work of both halves, and one more runs a FAILOVER. Commands run on
+// the goroutines of their sessions. This package has no lock of its own. Take locks in this order:
 //
-//	Repl.feed                 held while the stream or a full sync changes the data set,
-//	                          and by Suspend
-//	changelog.Log.LockApply   held while a part of the primary's stream is applied,
-//	                          and while a standalone node changes its role
-//	slot locks                of package store
-//	the lock of role.Node     held during a transition
-//	Repl.mu                   replicas and what they wait for
-//	the change log's own lock
+//	the lock of Replica.Suspend   held while the stream or a full sync changes the data set
+//	changelog.Log.LockApply       held while a part of the primary's stream is applied,
+//	                              and while a standalone node changes its role
+//	slot locks                    of package store
+//	the lock of role.Node         held during a transition
+//	the other locks of a half     see its comment; they are never held while the other half is called
+//	a leaf                        such as the lock of the change log, or of hold.Replies
 //
 // # Differences from Redis
 //
@@ -39,6 +34,6 @@
 // without persistence leaves no file. It then also saves, which covers the modes of repl-diskless-
 // load that receive no file.
 //
-// During a large full sync, a replica keeps the stream on its disk (overflow.go). That alone could go on
-// for ever, so writers are slowed for a replica that has no more room or cannot catch up (pace.go).
+// During a large full sync, a replica keeps the stream on its disk (follow/overflow.go). That alone could go on
+// for ever, so writers are slowed for a replica that has no more room or cannot catch up (feed/pace.go).
 package repl

@@ -10,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/repl/follow"
 	"github.com/skeindb/skein/internal/durable/role"
 )
 
@@ -28,7 +29,7 @@ const failoverPauseMs = 1 << 52
 
 // failoverCommand implements FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms]. It runs within a cut.
 func (r *Repl) failoverCommand(c *command.Ctx) {
-	if r.o.Cluster != nil {
+	if r.node.Cluster != nil {
 		c.Error("ERR FAILOVER not allowed in cluster mode.")
 		return
 	}
@@ -68,6 +69,8 @@ func (r *Repl) failoverCommand(c *command.Ctx) {
 	}
 	next.timeout = time.Duration(min(timeoutMs, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 	s, st, named := engine.SessionOf(c), r.Role(), next.target.Host != ""
+	servers, _ := r.Feed.Servers(role.Address{})
+	targets, online := r.Feed.Servers(next.target)
 	switch {
 	case s.Client.IsPrimary():
 		c.Error("ERR FAILOVER not allowed in the stream of the primary.")
@@ -81,13 +84,13 @@ func (r *Repl) failoverCommand(c *command.Ctx) {
 		c.Error("ERR No failover in progress.")
 	case st.Replica():
 		c.Error("ERR FAILOVER is not valid when server is a replica.")
-	case r.countPeers((*peer).isServerLocked) == 0:
+	case servers == 0:
 		c.Error("ERR FAILOVER requires connected replicas.")
 	case next.force && (!hasTimeout || !named):
 		c.Error("ERR FAILOVER with force option requires both a timeout and target HOST and IP.")
-	case named && r.countPeers(next.acceptsLocked) == 0:
+	case named && targets == 0:
 		c.Error("ERR FAILOVER target HOST and PORT is not a replica.")
-	case named && r.countPeers(func(p *peer) bool { return next.acceptsLocked(p) && p.state.shownOnline() }) == 0:
+	case named && online == 0:
 		c.Error("ERR FAILOVER target replica is not online.")
 	default:
 		r.slog.Info("FAILOVER requested", "target", targetName(next.target))
@@ -100,12 +103,6 @@ func (r *Repl) failoverCommand(c *command.Ctx) {
 		})
 		c.OK()
 	}
-}
-
-// acceptsLocked reports whether the request allows p as its target. The caller holds r.mu.
-func (f failoverRequest) acceptsLocked(p *peer) bool {
-	ip, port := p.addrLocked()
-	return p.isServerLocked() && (f.target.Host == "" || f.target == role.Address{Host: ip, Port: port})
 }
 
 func targetName(a role.Address) string {
@@ -129,16 +126,16 @@ func (r *Repl) runFailover(ctx context.Context, f failoverRequest) {
 	case <-ctx.Done():
 	}
 	for asked, late := false, false; ctx.Err() == nil; {
-		if _, ready := r.readyTarget(f); ready || late {
+		if _, ready := r.Feed.ServerInSync(f.target); ready || late {
 			r.changeInCut(func() (finish func()) { return r.decideFailover(ctx, f, late) })
 			continue
 		}
 		if !asked { // only if need be: a GETACK that the target has not read when it is promoted costs a full sync
 			asked = true
-			r.AskAcks()
+			r.Feed.AskAcks()
 		}
 		select {
-		case <-r.acked:
+		case <-r.Feed.Acked():
 		case <-deadline:
 			late = true
 		case <-ctx.Done():
@@ -146,23 +143,9 @@ func (r *Repl) runFailover(ctx context.Context, f failoverRequest) {
 	}
 }
 
-// readyTarget returns a replica that the request allows and that has everything.
-func (r *Repl) readyTarget(f failoverRequest) (target role.Address, ok bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	needed, _ := r.neededLocked()
-	for _, p := range r.peers {
-		if f.acceptsLocked(p) && p.hasLocked(needed, inMemory) {
-			target.Host, target.Port = p.addrLocked()
-			return target, true
-		}
-	}
-	return f.target, false
-}
-
 // decideFailover offers the role to the target, gives up, or does nothing yet. It runs within a cut.
 func (r *Repl) decideFailover(ctx context.Context, f failoverRequest, late bool) (finish func()) {
-	target, ready := r.readyTarget(f)
+	target, ready := r.Feed.ServerInSync(f.target)
 	switch {
 	case ctx.Err() != nil, !ready && !late:
 		return nil
@@ -174,7 +157,7 @@ func (r *Repl) decideFailover(ctx context.Context, f failoverRequest, late bool)
 		return r.abortFailover("Replica never caught up before timeout")
 	}
 	r.cancelFailover()
-	return r.followInCut(target, FollowOptions{})
+	return r.followInCut(target, follow.Order{})
 }
 
 // abortFailover ends the failover; this node remains the primary. It runs within a cut. Call finish once
@@ -193,22 +176,13 @@ func (r *Repl) abortFailover(why string) (finish func()) {
 	return finish
 }
 
-// failoverAccepted ends a failover, if there is one, when the primary has accepted PSYNC. It is called
-// through follower.ifCurrent.
-func (r *Repl) failoverAccepted() {
-	if r.Role().Failover == role.Offered {
-		r.slog.Info("Failover succeeded, the target is the primary now")
-		r.role.EndFailover()
-	}
-}
-
 // failoverRejected is called by the follower's goroutine when the target has refused. The
 // promotion will wait for that goroutine.
-func (r *Repl) failoverRejected(f *follower) {
-	f.cancel()
+func (r *Repl) failoverRejected(f *follow.Follower) {
+	f.Cancel()
 	r.wg.Go(func() {
 		r.changeInCut(func() (finish func()) {
-			if !f.current() {
+			if !f.Current() {
 				return nil
 			}
 			return r.abortFailover("Failover target rejected psync request")
@@ -226,7 +200,7 @@ func (r *Repl) takeOver(c *command.Ctx) bool {
 			refusal = "ERR PSYNC FAILOVER can't be sent to a master."
 		case !strings.EqualFold(id, string(c.Arg(1))):
 			refusal = "ERR PSYNC FAILOVER replid must match my replid."
-		case r.o.Cluster != nil:
+		case r.node.Cluster != nil:
 			refusal = "ERR PSYNC FAILOVER not allowed in cluster mode."
 		default:
 			var err error

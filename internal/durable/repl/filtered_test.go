@@ -84,8 +84,8 @@ func TestFilteredReplicaGetsTheStream(t *testing.T) {
 func TestNoPingAtOnceAfterTheStart(t *testing.T) {
 	p := newNode(t, func(s *Settings) { s.PingPeriod = time.Hour })
 	br := viewer(t, p)
-	s := p.repl.o.Settings()
-	p.repl.tickPeers(&s, time.Now())
+	s := p.repl.node.Settings()
+	p.repl.Feed.Tick(&s, time.Now())
 	p.client().want("SET k 1", "+OK")
 	expectCommands(t, br, "SELECT 0", "SET k 1")
 }

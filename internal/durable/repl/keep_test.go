@@ -5,16 +5,18 @@ import (
 	"errors"
 	"io"
 	"testing"
+
+	"github.com/skeindb/skein/internal/durable/repl/follow"
 )
 
 // fullStorage has no room to set the old data aside.
 type fullStorage struct{}
 
-func (fullStorage) KeepSnapshot(io.Reader) func(bool)          { return func(bool) {} }
-func (fullStorage) Protect(context.Context, Replacement) error { return errors.New("no room") }
-func (fullStorage) BeforeLoad(Replacement)                     {}
-func (fullStorage) Promoted()                                  {}
-func (fullStorage) AfterLoad(bool)                             {}
+func (fullStorage) KeepSnapshot(io.Reader) func(bool)                 { return func(bool) {} }
+func (fullStorage) Protect(context.Context, follow.Replacement) error { return errors.New("no room") }
+func (fullStorage) BeforeLoad(follow.Replacement)                     {}
+func (fullStorage) Promoted()                                         {}
+func (fullStorage) AfterLoad(bool)                                    {}
 
 func TestReplicaKeepsItsDataAndAsksAgain(t *testing.T) {
 	t.Parallel()
@@ -31,10 +33,10 @@ func TestReplicaKeepsItsDataAndAsksAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, diskless := range []bool{false, true} {
-				a, f := newNode(t, func(s *Settings) { s.LoadFromSocket = diskless }), newFakePrimary(t)
+				a := newNodeWith(t, func(o *Options) { o.Storage = tt.storage }, func(s *Settings) { s.LoadFromSocket = diskless })
+				f := newFakePrimary(t)
 				a.client().want("SET mine 1", "+OK")
-				a.repl.o.Storage = tt.storage
-				a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+				a.repl.Follow("127.0.0.1", f.port, true)
 				w := f.accept()
 				w.shake(a.port)
 				w.expect("PSYNC ? -1")

@@ -16,16 +16,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/clientcmd"
-
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/repl/local"
 	"github.com/skeindb/skein/internal/durable/role"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/server/netio"
@@ -33,6 +33,8 @@ import (
 	"github.com/skeindb/skein/internal/testkit/testport"
 	"github.com/skeindb/skein/internal/types"
 )
+
+type Settings = local.Settings
 
 // patience bounds every wait for something that must happen.
 const patience = testlimit.Patience
@@ -61,7 +63,8 @@ type node struct {
 
 	mu    sync.Mutex
 	set   Settings
-	asked atomic.Int64 // how often for them
+	conns []*netio.Conn // all that were accepted, in order
+	asked atomic.Int64  // how often for them
 }
 
 // links are the connections that a follower made, so that tests can cut them.
@@ -69,6 +72,18 @@ type links struct {
 	mu    sync.Mutex
 	conns []net.Conn
 	deny  bool
+	open  atomic.Int32 // how many of them the follower has not closed
+}
+
+// countedConn counts in links.open.
+type countedConn struct {
+	net.Conn
+	closed func()
+}
+
+func (c countedConn) Close() error {
+	c.closed()
+	return c.Conn.Close()
 }
 
 func (l *links) dial(ctx context.Context, host string, port int) (io.ReadWriteCloser, error) {
@@ -86,7 +101,8 @@ func (l *links) dial(ctx context.Context, host string, port int) (io.ReadWriteCl
 	l.mu.Lock()
 	l.conns = append(l.conns, c)
 	l.mu.Unlock()
-	return c, nil
+	l.open.Add(1)
+	return countedConn{c, sync.OnceFunc(func() { l.open.Add(-1) })}, nil
 }
 
 // cut closes all links, and refuses new ones while deny is set.
@@ -118,30 +134,45 @@ func (b *logBook) String() string {
 	return strings.Join(b.lines, "")
 }
 
+// retry is the time between a node's attempts to connect.
+const retry = 20 * time.Millisecond
+
 func newNode(t testing.TB, change func(*Settings), more ...*command.Spec) *node {
+	t.Helper()
+	return newNodeWith(t, func(*Options) {}, change, more...)
+}
+
+// newNodeWith is newNode with other options.
+func newNodeWith(t testing.TB, options func(*Options), change func(*Settings), more ...*command.Spec) *node {
 	t.Helper()
 	heap, err := mem.New(mem.Options{Reserve: 160 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{t: t, st: store.New(heap, types.Table(), 16), logs: &logBook{}, links: &links{}, set: DefaultSettings()}
+	n := &node{t: t, st: store.New(heap, types.Table(), 16), logs: &logBook{}, links: &links{}, set: local.DefaultSettings()}
 	n.set.Timeout = 10 * time.Second
 	if change != nil {
 		change(&n.set)
 	}
 	n.e = engine.New(engine.Options{Store: n.st, Env: &command.Env{}})
 	log := slog.New(slog.NewTextHandler(n.logs, nil))
-	n.net = netio.New(netio.Options{Open: func(c *netio.Conn) netio.Handler { return n.e.Open(c) }})
+	n.net = netio.New(netio.Options{Open: func(c *netio.Conn) netio.Handler {
+		n.mu.Lock()
+		n.conns = append(n.conns, c)
+		n.mu.Unlock()
+		return n.e.Open(c)
+	}})
 	n.port = testport.Free(t)
 	n.set.AnnouncePort = n.port
 	dir := t.TempDir()
-	n.repl = New(Options{Data: newDataset(n.e), Log: log, Dial: n.links.dial, Settings: func() Settings {
+	o := Options{Data: newDataset(n.e), Log: log, Retry: retry, Dial: n.links.dial, Settings: func() Settings {
 		n.asked.Add(1)
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.set
-	}, NewSpool: func() (Spool, error) { return os.CreateTemp(dir, "spool") }, DiskFree: func() int64 { return 1 << 40 }})
-	n.repl.retry = 20 * time.Millisecond
+	}, NewSpool: func() (local.Spool, error) { return os.CreateTemp(dir, "spool") }, DiskFree: func() int64 { return 1 << 40 }}
+	options(&o)
+	n.repl = New(o)
 	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), n.repl.Specs(), more))
 	if _, err := n.net.ListenTCP([]string{"127.0.0.1"}, n.port, 128, nil); err != nil { // last: sessions need all of it
 		t.Fatal(err)
@@ -165,6 +196,13 @@ func (n *node) change(f func(*Settings)) {
 	f(&n.set)
 	n.mu.Unlock()
 	n.repl.Refresh()
+}
+
+// accepted returns the node's end of a connection. The first is 0.
+func (n *node) accepted(i int) *netio.Conn {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.conns[i]
 }
 
 // testClient is a connection of a test to any server.
@@ -244,8 +282,8 @@ func (n *node) content() map[string]string {
 func waitForSync(t testing.TB, primary *node, replicas ...*node) {
 	t.Helper()
 	for _, r := range replicas {
-		eventually(t, "replica in step", func() bool {
-			s := r.repl.Status()
+		eventually(t, "replica in sync", func() bool {
+			s := r.repl.Replica.Status()
 			return s.LinkUp && s.Offset == primary.repl.Offset()
 		}, func() string {
 			return fmt.Sprintf("primary offset %d\n%s\nreplica:\n%s\n%s\nprimary log:\n%s", primary.repl.Offset(), primary.infoText(), r.infoText(), r.logs, primary.logs)

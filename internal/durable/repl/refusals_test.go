@@ -10,8 +10,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/insync"
+	"github.com/skeindb/skein/internal/durable/repl/feed"
+)
+
+// The refusals of PSYNC.
+const (
+	errNoPrimaryLink = "NOMASTERLINK Can't SYNC while not connected with my master"
+	errFailingOver   = "NOMASTERLINK Can't SYNC while failing over"
+	errRecovering    = "LOADING This primary is checking whether a replica has newer data"
+	noSnapshot       = "-ERR BGSAVE failed, replication can't continue"
 )
 
 // A full sync replaces a replica's data, so a node whose own is in doubt gives none.
@@ -30,7 +40,7 @@ func TestNodeWithDoubtfulDataServesNoReplica(t *testing.T) {
 		"this replica may be ahead":    {barring(idA), errNoPrimaryLink},
 		"the node is behind":           {func(n *node) { n.repl.SetSafe(insync.State{On: true, Loose: true, Behind: true}) }, errNoPrimaryLink},
 		"it has restarted":             {func(n *node) { n.repl.log.BeginRecovery() }, errRecovering},
-		"it has loaded a part":         {func(n *node) { n.st.SetIncomplete(true) }, strings.TrimSpace(noSnapshot)},
+		"it has loaded a part":         {func(n *node) { n.st.SetIncomplete(true) }, noSnapshot},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, filter := range []string{"", "rdb-filter-only functions"} {
@@ -51,10 +61,10 @@ func TestNodeWithDoubtfulDataServesNoReplica(t *testing.T) {
 func TestReplicaTakesOverOnlyFromItsOwnHistory(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, nil)
-	n.repl.Follow("127.0.0.1", newFakePrimary(t).port, FollowOptions{})
+	n.repl.Follow("127.0.0.1", newFakePrimary(t).port, false)
 	n.client().want("PSYNC "+idA+" 1 FAILOVER", "-ERR PSYNC FAILOVER replid must match my replid.")
-	if _, err := n.repl.OpenTail(func() error { return nil }); err != ErrNotPrimary {
-		t.Errorf("OpenTail: got %v, want %v", err, ErrNotPrimary)
+	if _, err := n.repl.Feed.OpenTail(func() error { return nil }); err != feed.ErrNotPrimary {
+		t.Errorf("OpenTail: got %v, want %v", err, feed.ErrNotPrimary)
 	}
 }
 
@@ -100,14 +110,14 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 	n.repl.SetSafe(insync.State{On: true, Leads: true, Must: []insync.Member{{ID: [40]byte([]byte(idA)), Life: 1}}})
 	confirms := func(words string, want int64) {
 		ack(fmt.Sprint(end, " skein-life 1 ", words))
-		confirmed := n.repl.safe.confirmed.Load
+		confirmed := n.repl.held.Confirmed
 		eventually(t, words, func() bool { return confirmed() >= want }, n.infoText)
 		if confirmed() != want {
 			t.Fatalf("%s confirms %d, want %d", words, confirmed(), want)
 		}
 	}
 	awaits := func(when string, change func(*Settings), want bool) {
-		if n.change(change); n.repl.AwaitMembers(t.Context(), 0) != want {
+		if n.change(change); n.repl.Feed.AwaitMembers(t.Context(), 0) != want {
 			t.Errorf("%s: AwaitMembers does not return %v", when, want)
 		}
 	}
@@ -122,9 +132,9 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 		t.Errorf("with too few members, a write is answered: %v, and a read: %v", write, read)
 	}
 
-	member, _, _ := n.repl.Successors()
+	member, _, _ := n.repl.Feed.Successors()
 	n.repl.SetSafe(insync.State{On: true, Leads: true})
-	if outsider, _, _ := n.repl.Successors(); member != idA || outsider != "" {
+	if outsider, _, _ := n.repl.Feed.Successors(); member != idA || outsider != "" {
 		t.Errorf("the successor is %q while the replica is a member, and then %q", member, outsider)
 	}
 }
@@ -132,7 +142,7 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 func TestCutOffReplicaDoesNotVouchForUnconfirmedWrites(t *testing.T) {
 	t.Parallel()
 	p, r := newNode(t, nil), newNode(t, nil)
-	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	r.repl.Follow("127.0.0.1", p.port, false)
 	waitForSync(t, p, r)
 	p.client().want("SET a 1", "+OK")
 	waitForSync(t, p, r)
@@ -154,10 +164,10 @@ func TestStreamOfAnotherHistoryDoesNotFollowASnapshot(t *testing.T) {
 	}
 	for _, reply := range []string{"+CONTINUE " + idB, "+FULLRESYNC " + idA + " 500"} {
 		n, f := newNode(t, func(s *Settings) { s.DualChannel, s.Timeout = true, time.Hour }), newFakePrimary(t)
-		n.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+		n.repl.Follow("127.0.0.1", f.port, true)
 		main := f.accept()
 		answer(main, "PSYNC", "+DUALCHANNELSYNC")
-		answer(f.accept(), "SYNC", endOff+"100 "+idA+" 0 7")
+		answer(f.accept(), "SYNC", replclient.EndOff+"100 "+idA+" 0 7")
 		answer(main, "PSYNC", reply)
 		f.accept() // the replica begins again
 	}

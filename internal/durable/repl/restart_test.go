@@ -57,7 +57,7 @@ func (n *node) load(file []byte) *rdb.ReplInfo {
 func TestReplicaRestart(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	var on atomic.Bool
 	on.Store(true)
 	wait := writeLoad(t, p.port, on.Load)
@@ -71,12 +71,12 @@ func TestReplicaRestart(t *testing.T) {
 		t.Fatal("the snapshot does not say its place in the stream")
 	}
 	b.repl.log.RestoreReplica(changelog.PositionOf(info), 10<<20)
-	b.repl.Follow("127.0.0.1", p.port, FollowOptions{})
-	eventually(t, "link up", func() bool { return b.repl.Status().LinkUp }, b.logs.String)
+	b.repl.Follow("127.0.0.1", p.port, false)
+	eventually(t, "link up", func() bool { return b.repl.Replica.Status().LinkUp }, b.logs.String)
 	on.Store(false)
 	wait()
 	waitForSync(t, p, b)
-	if n := p.repl.Stats.Full.Load(); n != 1 {
+	if n := p.repl.Feed.Stats.Full.Load(); n != 1 {
 		t.Errorf("%d full syncs, want 1\n%s", n, p.logs)
 	}
 }
@@ -89,7 +89,7 @@ func TestPrimaryRestart(t *testing.T) {
 	for _, dropped := range []bool{false, true} { // so many expired that a full sync is cheaper
 		// With a PING behind the snapshot the replica would have more.
 		p, a := newNode(t, func(s *Settings) { s.PingPeriod = time.Hour }), newNode(t, nil)
-		follow(t, p, a)
+		attach(t, p, a)
 		fill(p.client(), 100)
 		waitForSync(t, p, a)
 		file := p.save()
@@ -103,16 +103,16 @@ func TestPrimaryRestart(t *testing.T) {
 		gone.Add(0, []byte("key:2"))
 		p2.repl.log.Restore(changelog.PositionOf(at2), &gone, p2.set.BacklogSize)
 		p2.client().want("SET after restart", "+OK")
-		a.repl.Follow("127.0.0.1", p2.port, FollowOptions{})
+		a.repl.Follow("127.0.0.1", p2.port, false)
 		waitForSync(t, p2, a)
-		if full, ok := p2.repl.Stats.Full.Load(), p2.repl.Stats.PartialOK.Load(); dropped && (full != 1 || ok != 0) || !dropped && (full != 0 || ok != 1) {
+		if full, ok := p2.repl.Feed.Stats.Full.Load(), p2.repl.Feed.Stats.PartialOK.Load(); dropped && (full != 1 || ok != 0) || !dropped && (full != 0 || ok != 1) {
 			t.Errorf("keys dropped %v: %d full and %d partial syncs\n%s", dropped, full, ok, p2.logs)
 		}
 		// The first primary went on: its replica must not be taken for ours.
 		b := newNode(t, nil)
 		p.client().want("SET more writes", "+OK")
-		follow(t, p, b)
-		b.repl.Follow("127.0.0.1", p2.port, FollowOptions{})
+		attach(t, p, b)
+		b.repl.Follow("127.0.0.1", p2.port, false)
 		waitForSync(t, p2, b)
 		b.client().want("GET more", "(nil)")
 	}
@@ -153,7 +153,7 @@ func TestTap(t *testing.T) {
 	if own.end == 0 {
 		t.Errorf("without replicas the tap's offset stays 0")
 	}
-	follow(t, p, a)
+	attach(t, p, a)
 	a.repl.log.SetTap(copied.take)
 	for _, line := range []string{"SELECT 3", "SET a 1 EX 100", "MULTI", "INCR n", "SELECT 4", "INCR n", "GET n", "EXEC", "GET a", "SELECT 0", "DEL none", "INCR last"} {
 		c.do(line)
@@ -182,7 +182,7 @@ func TestTap(t *testing.T) {
 func TestBacklogTTL(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, func(s *Settings) { s.BacklogTTL = 200 * time.Millisecond }), newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	id := p.info("master_replid")
 	a.links.cut(true)
 	eventually(t, "backlog freed", func() bool { return p.info("repl_backlog_active") == "0" }, p.infoText)
@@ -192,7 +192,7 @@ func TestBacklogTTL(t *testing.T) {
 	p.client().want("SET x y", "+OK")
 	a.links.cut(false)
 	waitForSync(t, p, a)
-	if n := p.repl.Stats.Full.Load(); n != 2 {
+	if n := p.repl.Feed.Stats.Full.Load(); n != 2 {
 		t.Errorf("%d full syncs, want 2", n)
 	}
 }
@@ -203,9 +203,9 @@ func TestLinkDown(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
 	p.client().want("SET k v", "+OK")
-	follow(t, p, a)
+	attach(t, p, a)
 	a.links.cut(true)
-	eventually(t, "link down", func() bool { return !a.repl.Status().LinkUp }, a.infoText)
+	eventually(t, "link down", func() bool { return !a.repl.Replica.Status().LinkUp }, a.infoText)
 	c := a.client()
 	c.want("PSYNC ? -1", "-NOMASTERLINK Can't SYNC while not connected with my master")
 	c.want("GET k", `"v"`)
@@ -226,7 +226,7 @@ func TestSilentReplica(t *testing.T) {
 	t.Parallel()
 	p := newNode(t, func(s *Settings) { s.Timeout = 300 * time.Millisecond })
 	a := newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	id, off := p.info("master_replid"), p.repl.Offset()
 	w := asReplica(p)
 	w.send(fmt.Sprintf("PSYNC %s %d\r\n", id, off+1))
@@ -248,32 +248,9 @@ func TestSilentReplica(t *testing.T) {
 func TestClusterRefusesRoleCommands(t *testing.T) {
 	t.Parallel()
 	p := newNode(t, nil)
-	p.repl.o.Cluster = fakeCluster{}
+	p.repl.node.Cluster = fakeCluster{}
 	c := p.client()
 	c.want("REPLICAOF NO ONE", "-ERR REPLICAOF not allowed in cluster mode.")
 	c.want("SLAVEOF 127.0.0.1 1", "-ERR REPLICAOF not allowed in cluster mode.")
 	c.want("FAILOVER", "-ERR FAILOVER not allowed in cluster mode.")
-}
-
-// The stream applies at the speed of a batch, without the Go heap.
-func BenchmarkApply(b *testing.B) {
-	n := newNode(b, nil)
-	n.links.cut(true)
-	n.repl.Follow("127.0.0.1", n.port, FollowOptions{})
-	s := n.e.OpenPrimary("test:1", func() {})
-	defer s.Close()
-	a := applier{l: &link{r: n.repl, session: s, f: n.repl.follower.Load()}}
-	var stream []byte
-	const cmds = 100
-	for i := range cmds {
-		stream = resp.AppendCommandStrings(stream, "SET", fmt.Sprintf("key:%d", i*7919%100000), strings.Repeat("v", 64))
-	}
-	b.SetBytes(int64(len(stream)))
-	b.ReportAllocs()
-	for b.Loop() {
-		if used, err := a.batch(stream); used != len(stream) || err != nil {
-			b.Fatalf("applied %d of %d bytes: %v", used, len(stream), err)
-		}
-	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/cmds, "ns/cmd")
 }

@@ -29,7 +29,7 @@ func TestSnapshotCountsOnlyOnceItIsAcknowledged(t *testing.T) {
 	replica.want("REPLCONF capa eof listening-port 7", "+OK")
 	replica.do("PSYNC ? -1")
 	eventually(t, "the snapshot is sent", func() bool { return strings.Contains(n.infoText(), "state=online") }, n.infoText)
-	if in, of, _ := n.repl.InSync(); in != 0 || of != 1 {
+	if in, of, _ := n.repl.Feed.InSync(); in != 0 || of != 1 {
 		t.Errorf("%d of %d replicas are in sync, want 0 of 1", in, of)
 	}
 	n.client().want("WAIT 1 1", ":0")
@@ -42,13 +42,13 @@ func TestElectedReplicaFinishesItsLoad(t *testing.T) {
 	t.Parallel()
 	p, r := newNode(t, nil), newNode(t, nil)
 	fill(p.client(), 2000)
-	r.repl.data.LoadDelay = func() time.Duration {
+	r.repl.node.Data.LoadDelay = func() time.Duration {
 		if strings.Contains(r.logs.String(), "The promotion waits") {
 			return 0
 		}
 		return 10 * time.Millisecond
 	}
-	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	r.repl.Follow("127.0.0.1", p.port, false)
 	eventually(t, "the load begins", func() bool { return r.repl.Role().Phase == role.Loading }, r.infoText)
 	r.repl.Promote()
 	if got, want := len(r.content()), len(p.content()); got != want || r.repl.IsReplica() {
@@ -61,7 +61,7 @@ func TestAbortedShutdownLetsAFullSyncGoOn(t *testing.T) {
 	p, r := newNode(t, nil), newNode(t, nil)
 	r.client().want("SET old 1", "+OK")
 	r.repl.BeginStop()
-	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	r.repl.Follow("127.0.0.1", p.port, false)
 	eventually(t, "the snapshot arrives", func() bool { return strings.Contains(r.logs.String(), "Flushing old data") }, r.logs.String)
 	r.client().want("REPLICAOF NO ONE", "-"+errStopping)
 	r.client().want("EXISTS old", ":1")
@@ -74,7 +74,7 @@ func TestAbortedShutdownLetsAFullSyncGoOn(t *testing.T) {
 func TestWritesAroundReplicaOfInATransaction(t *testing.T) {
 	t.Parallel()
 	p, r := newNode(t, nil), newNode(t, nil)
-	follow(t, p, r)
+	attach(t, p, r)
 	p.links.cut(true)
 	c := p.client()
 	c.want("MULTI", "+OK")

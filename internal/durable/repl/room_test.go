@@ -12,7 +12,7 @@ import (
 func TestStreamWaitsForRoom(t *testing.T) {
 	p, r := newNode(t, nil), newNode(t, nil)
 	p.client().want("SET a 1", "+OK")
-	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	r.repl.Follow("127.0.0.1", p.port, false)
 	waitForSync(t, p, r)
 	var taken []mem.Ref
 	for !r.st.Full() {

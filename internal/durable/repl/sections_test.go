@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/durable/repl/follow"
+	"github.com/skeindb/skein/internal/durable/repl/hold"
 )
 
 // recorder is everything that replication needs from the layers above it. It notes the calls.
@@ -30,12 +32,12 @@ func (r *recorder) String() string {
 	return strings.Join(r.calls, "; ")
 }
 
-func (r *recorder) Message(arg []byte)                         { r.note("message %s", arg) }
-func (r *recorder) Protect(context.Context, Replacement) error { return nil }
+func (r *recorder) Message(arg []byte)                                { r.note("message %s", arg) }
+func (r *recorder) Protect(context.Context, follow.Replacement) error { return nil }
 
-func (r *recorder) BeforeLoad(Replacement) { r.note("before load") }
-func (r *recorder) Promoted()              {}
-func (r *recorder) AfterLoad(ok bool)      { r.note("after load %v", ok) }
+func (r *recorder) BeforeLoad(follow.Replacement) { r.note("before load") }
+func (r *recorder) Promoted()                     {}
+func (r *recorder) AfterLoad(ok bool)             { r.note("after load %v", ok) }
 
 func (r *recorder) KeepSnapshot(io.Reader) func(bool) {
 	r.note("keep")
@@ -60,15 +62,14 @@ func (s section[T]) Load(content T) error {
 // the primary's messages reach the cluster, except those that replication handles itself.
 func TestFullSyncCallsItsInterfaces(t *testing.T) {
 	t.Parallel()
-	p, r := newNode(t, nil), newNode(t, nil)
 	calls := new(recorder)
-	p.repl.data.Functions = section[[][]byte]{content: [][]byte{[]byte("library")}}
-	p.repl.data.SlotStates = section[string]{content: "states"}
-	r.repl.data.Functions, r.repl.data.SlotStates = section[[][]byte]{calls: calls}, section[string]{calls: calls}
-	r.repl.o.Storage, r.repl.o.Cluster = calls, calls
-	follow(t, p, r)
-	p.repl.Append(confirmedPing(1))
-	p.repl.Append(resp.AppendCommandStrings(nil, "PING", "hello"))
+	p, r := newNode(t, nil), newNodeWith(t, func(o *Options) { o.Storage, o.Cluster = calls, calls }, nil)
+	p.repl.node.Data.Functions = section[[][]byte]{content: [][]byte{[]byte("library")}}
+	p.repl.node.Data.SlotStates = section[string]{content: "states"}
+	r.repl.node.Data.Functions, r.repl.node.Data.SlotStates = section[[][]byte]{calls: calls}, section[string]{calls: calls}
+	attach(t, p, r)
+	p.repl.Feed.Append(hold.Ping(1))
+	p.repl.Feed.Append(resp.AppendCommandStrings(nil, "PING", "hello"))
 	const want = "keep; before load; clear; load [library]; load states; kept true; after load true; message hello"
 	eventually(t, want, func() bool { return calls.String() == want }, calls.String)
 }

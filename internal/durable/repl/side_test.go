@@ -1,14 +1,10 @@
 package repl
 
 import (
-	"bytes"
-	"errors"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/iotest"
 	"time"
 )
 
@@ -43,27 +39,27 @@ func TestReplicaKeepsTheStream(t *testing.T) {
 	eachWay(t, func(t *testing.T, on func(*Settings), state string) {
 		p, r, last := newNode(t, on), newNode(t, on), newNode(t, on)
 		p.change(func(s *Settings) { s.BacklogSize, s.OutputHard, s.WriteFloor = 16<<10, 1<<20, 0 })
-		release := holdKeys(&p.repl.data.SaveDelay)
+		release := holdKeys(&p.repl.node.Data.SaveDelay)
 		c := p.client()
 		fill(c, 1000)
-		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+		r.repl.Follow("127.0.0.1", p.port, false)
 		p.awaitInfo("state=" + state)
 		c.want("WAIT 1 10", ":0")
 		const piece = 100 << 10
 		c.do("SELECT 3")
 		for i := range int64(30) {
 			c.do("APPEND long " + strings.Repeat("x", piece))
-			eventually(t, "the stream at the replica", func() bool { return r.repl.Ahead() > i*piece }, r.infoText)
+			eventually(t, "the stream at the replica", func() bool { return r.repl.Replica.Ahead().InMemory > i*piece }, r.infoText)
 		}
 		release()
 		waitForSync(t, p, r)
 		c.want("WAIT 1 0", ":1")
-		if full, kept := p.repl.Stats.Full.Load(), r.repl.Ahead(); full != 1 || kept != 0 {
+		if full, kept := p.repl.Feed.Stats.Full.Load(), r.repl.Replica.Ahead().InMemory; full != 1 || kept != 0 {
 			t.Errorf("%d full syncs, %d bytes still kept", full, kept)
 		}
 		p.awaitInfo("connected_slaves:1")
 
-		last.repl.Follow("127.0.0.1", r.port, FollowOptions{})
+		last.repl.Follow("127.0.0.1", r.port, false)
 		last.awaitLine("over a second connection")
 		c.do("APPEND long without-a-SELECT")
 		waitForSync(t, p, r, last)
@@ -76,12 +72,12 @@ func TestSyncBufferLimit(t *testing.T) {
 		p, r, plain := newNode(t, on), newNode(t, on), newNode(t, nil)
 		p.change(func(s *Settings) { s.DisklessDelay, s.DisklessMax = time.Hour, 2 })
 		r.change(func(s *Settings) { s.SyncBuffer = 2 * aheadBlock })
-		release := holdKeys(&p.repl.data.SaveDelay)
+		release := holdKeys(&p.repl.node.Data.SaveDelay)
 		fill(p.client(), 1000)
 		var done atomic.Bool
 		wait := writeLoad(t, p.port, func() bool { return !done.Load() })
-		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
-		plain.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+		r.repl.Follow("127.0.0.1", p.port, false)
+		plain.repl.Follow("127.0.0.1", p.port, false)
 		r.awaitLine("Replication buffer limit")
 		release()
 		r.awaitInfo("master_link_status:up")
@@ -99,17 +95,17 @@ func TestOneOfTwoIsCut(t *testing.T) {
 	eachWay(t, func(t *testing.T, on func(*Settings), state string) {
 		for which := range 2 {
 			p, r := newNode(t, on), newNode(t, on)
-			release := holdKeys(&p.repl.data.SaveDelay)
+			release := holdKeys(&p.repl.node.Data.SaveDelay)
 			fill(p.client(), 1000)
-			r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+			r.repl.Follow("127.0.0.1", p.port, false)
 			p.awaitInfo("state=" + state)
 			p.client().do("INCR meanwhile")
-			p.repl.allPeers()[which].conn.Close()
+			p.accepted(1 + which).Close() // the first is that of fill
 			p.awaitLine("Background transfer error")
 			release()
 			waitForSync(t, p, r)
 			p.awaitInfo("connected_slaves:1")
-			if n := p.repl.Stats.Full.Load(); n != 2 {
+			if n := p.repl.Feed.Stats.Full.Load(); n != 2 {
 				t.Errorf("%d full syncs", n)
 			}
 		}
@@ -120,16 +116,16 @@ func TestOneOfTwoIsCut(t *testing.T) {
 func TestStreamIsCutDuringTheLoad(t *testing.T) {
 	eachWay(t, func(t *testing.T, on func(*Settings), _ string) {
 		p, r := newNode(t, on), newNode(t, on)
-		release := holdKeys(&r.repl.data.LoadDelay)
+		release := holdKeys(&r.repl.node.Data.LoadDelay)
 		fill(p.client(), 1000)
-		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+		r.repl.Follow("127.0.0.1", p.port, false)
 		r.awaitLine("Loading DB in memory")
 		p.client().do("INCR meanwhile")
 		r.links.cut(false)
 		r.awaitLine("Aborting rdb channel sync")
 		release()
 		waitForSync(t, p, r)
-		if n := p.repl.Stats.Full.Load(); n != 1 {
+		if n := p.repl.Feed.Stats.Full.Load(); n != 1 {
 			t.Errorf("%d full syncs", n)
 		}
 	})
@@ -139,7 +135,7 @@ func TestStreamIsCutDuringTheLoad(t *testing.T) {
 func TestHalfOfTwoConnections(t *testing.T) {
 	t.Parallel()
 	p := newNode(t, func(s *Settings) { s.RDBChannel = true })
-	p.repl.SetPlaceGrace(time.Millisecond)
+	p.repl.Feed.SetPlaceGrace(time.Millisecond)
 	side := p.client()
 	side.want("REPLCONF main-ch-client-id 999", "-ERR Unrecognized RDB client id: 999")
 	side.want("REPLCONF rdb-channel 1", "+OK")
@@ -164,33 +160,10 @@ func TestNoOneAndBack(t *testing.T) {
 	fill(p.client(), 10)
 	for range 2 {
 		r.client().want("REPLICAOF NO ONE", "+OK")
-		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+		r.repl.Follow("127.0.0.1", p.port, false)
 		waitForSync(t, p, r)
 	}
-	if n, off := p.repl.Stats.Full.Load(), p.info("repl_backlog_first_byte_offset"); n != 2 || off != "1" {
+	if n, off := p.repl.Feed.Stats.Full.Load(), p.info("repl_backlog_first_byte_offset"); n != 2 || off != "1" {
 		t.Errorf("%d full syncs, the stream begins at %s", n, off)
-	}
-}
-
-// The stream comes out as it went in, with its error last, however reads and the limit fall.
-func TestReadAhead(t *testing.T) {
-	rnd, cut := rand.New(rand.NewPCG(1, 2)), errors.New("cut")
-	for range 100 {
-		want := make([]byte, rnd.IntN(300_000))
-		rand.NewChaCha8([32]byte{}).Read(want)
-		var held aheadBytes
-		src := io.MultiReader(iotest.HalfReader(bytes.NewReader(want)), iotest.ErrReader(cut))
-		waits := make(chan struct{}, 2)
-		limit := rnd.Int64N(3) * rnd.Int64N(100_000)
-		a := newReadAhead(src, limit, &held, func() { waits <- struct{}{} })
-		go func() {
-			a.fill()
-			waits <- struct{}{}
-		}()
-		<-waits
-		got, err := io.ReadAll(a)
-		if err != cut || !bytes.Equal(got, want) || held.now.Load() != 0 || limit > 0 && held.peak.Load() >= limit+aheadBlock {
-			t.Fatalf("limit %d: %d of %d bytes, %v; %d held, %d at most", limit, len(got), len(want), err, held.now.Load(), held.peak.Load())
-		}
 	}
 }

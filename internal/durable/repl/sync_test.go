@@ -63,7 +63,7 @@ func TestFullSyncDuringWrites(t *testing.T) {
 	wait := writeLoad(t, p.port, on.Load)
 	a.client().want("REPLICAOF 127.0.0.1 "+strconv.Itoa(p.port), "+OK")
 	b.client().want("REPLICAOF 127.0.0.1 "+strconv.Itoa(p.port), "+OK")
-	eventually(t, "links up", func() bool { return a.repl.Status().LinkUp && b.repl.Status().LinkUp }, func() string { return a.logs.String() })
+	eventually(t, "links up", func() bool { return a.repl.Replica.Status().LinkUp && b.repl.Replica.Status().LinkUp }, func() string { return a.logs.String() })
 	at := p.repl.Offset()
 	eventually(t, "more writes", func() bool { return p.repl.Offset() > at+20000 }, func() string { return p.infoText() })
 	on.Store(false)
@@ -76,11 +76,11 @@ func TestFullSyncDuringWrites(t *testing.T) {
 	a.client().want("REPLICAOF 127.0.0.1 "+strconv.Itoa(p.port), "+OK Already connected to specified master")
 }
 
-// follow makes replicas of p and waits until they are in step.
-func follow(t testing.TB, p *node, replicas ...*node) {
+// attach makes replicas of p and waits until they are in step.
+func attach(t testing.TB, p *node, replicas ...*node) {
 	t.Helper()
 	for _, r := range replicas {
-		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+		r.repl.Follow("127.0.0.1", p.port, false)
 	}
 	waitForSync(t, p, replicas...)
 }
@@ -90,7 +90,7 @@ func follow(t testing.TB, p *node, replicas ...*node) {
 func TestPartialSyncAfterCut(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	var on atomic.Bool
 	on.Store(true)
 	wait := writeLoad(t, p.port, on.Load)
@@ -99,15 +99,15 @@ func TestPartialSyncAfterCut(t *testing.T) {
 		eventually(t, "stream flows", func() bool { return a.repl.Offset() > at+3000 }, func() string { return a.logs.String() })
 		a.links.cut(false)
 		// What was read before the cut still moves the offset, so only the count tells a new link.
-		eventually(t, "link is back", func() bool { return p.repl.Stats.PartialOK.Load() > cut }, func() string { return a.logs.String() })
+		eventually(t, "link is back", func() bool { return p.repl.Feed.Stats.PartialOK.Load() > cut }, func() string { return a.logs.String() })
 	}
 	on.Store(false)
 	wait()
 	waitForSync(t, p, a)
-	if n := p.repl.Stats.Full.Load(); n != 1 {
+	if n := p.repl.Feed.Stats.Full.Load(); n != 1 {
 		t.Errorf("%d full syncs, want 1\n%s", n, p.logs)
 	}
-	if n := p.repl.Stats.PartialOK.Load(); n != 5 {
+	if n := p.repl.Feed.Stats.PartialOK.Load(); n != 5 {
 		t.Errorf("%d partial syncs, want 5", n)
 	}
 }
@@ -116,13 +116,13 @@ func TestPartialSyncAfterCut(t *testing.T) {
 func TestFullSyncForLackOfBacklog(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, func(s *Settings) { s.BacklogSize = 16 << 10 }), newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	a.links.cut(true)
 	eventually(t, "replica gone", func() bool { return p.info("connected_slaves") == "0" }, p.infoText)
 	fill(p.client(), 500)
 	a.links.cut(false)
 	waitForSync(t, p, a)
-	if n := p.repl.Stats.Full.Load(); n != 2 {
+	if n := p.repl.Feed.Stats.Full.Load(); n != 2 {
 		t.Errorf("%d full syncs, want 2", n)
 	}
 	if !strings.Contains(p.logs.String(), "for lack of backlog") {
@@ -135,7 +135,7 @@ func TestFullSyncForLackOfBacklog(t *testing.T) {
 func TestPromotionContinues(t *testing.T) {
 	t.Parallel()
 	p, a, b := newNode(t, nil), newNode(t, nil), newNode(t, nil)
-	follow(t, p, a, b)
+	attach(t, p, a, b)
 	fill(p.client(), 300)
 	waitForSync(t, p, a, b)
 	id := p.info("master_replid")
@@ -147,10 +147,10 @@ func TestPromotionContinues(t *testing.T) {
 		t.Errorf("second_repl_offset = %s, want %s", got, want)
 	}
 	a.client().want("SET after promotion", "+OK")
-	b.repl.Follow("127.0.0.1", a.port, FollowOptions{})
-	p.repl.Follow("127.0.0.1", a.port, FollowOptions{})
+	b.repl.Follow("127.0.0.1", a.port, false)
+	p.repl.Follow("127.0.0.1", a.port, false)
 	waitForSync(t, a, b, p)
-	if f, ok := a.repl.Stats.Full.Load(), a.repl.Stats.PartialOK.Load(); f != 0 || ok != 2 {
+	if f, ok := a.repl.Feed.Stats.Full.Load(), a.repl.Feed.Stats.PartialOK.Load(); f != 0 || ok != 2 {
 		t.Errorf("%d full and %d partial syncs, want 0 and 2\n%s", f, ok, a.logs)
 	}
 	if got, want := b.info("master_replid"), a.info("master_replid"); got != want {
@@ -164,15 +164,15 @@ func TestPromotionContinues(t *testing.T) {
 func TestDivergedPrimaryGetsFullSync(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	fill(p.client(), 10)
 	waitForSync(t, p, a)
 	a.repl.Promote()
 	p.client().want("SET lost write", "+OK")
 	a.client().want("SET kept write", "+OK")
-	p.repl.Follow("127.0.0.1", a.port, FollowOptions{})
+	p.repl.Follow("127.0.0.1", a.port, false)
 	waitForSync(t, a, p)
-	if n := a.repl.Stats.Full.Load(); n != 1 {
+	if n := a.repl.Feed.Stats.Full.Load(); n != 1 {
 		t.Errorf("%d full syncs, want 1\n%s", n, a.logs)
 	}
 	p.client().want("GET lost", "(nil)")
@@ -183,17 +183,17 @@ func TestDivergedPrimaryGetsFullSync(t *testing.T) {
 func TestReturnKeepsDatabase(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	c := p.client()
 	c.want("SELECT 9", "+OK")
 	c.want("SET before 1", "+OK")
 	waitForSync(t, p, a)
 	a.repl.Promote()
-	a.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	a.repl.Follow("127.0.0.1", p.port, false)
 	waitForSync(t, p, a)
 	c.want("SET after 1", "+OK")
 	waitForSync(t, p, a)
-	if full := p.repl.Stats.Full.Load(); full != 1 {
+	if full := p.repl.Feed.Stats.Full.Load(); full != 1 {
 		t.Errorf("%d full syncs, want 1", full)
 	}
 	r := a.client()
@@ -206,8 +206,8 @@ func TestReturnKeepsDatabase(t *testing.T) {
 func TestChain(t *testing.T) {
 	t.Parallel()
 	p, a, b := newNode(t, nil), newNode(t, nil), newNode(t, nil)
-	follow(t, p, a)
-	follow(t, a, b)
+	attach(t, p, a)
+	attach(t, a, b)
 	var on atomic.Bool
 	on.Store(true)
 	wait := writeLoad(t, p.port, on.Load)
@@ -222,7 +222,7 @@ func TestChain(t *testing.T) {
 	a.repl.Promote()
 	a.client().want("SET x 1", "+OK")
 	waitForSync(t, a, b)
-	if n := a.repl.Stats.Full.Load(); n != 1 {
+	if n := a.repl.Feed.Stats.Full.Load(); n != 1 {
 		t.Errorf("%d full syncs by the middle, want 1\n%s", n, a.logs)
 	}
 }
@@ -233,13 +233,13 @@ func TestChainFullSyncDuringStream(t *testing.T) {
 	t.Parallel()
 	p, a, b := newNode(t, nil), newNode(t, nil), newNode(t, nil)
 	fill(p.client(), 1000)
-	follow(t, p, a)
+	attach(t, p, a)
 	var on atomic.Bool
 	on.Store(true)
 	wait := writeLoad(t, p.port, on.Load)
 	for range 3 {
-		b.repl.Follow("127.0.0.1", a.port, FollowOptions{Full: true})
-		eventually(t, "sub-replica up", func() bool { return b.repl.Status().LinkUp }, b.logs.String)
+		b.repl.Follow("127.0.0.1", a.port, true)
+		eventually(t, "sub-replica up", func() bool { return b.repl.Replica.Status().LinkUp }, b.logs.String)
 	}
 	on.Store(false)
 	wait()
@@ -253,7 +253,7 @@ func TestWait(t *testing.T) {
 	c := p.client()
 	c.want("WAIT 0 1000", ":0")
 	c.want("WAIT 1 20", ":0")
-	follow(t, p, a)
+	attach(t, p, a)
 	// With its timers stopped, the replica acknowledges only when GETACK asks it to.
 	release := a.e.Nodes.Hold()
 	for i := range 20 {
@@ -268,14 +268,14 @@ func TestWait(t *testing.T) {
 	c.want("WAIT 1 -1", "-ERR timeout is negative")
 	c.want("WAITAOF 1 0 0", "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 	c.want("WAITAOF 0 0 0", "[:0 :0]")
-	a.client().want("WAIT 1 0", "-"+errWaitReplica)
+	a.client().want("WAIT 1 0", "-ERR WAIT cannot be used with replica instances. Please also note that if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.")
 	// A client that waits for ever is let go when the role changes.
 	c.want("SET k w", "+OK")
 	if _, err := c.c.Write([]byte("WAIT 5 0\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "WAIT blocks", func() bool { return p.e.Stats.Blocked() == 1 }, func() string { return "" })
-	p.repl.Follow("127.0.0.1", a.port, FollowOptions{})
+	p.repl.Follow("127.0.0.1", a.port, false)
 	v, err := c.r.Next()
 	if want := "-UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"; err != nil || v.String() != want {
 		t.Errorf("WAIT ended with %v %v, want %s", v, err, want)
@@ -288,7 +288,7 @@ func TestMinReplicas(t *testing.T) {
 	c := p.client()
 	p.change(func(s *Settings) { s.MinReplicas = 1 })
 	c.want("SET k v", "-NOREPLICAS Not enough good replicas to write.")
-	a.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	a.repl.Follow("127.0.0.1", p.port, false)
 	eventually(t, "writes allowed", func() bool { return c.do("SET k v") == "+OK" }, p.infoText)
 	a.repl.Promote()
 	eventually(t, "writes refused", func() bool { return strings.HasPrefix(c.do("SET k v"), "-NOREPLICAS") }, p.infoText)
@@ -299,8 +299,8 @@ func TestReplicaSocketDelay(t *testing.T) {
 	t.Parallel()
 	for _, delay := range []bool{false, true} {
 		p, a := newNode(t, func(s *Settings) { s.TCPDelay = delay }), newNode(t, nil)
-		follow(t, p, a)
-		fd := p.repl.allPeers()[0].conn.FD()
+		attach(t, p, a)
+		fd := p.accepted(0).FD()
 		on, err := syscall.GetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_NODELAY)
 		if err != nil || (on == 0) != delay {
 			t.Errorf("repl-disable-tcp-nodelay %v: TCP_NODELAY is %d, %v", delay, on, err)
@@ -313,7 +313,7 @@ func TestRole(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
 	p.client().want("ROLE", `["master" :0 []]`)
-	follow(t, p, a)
+	attach(t, p, a)
 	off := p.repl.Offset()
 	eventually(t, "ack", func() bool {
 		return p.client().do("ROLE") == fmt.Sprintf(`["master" :%d [["127.0.0.1" "%d" "%d"]]]`, off, a.port, off)
@@ -350,13 +350,13 @@ func TestReplicaOfInTransaction(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
 	var named atomic.Value
-	a.repl.o.Observer = primaryWatcher{func(host string, port int) {
+	a.repl.observer = primaryWatcher{func(host string, port int) {
 		if host != "" {
 			host = net.JoinHostPort(host, strconv.Itoa(port))
 		}
 		named.Store(host)
 	}}
-	follow(t, p, a)
+	attach(t, p, a)
 	c := a.client()
 	again := "REPLICAOF 127.0.0.1 " + strconv.Itoa(p.port)
 	for _, tt := range []struct {
@@ -386,7 +386,7 @@ func TestReplicaOfInTransaction(t *testing.T) {
 func TestReplicaOfShowsInTransaction(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	c := a.client()
 	for _, tt := range []struct{ command, role string }{
 		{"REPLICAOF NO ONE", `["master" `},
@@ -405,17 +405,17 @@ func TestReplicaOfShowsInTransaction(t *testing.T) {
 func TestFailoverCommand(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	fill(p.client(), 50)
 	eventually(t, "replica online", func() bool { return strings.Contains(p.infoText(), "state=online") }, p.infoText)
 	p.client().want("FAILOVER TO 127.0.0.1 1", "-ERR FAILOVER target HOST and PORT is not a replica.")
 	p.client().want("FAILOVER TO 127.0.0.1 "+strconv.Itoa(a.port)+" TIMEOUT 5000", "+OK")
 	eventually(t, "roles swapped", func() bool {
-		return p.repl.IsReplica() && !a.repl.IsReplica() && p.repl.Status().LinkUp
+		return p.repl.IsReplica() && !a.repl.IsReplica() && p.repl.Replica.Status().LinkUp
 	}, func() string { return p.logs.String() + a.logs.String() })
 	a.client().want("SET new primary", "+OK")
 	waitForSync(t, a, p)
-	if n := a.repl.Stats.Full.Load(); n != 0 {
+	if n := a.repl.Feed.Stats.Full.Load(); n != 0 {
 		t.Errorf("%d full syncs, want 0\n%s", n, a.logs)
 	}
 	if got := p.info("master_failover_state"); got != "no-failover" {
@@ -428,9 +428,9 @@ func TestFailoverCommand(t *testing.T) {
 func TestPromotionBesideSlowRead(t *testing.T) {
 	for _, readOnly := range []bool{true, false} {
 		p, r := newNode(t, nil), newNode(t, func(s *Settings) { s.ReadOnly = readOnly })
-		r.repl.o.Cluster = fakeCluster{}
+		r.repl.node.Cluster = fakeCluster{}
 		p.client().want("SET k 1", "+OK")
-		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+		r.repl.Follow("127.0.0.1", p.port, false)
 		waitForSync(t, p, r)
 		const slot = 7
 		r.st.Lock(slot)

@@ -1,65 +1,23 @@
 package repl
 
 import (
-	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/base/resp"
 )
 
 // followFake makes n a replica of a scripted primary, at offset 100.
 func followFake(t *testing.T, n *node) *wire {
 	t.Helper()
 	f := newFakePrimary(t)
-	n.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+	n.repl.Follow("127.0.0.1", f.port, true)
 	w := f.accept()
 	w.shake(n.port)
 	w.expect("PSYNC ? -1")
 	w.send("+FULLRESYNC " + idA + " 100\r\n$EOF:" + mark + "\r\n" + string(snapshotOf(t, map[string]string{"k": "v"})) + mark)
 	w.expect("REPLCONF ACK 100")
 	return w
-}
-
-// A replica's tap gets a transaction whole or not at all, wherever in it the tap is set or
-// removed. The stream is fed to the applier one command at a time.
-func TestTapGetsWholeTransactions(t *testing.T) {
-	t.Parallel()
-	stream := []string{"MULTI", "SET a 1", "SET b 1", "EXEC", "SET c 1"}
-	const exec = 3
-	n := newNode(t, nil)
-	n.links.cut(true)
-	n.repl.Follow("127.0.0.1", n.port, FollowOptions{})
-	for states := range 1 << len(stream) { // bit i: the tap is set during command i
-		session := n.e.OpenPrimary("test", func() {})
-		a := applier{l: &link{r: n.repl, f: n.repl.follower.Load(), session: session}, base: n.repl.Offset()}
-		log := &tapLog{}
-		var buf []byte
-		for i, line := range stream {
-			if n.repl.log.SetTap(nil); states>>i&1 != 0 {
-				n.repl.log.SetTap(log.take)
-			}
-			buf = resp.AppendCommandStrings(buf, strings.Fields(line)...)
-			used, err := a.batch(buf)
-			if err != nil {
-				t.Fatal(err)
-			}
-			buf = buf[used:]
-		}
-		session.Close()
-		var want []string
-		if states>>exec&1 != 0 {
-			want = append(want, stream[:exec+1]...)
-		}
-		if states>>(exec+1)&1 != 0 {
-			want = append(want, stream[exec+1])
-		}
-		if got := slices.DeleteFunc(log.cmds, func(c string) bool { return c == "SELECT 0" }); !slices.Equal(got, want) {
-			t.Errorf("tap set at %05b (first command last): it got %q, want %q", states, got, want)
-		}
-	}
 }
 
 // A replica whose data has lost its place in the stream, while its link is still up, refuses
@@ -78,7 +36,7 @@ func TestChainedSyncWithoutAPlace(t *testing.T) {
 			for _, line := range hello {
 				c.want(line, "+OK")
 			}
-			c.want("PSYNC ? -1", strings.TrimSpace(noSnapshot))
+			c.want("PSYNC ? -1", noSnapshot)
 		})
 	}
 }
@@ -87,7 +45,7 @@ func TestChainedSyncWithoutAPlace(t *testing.T) {
 func TestTapGetsAChangeBeforeItsKeyIsUnlocked(t *testing.T) {
 	t.Parallel()
 	p, n := newNode(t, nil), newNode(t, nil)
-	n.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	n.repl.Follow("127.0.0.1", p.port, false)
 	waitForSync(t, p, n)
 
 	var entries atomic.Int32

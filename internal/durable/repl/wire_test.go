@@ -110,6 +110,11 @@ const (
 	mark = "zyxwvutsrqponmlkjihgfedcba9876543210ZYXW" // no checksum before it can make it match early
 )
 
+var (
+	pingCommand   = resp.AppendCommandStrings(nil, "PING")
+	getackCommand = resp.AppendCommandStrings(nil, "REPLCONF", "GETACK", "*")
+)
+
 func set(k, v string) string { return string(resp.AppendCommandStrings(nil, "SET", k, v)) }
 
 // The exchange of the protocol's description, byte for byte: keepalives, full
@@ -119,7 +124,7 @@ func TestExchangeAsDescribed(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, nil)
 	f := newFakePrimary(t)
-	a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+	a.repl.Follow("127.0.0.1", f.port, true)
 	w := f.accept()
 	w.shake(a.port)
 	w.expect("PSYNC ? -1")
@@ -176,7 +181,7 @@ func TestSnapshotInPieces(t *testing.T) {
 		t.Run(fmt.Sprint("sized ", sized, " disk ", disk), func(t *testing.T) {
 			a := newNode(t, func(s *Settings) { s.LoadFromSocket = !disk })
 			f := newFakePrimary(t)
-			a.repl.Follow("127.0.0.1", f.port, FollowOptions{})
+			a.repl.Follow("127.0.0.1", f.port, false)
 			w := f.accept()
 			w.shake(a.port)
 			if got := w.command(); !strings.HasSuffix(got, " 1") {
@@ -234,7 +239,7 @@ func TestBrokenSnapshot(t *testing.T) {
 			a := newNode(t, func(s *Settings) { s.LoadFromSocket = !tt.disk })
 			a.client().want("SET mine 1", "+OK")
 			f := newFakePrimary(t)
-			a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+			a.repl.Follow("127.0.0.1", f.port, true)
 			w := f.accept()
 			w.shake(a.port)
 			w.expect("PSYNC ? -1")
@@ -267,7 +272,7 @@ func TestUnknownSnapshot(t *testing.T) {
 		a := newNode(t, func(s *Settings) { s.LoadFromSocket = !disk; s.Priority = 100 })
 		a.client().want("SET mine 1", "+OK")
 		f := newFakePrimary(t)
-		a.repl.Follow("127.0.0.1", f.port, FollowOptions{})
+		a.repl.Follow("127.0.0.1", f.port, false)
 		c := f.accept()
 		c.shake(a.port)
 		c.command() // PSYNC
@@ -298,12 +303,12 @@ func TestModuleDataInSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	snapshot := "+FULLRESYNC " + idA + " 100\r\n$EOF:" + mark + "\r\n" + b.String() + mark
-	a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+	a.repl.Follow("127.0.0.1", f.port, true)
 	c := f.accept()
 	c.shake(a.port)
 	c.expect("PSYNC ? -1")
 	c.send(snapshot[:len(snapshot)-10])
-	time.Sleep(2 * a.repl.retry)
+	time.Sleep(2 * retry)
 	c.send(snapshot[len(snapshot)-10:])
 	c.c.(*net.TCPConn).CloseWrite()
 	eventually(t, "the refusal is logged", func() bool { return strings.Contains(a.logs.String(), "is retried in 60 seconds") }, a.logs.String)
@@ -311,7 +316,7 @@ func TestModuleDataInSnapshot(t *testing.T) {
 		t.Errorf("the log does not say what was refused:\n%s", log)
 	}
 	asked := a.asked.Load()
-	f.ln.(*net.TCPListener).SetDeadline(time.Now().Add(20 * a.repl.retry))
+	f.ln.(*net.TCPListener).SetDeadline(time.Now().Add(20 * retry))
 	if c, err := f.ln.Accept(); err == nil {
 		c.Close()
 		t.Fatal("the primary is asked again at once")
@@ -338,13 +343,13 @@ func TestModuleDataInSnapshot(t *testing.T) {
 func TestLongLoadKeepsLink(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, func(s *Settings) { s.Timeout = 3 * time.Second })
-	a.repl.data.LoadDelay = func() time.Duration { return 100 * time.Millisecond }
+	a.repl.node.Data.LoadDelay = func() time.Duration { return 100 * time.Millisecond }
 	f := newFakePrimary(t)
 	keys := map[string]string{}
 	for i := range 40 {
 		keys[fmt.Sprint(i)] = "v"
 	}
-	a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+	a.repl.Follow("127.0.0.1", f.port, true)
 	c := f.accept()
 	c.shake(a.port)
 	c.expect("PSYNC ? -1")
@@ -366,7 +371,7 @@ func TestHandshakeErrors(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, func(s *Settings) { s.User, s.Password, s.AnnounceIP = "repl", "secret", "10.0.0.1" })
 	f := newFakePrimary(t)
-	a.repl.Follow("127.0.0.1", f.port, FollowOptions{})
+	a.repl.Follow("127.0.0.1", f.port, false)
 	w := f.accept()
 	w.expect("PING")
 	w.send("-LOADING Redis is loading the dataset in memory\r\n")
@@ -398,14 +403,14 @@ func TestSilentPrimary(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, nil)
 	f := newFakePrimary(t)
-	a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+	a.repl.Follow("127.0.0.1", f.port, true)
 	w := f.accept()
 	w.shake(a.port)
 	w.expect("PSYNC ? -1")
 	w.send("+FULLRESYNC " + idA + " 100\r\n$EOF:" + mark + "\r\n" + string(snapshotOf(t, nil)) + mark)
 	// The short timeout is for the silence only: on a busy machine the handshakes
 	// may take longer.
-	eventually(t, "the link is up", func() bool { return a.repl.Status().LinkUp }, a.logs.String)
+	eventually(t, "the link is up", func() bool { return a.repl.Replica.Status().LinkUp }, a.logs.String)
 	a.change(func(s *Settings) { s.Timeout = time.Second })
 	eventually(t, "the silence is noticed", func() bool { return strings.Contains(a.logs.String(), "MASTER timeout") }, a.logs.String)
 	a.change(func(s *Settings) { s.Timeout = patience })
@@ -422,7 +427,7 @@ func TestSilentPrimary(t *testing.T) {
 func TestStalledPrimaryIsSilent(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, func(s *Settings) { s.DisklessDelay = time.Hour }), newNode(t, nil)
-	a.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	a.repl.Follow("127.0.0.1", p.port, false)
 	eventually(t, "the replica waits", func() bool { return strings.Contains(p.infoText(), "state=wait_bgsave") }, p.infoText)
 	p.e.Gates.Set(gate.Asleep, true)
 	defer p.e.Gates.Set(gate.Asleep, false)
@@ -632,12 +637,12 @@ func TestStuckReplica(t *testing.T) {
 	w := asReplica(p, "REPLCONF capa eof capa psync2")
 	w.send("PSYNC ? -1\r\n")
 	a := newNode(t, nil)
-	a.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	a.repl.Follow("127.0.0.1", p.port, false)
 	eventually(t, "the snapshot stands still", func() bool { return strings.Contains(p.logs.String(), "transfer started") }, p.logs.String)
 	for i := range 40 { // each is written out before it is changed
 		c.want(fmt.Sprintf("SET big:%d small", i), "+OK")
 	}
-	if a.repl.Status().LinkUp {
+	if a.repl.Replica.Status().LinkUp {
 		t.Errorf("the snapshot was over before the writes: the test shows nothing")
 	}
 	p.change(func(s *Settings) { s.Timeout = 500 * time.Millisecond })
@@ -647,7 +652,7 @@ func TestStuckReplica(t *testing.T) {
 	if !strings.Contains(p.logs.String(), "Disconnecting timedout replica (full sync)") {
 		t.Errorf("the stuck replica was not dropped:\n%s", p.logs)
 	}
-	if n := p.repl.Stats.Full.Load(); n < 2 {
+	if n := p.repl.Feed.Stats.Full.Load(); n < 2 {
 		t.Errorf("%d full syncs, want 2", n)
 	}
 }
@@ -657,7 +662,7 @@ func TestStuckReplica(t *testing.T) {
 func TestSlowReplicaIsCutOff(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, func(s *Settings) { s.BacklogSize, s.OutputHard, s.OutputSoft = 64<<10, 1<<20, 0 }), newNode(t, nil)
-	follow(t, p, a)
+	attach(t, p, a)
 	a.repl.Promote()
 	w := asReplica(p, "REPLCONF listening-port 7777")
 	w.send(fmt.Sprintf("PSYNC %s %d\r\n", p.info("master_replid"), p.repl.Offset()+1))
@@ -672,7 +677,7 @@ func TestSlowReplicaIsCutOff(t *testing.T) {
 		t.Errorf("the log does not say why:\n%s", p.logs)
 	}
 	c.want("SET big "+big, "+OK")
-	if total, _, _ := p.repl.Buffered(); total > 256<<10 {
+	if total, _, _ := p.repl.Feed.Buffered(); total > 256<<10 {
 		t.Errorf("%d bytes of the stream are kept, for nobody", total)
 	}
 }

@@ -56,7 +56,7 @@ func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown, drain fun
 	if aborted {
 		return errAborted
 	}
-	in, of, lagging := c.o.Repl.InSync()
+	in, of, lagging := c.o.Repl.Feed.InSync()
 	for _, l := range lagging {
 		c.o.Log.Warn(fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=%s.", l.Name, l.Bytes, int(l.ACK.Seconds()), l.State))
 	}
@@ -166,12 +166,12 @@ func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration, 
 	began, late := time.Now(), time.After(timeout)
 	for told := false; ; told = true {
 		// A replica without a link matters only if no other can take this node's place.
-		switch in, of, _ := c.o.Repl.InSync(); {
-		case handsOver && c.o.Bus != nil && c.o.Bus.Leads() && c.o.Repl.CanHandOver():
+		switch in, of, _ := c.o.Repl.Feed.InSync(); {
+		case handsOver && c.o.Bus != nil && c.o.Bus.Leads() && c.o.Repl.Feed.CanHandOver():
 			return true
 		case in < of:
 		case handsOver && of > 0 && c.awaitsMember() && time.Since(began) <= connectTime:
-		case c.o.Bus == nil || !c.o.Bus.Leads() || !c.o.Repl.SuccessorLacksWrites():
+		case c.o.Bus == nil || !c.o.Bus.Leads() || !c.o.Repl.Feed.SuccessorLacksWrites():
 			return true
 		case time.Since(began) > connectTime:
 			c.o.Log.Warn("No replica has connected before the shutdown. If one is elected, it may lack writes")
@@ -179,7 +179,7 @@ func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration, 
 		}
 		if !told {
 			c.o.Log.Info("Waiting for replicas before shutting down.")
-			c.o.Repl.AskAcks()
+			c.o.Repl.Feed.AskAcks()
 		}
 		select {
 		case <-ctx.Done():
@@ -209,10 +209,10 @@ func (c *Coordinator) leaveCluster(ctx context.Context, how admin.Shutdown, dead
 	if how.Failover {
 		id, offset := c.o.Repl.Place()
 		var to bus.Successors
-		to.Ordered, to.Preferred, to.LastResorts = c.o.Repl.Successors()
-		if err := c.o.Bus.HandOver(ctx, to, c.o.Repl.Append, id, offset); err != nil {
+		to.Ordered, to.Preferred, to.LastResorts = c.o.Repl.Feed.Successors()
+		if err := c.o.Bus.HandOver(ctx, to, c.o.Repl.Feed.Append, id, offset); err != nil {
 			c.o.Log.Warn("No replica took over from this primary before the shutdown", "err", err)
-			if in, of, _ := c.o.Repl.InSync(); in < of && !how.Now { // any of them may be elected now
+			if in, of, _ := c.o.Repl.Feed.InSync(); in < of && !how.Now { // any of them may be elected now
 				c.awaitReplicas(ctx, time.Until(deadline), false)
 			}
 		}

@@ -207,7 +207,7 @@ func (c *Coordinator) Finish() (onDisk bool, unsaved error) {
 	c.o.Engine.BeginPause(gate.Shutdown, math.MaxInt64, false) // writes acknowledged from here on would not be saved
 	whole := c.o.Repl.BeginStop()
 	c.awaitCommands(c.o.Engine.Locks.Running())
-	c.o.Repl.Silence(true) // of what a primary still sends, too
+	c.o.Repl.Replica.Silence(true) // of what a primary still sends, too
 	if !c.ordered() && whole && c.savesUnasked() {
 		if unsaved = c.o.Saver.SaveNow(shuttingDown); errors.Is(unsaved, store.ErrIncomplete) {
 			unsaved = nil // DEBUG RELOAD has just begun

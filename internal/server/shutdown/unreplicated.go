@@ -5,7 +5,7 @@ import "strings"
 // reportUnreplicated logs how much of a primary's stream no replica has confirmed, and where those writes remain.
 // saved are the paths to which this shutdown has written all data.
 func (c *Coordinator) reportUnreplicated(saved []string) {
-	nearest, lacks := c.o.Repl.Unreplicated()
+	nearest, lacks := c.o.Repl.Feed.Unreplicated()
 	if !lacks || c.o.Repl.IsReplica() {
 		return
 	}

@@ -17,18 +17,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/clientcmd"
-
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/repl/local"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/types"
@@ -107,7 +107,7 @@ func New(t testing.TB, fsys disk.FS, reserve int64) *Node {
 	n.Changes = changelog.New(n.E, false)
 	n.Dataset = snapshot.New(context.Background(), n.E, n.Changes, n.Log)
 	n.Dataset.SaveDelay, n.Dataset.LoadDelay = n.Conf.SaveDelay, n.Conf.LoadDelay
-	n.Repl = repl.New(repl.Options{Data: n.Dataset, Log: n.Log, Settings: repl.DefaultSettings})
+	n.Repl = repl.New(repl.Options{Data: n.Dataset, Log: n.Log, Settings: local.DefaultSettings})
 	n.Set("dbfilename", "dump.rdb")
 	n.NewSaver(fsys, nil)
 	return n

@@ -1,0 +1,19 @@
+package feed
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/skeindb/skein/internal/durable/repl/local"
+)
+
+func TestOnlyTheLastDroppedReplicasAreKept(t *testing.T) {
+	var d droppedReplicas
+	for i := range 100 {
+		d.note(fmt.Sprint(i/2), new(local.Failure))
+	}
+	d.note("49", nil)
+	if len(d) != maxDropped-1 || d[0].name != "34" || d[len(d)-1].name != "48" {
+		t.Errorf("the list is %v", d)
+	}
+}
