@@ -40,7 +40,7 @@ func (s *Server) newMover() {
 		AwaitTargets:  s.unsharded.AwaitTargets,
 		LinkDown: func() bool {
 			p := primary()
-			return !s.repl.Replica.Status().LinkUp || p != nil && p.Flags.Any(model.FlagFail|model.FlagPFail)
+			return !s.repl.Replica.Status().LinkUp || (p != nil && p.Flags.Any(model.FlagFail|model.FlagPFail))
 		},
 		FollowsSkein: func() bool {
 			p := primary()

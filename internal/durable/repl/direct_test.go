@@ -40,7 +40,8 @@ func TestWritersDoNotWaitForAStalledReplica(t *testing.T) {
 		defer replica.repl.log.UnlockApply()
 		for i, stuck := 0, 0; stuck < 20; i++ {
 			time.Sleep(2 * feed.DirectGap)
-			if c.do("APPEND log " + strings.Repeat(fmt.Sprint(i%10), feed.DirectBytes/2)); link.OutputPending() > 0 {
+			c.do("APPEND log " + strings.Repeat(fmt.Sprint(i%10), feed.DirectBytes/2))
+			if link.OutputPending() > 0 {
 				stuck++
 			}
 		}

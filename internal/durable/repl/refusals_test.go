@@ -117,7 +117,8 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 		}
 	}
 	awaits := func(when string, change func(*Settings), want bool) {
-		if n.change(change); n.repl.Feed.AwaitMembers(t.Context(), 0) != want {
+		n.change(change)
+		if n.repl.Feed.AwaitMembers(t.Context(), 0) != want {
 			t.Errorf("%s: AwaitMembers does not return %v", when, want)
 		}
 	}

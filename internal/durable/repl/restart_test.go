@@ -105,7 +105,7 @@ func TestPrimaryRestart(t *testing.T) {
 		p2.client().want("SET after restart", "+OK")
 		a.repl.Follow("127.0.0.1", p2.port, false)
 		waitForSync(t, p2, a)
-		if full, ok := p2.repl.Feed.Stats.Full.Load(), p2.repl.Feed.Stats.PartialOK.Load(); dropped && (full != 1 || ok != 0) || !dropped && (full != 0 || ok != 1) {
+		if full, ok := p2.repl.Feed.Stats.Full.Load(), p2.repl.Feed.Stats.PartialOK.Load(); (dropped && (full != 1 || ok != 0)) || (!dropped && (full != 0 || ok != 1)) {
 			t.Errorf("keys dropped %v: %d full and %d partial syncs\n%s", dropped, full, ok, p2.logs)
 		}
 		// The first primary went on: its replica must not be taken for ours.

@@ -49,7 +49,7 @@ func TestDrainRateGetsBelowTheSoftLimit(t *testing.T) {
 		for range 100000 {
 			lag = max(lag+(min(drainRate(int64(lag), hard, soft, softTime, drain), 400<<20)-drain)*step.Seconds(), 0)
 		}
-		if lag > soft || drain < 400<<20 && lag < soft/4 {
+		if lag > soft || (drain < 400<<20 && lag < soft/4) {
 			t.Errorf("%v bytes a second: settles at %.0f MB behind, want below %d and with the link in use", drain, lag/(1<<20), soft>>20)
 		}
 	}

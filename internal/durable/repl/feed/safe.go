@@ -269,7 +269,10 @@ func (r *Replicas) noteReadOnly(is bool) {
 	const ticks = int(3 * time.Second / tickEvery)
 	if !is {
 		r.safe.readOnlyTicks = 0
-	} else if r.safe.readOnlyTicks++; r.safe.readOnlyTicks == ticks {
+		return
+	}
+	r.safe.readOnlyTicks++
+	if r.safe.readOnlyTicks == ticks {
 		r.slog.Warn("Safe writes: " + insync.ReadOnlyReason)
 	}
 }

@@ -26,7 +26,8 @@ func TestLateWakeLeavesTheNextWaitAlone(t *testing.T) {
 	first := p.waits()[0]
 	first.parking.Wake()
 	p.eventually("the second WAIT blocks", blocked)
-	if first.parking.Wake(); !blocked() {
+	first.parking.Wake()
+	if !blocked() {
 		t.Error("the second WAIT has ended without a replica")
 	}
 	c.Close()

@@ -30,7 +30,7 @@ func TestReadAhead(t *testing.T) {
 		}()
 		<-waits
 		got, err := io.ReadAll(a)
-		if err != cut || !bytes.Equal(got, want) || held.now.Load() != 0 || limit > 0 && held.peak.Load() >= limit+aheadBlock {
+		if err != cut || !bytes.Equal(got, want) || held.now.Load() != 0 || (limit > 0 && held.peak.Load() >= limit+aheadBlock) {
 			t.Fatalf("limit %d: %d of %d bytes, %v; %d held, %d at most", limit, len(got), len(want), err, held.now.Load(), held.peak.Load())
 		}
 	}
@@ -53,7 +53,8 @@ func (d *testDisk) queue(limit, free int64) overflow {
 
 func (f *testFile) Write(b []byte) (int, error) {
 	n := min(len(b), f.disk.room)
-	if f.data, f.disk.room = append(f.data, b[:n]...), f.disk.room-n; n < len(b) {
+	f.data, f.disk.room = append(f.data, b[:n]...), f.disk.room-n
+	if n < len(b) {
 		return n, errors.New("the disk is full")
 	}
 	return n, nil
@@ -91,7 +92,8 @@ func TestOverflowKeepsOrderWhateverTheDiskDoes(t *testing.T) {
 		a := fillUntilItWaits(bytes.NewReader(want), disk.queue(limit, free))
 		kept := a.held.onDisk.Load()
 		got, err := io.ReadAll(a)
-		if a.drop(); err != nil || !bytes.Equal(got, want) || kept > min(limit, free) || disk.open != 0 {
+		a.drop()
+		if err != nil || !bytes.Equal(got, want) || kept > min(limit, free) || disk.open != 0 {
 			t.Fatalf("limit %d, %d free: %d of %d bytes, %v; %d on disk, %d files left", limit, free, len(got), len(want), err, kept, disk.open)
 		}
 	}
@@ -105,12 +107,14 @@ func TestOverflowEnds(t *testing.T) {
 		a := fillUntilItWaits(rand.NewChaCha8([32]byte{}), disk.queue(limit, 1<<40))
 		for buf, read := make([]byte, aheadBlock), 0; read < 20*limit; {
 			n, err := a.Read(buf)
-			if read += n; err != nil {
+			read += n
+			if err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait() // until fill has taken all that it may
 		}
-		if a.drop(); math.MaxInt-disk.room > 10*limit {
+		a.drop()
+		if math.MaxInt-disk.room > 10*limit {
 			t.Errorf("%d bytes went through a queue of %d", math.MaxInt-disk.room, limit)
 		}
 	})

@@ -33,7 +33,8 @@ func TestTapGetsWholeTransactions(t *testing.T) {
 		}
 		var buf []byte
 		for i, line := range stream {
-			if n.replica.log.SetTap(nil); states>>i&1 != 0 {
+			n.replica.log.SetTap(nil)
+			if states>>i&1 != 0 {
 				n.replica.log.SetTap(take)
 			}
 			buf = resp.AppendCommandStrings(buf, strings.Fields(line)...)

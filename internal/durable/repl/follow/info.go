@@ -43,7 +43,8 @@ func (r *Replica) Status() Status {
 	}
 	if !s.LinkUp {
 		at := f.downSince.Time()
-		if s.NeverUp = at.IsZero(); s.NeverUp {
+		s.NeverUp = at.IsZero()
+		if s.NeverUp {
 			at = f.born
 		}
 		s.DownFor = now.Sub(at)

@@ -69,7 +69,8 @@ const DefaultOverflowFrom = 128 << 20
 // OutputLimits returns the limits at which a replica is cut off: hard at once, soft after a
 // time. 0: no limit.
 func (s *Settings) OutputLimits() (hard, soft int64) {
-	if hard = s.OutputHard; hard > 0 {
+	hard = s.OutputHard
+	if hard > 0 {
 		hard = max(hard, s.BacklogSize)
 	}
 	return hard, s.OutputSoft
