@@ -208,3 +208,21 @@ func TestTakeoverDropsAListThatHasJustFallenSilent(t *testing.T) {
 	w.run(3 * testTimeout)
 	w.until(5*testTimeout, "the new primary serves", func() bool { return p.m.env.State == model.StateOK })
 }
+
+// The process is stopped right after the command. When it goes on, it has heard no voter for long.
+func TestTakeoverDropsNoListAfterTwoNodeTimeouts(t *testing.T) {
+	w := newCluster(t, []int{2})
+	w.peers[0].must(model.SetVoters{Auto: true})
+	p := w.peers[1]
+	w.until(10*testTimeout, "a list", p.m.quorum.Voters.Listed)
+	w.run(testTimeout)
+	version := p.m.quorum.Voters.State().Set.Version
+
+	w.partition([]int{1}, []int{0, 2})
+	p.must(takeover)
+	w.now += 2*testTimeout + 1
+	w.run(3 * testTimeout)
+	if p.m.quorum.Voters.State().Set.Version != version {
+		t.Error("the list is dropped long after the command")
+	}
+}
