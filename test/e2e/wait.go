@@ -63,7 +63,7 @@ func Want(got, want string) string {
 // AllSynced waits until each shard can lose a node, since what is promised holds only then.
 func AllSynced(t *testing.T, c *proc.Cluster) {
 	t.Helper()
-	proc.Wait(t, proc.Patience, "a replica in step in each shard", func() string {
+	proc.Wait(t, proc.Patience, "a replica in sync in each shard", func() string {
 		for _, n := range c.Primaries() {
 			if info, err := n.ClusterInfo(); err != nil || info["cluster_safe_members"] == "0" {
 				return fmt.Sprint(n, info["cluster_safe_members"], err)
