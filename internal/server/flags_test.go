@@ -38,7 +38,6 @@ func TestUnprintedFlags(t *testing.T) {
 		command.SetsConfig:        "config|set",
 		command.SyncsSlots:        "cluster|syncslots",
 		command.TrimsSlots:        "trimslots",
-		command.SearchesShard:     "cluster|searchshard",
 		command.RestoresFunctions: "function|restore",
 		command.Freezes:           "migrate",
 	} {

@@ -156,7 +156,7 @@ func (c slotCluster) Node(id string) (n byslot.Node, ok bool) {
 		return n, false
 	}
 	port, _ := c.peers.Port(v.Addr, peers.Internal)
-	return byslot.Node{Host: v.Addr.IP, Port: port, Shard: v.ShardID.String(), Redis: v.SecretKind == model.SecretRedis,
+	return byslot.Node{Host: v.Addr.IP, Port: port, Shard: v.ShardID.String(), Redis: v.UsesSecret,
 		Refusal: c.unsharded.MayMove(v), Primary: v.Flags.Has(model.FlagPrimary) && !v.Flags.Has(model.FlagFail)}, true
 }
 

@@ -52,7 +52,7 @@ func (a *answer) add(b *answer) {
 // Spec returns the subcommand of CLUSTER. s is nil in standalone mode.
 func Spec(s *Shards) *command.Spec {
 	return &command.Spec{Name: "searchshard", Group: command.Cluster, Since: "8.0.0", Arity: -6,
-		Flags:      command.ReadOnly | command.OwnLocks | command.Admin | command.NoScript | command.NoMulti | command.Peers | command.Internal | command.SearchesShard,
+		Flags:      command.ReadOnly | command.OwnLocks | command.Admin | command.NoScript | command.NoMulti | command.Peers | command.Internal,
 		Complexity: "That of the command that it runs.", Summary: "Used between nodes for commands that ask all shards, such as TS.MGET.",
 		Run: func(c *command.Ctx) {
 			switch {

@@ -3,7 +3,7 @@ package model
 import "strings"
 
 // Health says whether a node can do its job, and if not, why. A Skein node sends it in every header.
-// It is 0 for Redis, Valkey and older releases, of which only silence is noticed.
+// It is 0 for Redis and Valkey, of which only silence is noticed.
 type Health uint16
 
 // The bits of Health.

@@ -185,8 +185,7 @@ func ChangesHands(moves []SlotMove, slot int) bool {
 }
 
 // A leader sends each set with a lease request, which voters send back: the length of the lease in
-// the upper 24 bits, and its own clock in the lower 40. Older releases ask for length 0, which means
-// the voter's node timeout.
+// the upper 24 bits, and its own clock in the lower 40.
 const (
 	LeaseShift = 40
 	MaxLease   = 1<<(64-LeaseShift) - 1 // the longest lease, in milliseconds

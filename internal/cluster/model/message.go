@@ -40,7 +40,7 @@ const (
 	MFlagExtData                    // sender supports ping extensions
 
 	MFlagIfSilent uint8 = 1 << 6 // only Skein, with MFlagForceAck: do not vote if you hear the primary
-	MFlagSecret   uint8 = 1 << 7 // only Skein: sender accepts the internal secret (membership/secret.go)
+	_             uint8 = 1 << 7 // set by releases up to 0.10.0
 )
 
 // Message is a bus message as a Go struct; package wire converts it to bytes and back. It is
@@ -116,8 +116,6 @@ type Extensions struct {
 	Forgotten []Forgotten // 2
 	ShardID   NodeID      // 3
 	Secret    []byte      // 4, Redis 8: 40 bytes
-	// SecretForSkein says that Secret has Skein's extension type instead of 4.
-	SecretForSkein bool
 }
 
 // Forgotten says that Node was forgotten and stays out for TTLSec more seconds.

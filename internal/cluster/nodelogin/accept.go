@@ -171,41 +171,24 @@ func (l *Logins) entitled(h *hello) bool {
 // LogInInternal implements engine.Peers.
 func (l *Logins) LogInInternal(c *command.Ctx, secret []byte) {
 	s, v := engine.SessionOf(c), l.o.View()
-	allows := internalRights(v, secret)
-	if allows == nil {
+	if !acceptsSecret(v, secret) {
 		s.RefuseLogin(engine.InternalUserShown)
 		c.Error(errInternalPassword)
 		return
 	}
-	s.LogInInternal(allows)
+	s.LogInInternal(func(spec *command.Spec) bool { return spec.Flags&command.SyncsSlots != 0 }) // all that Redis sends
 	renewals := v.SecretRenewals
-	_, searches := secretUsers(v)
-	l.grant(s, nil, func(v *model.View) bool {
-		redis, oldSkein := secretUsers(v)
-		return v.SecretRenewals == renewals && (oldSkein || redis && !searches)
-	})
+	l.grant(s, nil, func(v *model.View) bool { return v.SecretRenewals == renewals && needsSecret(v) })
 	c.OK()
 }
 
-// internalRights returns the commands that Redis's internal secret allows, or nil if it is refused. It is
-// accepted only while some member needs it, and only for what such a member sends.
-func internalRights(v *model.View, secret []byte) func(*command.Spec) bool {
-	redis, oldSkein := secretUsers(v)
-	if !redis && !oldSkein || subtle.ConstantTimeCompare(secret, v.Secret[:]) != 1 {
-		return nil
-	}
-	return func(spec *command.Spec) bool {
-		return spec.Flags&command.SyncsSlots != 0 || oldSkein && spec.Flags&command.SearchesShard != 0
-	}
+// acceptsSecret reports whether secret is Redis's internal secret, and a member needs it.
+func acceptsSecret(v *model.View, secret []byte) bool {
+	return needsSecret(v) && subtle.ConstantTimeCompare(secret, v.Secret[:]) == 1
 }
 
-// secretUsers reports which kinds of members log in with the internal secret.
-func secretUsers(v *model.View) (redis, oldSkein bool) {
-	for _, n := range v.Nodes {
-		redis = redis || n.SecretKind == model.SecretRedis
-		oldSkein = oldSkein || n.SecretKind == model.SecretSkein && n.Login != model.LoginPresent
-	}
-	return redis, oldSkein
+func needsSecret(v *model.View) bool {
+	return slices.ContainsFunc(v.Nodes, func(n *model.NodeView) bool { return n.UsesSecret })
 }
 
 // grant is a login that this node has accepted.

@@ -17,9 +17,9 @@ import (
 
 // Errors of a login. A refusal by the other node is a resp.ReplyError.
 var (
-	ErrUnsupported = errors.New("the node is Redis, Valkey or an older Skein, and does not have the login between nodes")
+	ErrUnsupported = errors.New("the node is Redis or Valkey, and does not have the login between nodes")
 	ErrUnproved    = errors.New("the node has not proved that it knows this node's cluster-secret or, without one, its masterauth")
-	ErrOpenBus     = errors.New("the node is Redis, Valkey or an older Skein, and is trusted only on a protected cluster bus (see cluster-bus-trusted)")
+	ErrOpenBus     = errors.New("the node is Redis or Valkey, and is trusted only on a protected cluster bus (see cluster-bus-trusted)")
 	ErrSilent      = errors.New("the node does not answer on the cluster bus, so the server at its address may be another one, and is sent no password")
 	ErrNoPassword  = errors.New("this node has neither cluster-secret nor masterauth, so it cannot log in to other nodes")
 	ErrNotMember   = errors.New("the node is not a member of the cluster")

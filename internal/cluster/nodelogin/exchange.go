@@ -29,7 +29,7 @@ import (
 // Diffie-Hellman result, with the hello and Y as the salt, so no field of the hello can be changed.
 // The acceptor knows only the hash of a password. The response has the password itself, so that
 // the hash, which ACL LIST shows, is not enough to log in. With cluster-secret it has an empty one.
-// Release 0.4.0 sends no token (renewal.go), and ignores it.
+// The token is explained in renewal.go.
 
 const (
 	tagHello    = '1'

@@ -8,8 +8,6 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-var InternalRights = internalRights
-
 // LogInWithHash tries to log in with the hash of a password alone.
 func (l *Logins) LogInWithHash(conn net.Conn, to model.NodeID, password string) error {
 	c := credential{method: byPassword, key: passwordKey(password), owner: defaultUser, password: password}

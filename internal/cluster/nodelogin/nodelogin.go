@@ -8,7 +8,7 @@
 // But as after AUTH, a connection with a user stays open when only the password changes.
 // Whoever has that secret or password can pose as any member. The login does not encrypt what follows it.
 //
-// Redis, Valkey and older Skein nodes do not have this login. Logins.AsReplicationUser decides which of
+// Redis and Valkey do not have this login. Logins.AsReplicationUser decides which of
 // them may be sent a password instead. They log in with a password too, or with Redis's internal secret.
 //
 // Read dial.go (logging in to another node), accept.go (checking a login, and ending it), exchange.go

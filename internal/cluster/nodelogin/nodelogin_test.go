@@ -12,7 +12,6 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
-	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/skeintest"
@@ -246,30 +245,6 @@ func TestDialerGivesUpAConnectionWithItsSecret(t *testing.T) {
 	}
 	if _, err := conn.Write([]byte("PING\r\n")); !errors.Is(err, nodelogin.ErrEnded) {
 		t.Errorf("a write after the rotation: %v", err)
-	}
-}
-
-// Redis's internal secret opens nothing in a cluster of current nodes, even for someone who has it.
-func TestInternalSecretNeedsAMemberThatUsesIt(t *testing.T) {
-	secret := model.Secret([]byte(strings.Repeat("s", model.IDLen)))
-	for _, tt := range []struct {
-		name          string
-		other         model.NodeView
-		login, search bool
-	}{
-		{"a current Skein", model.NodeView{SecretKind: model.SecretSkein, Login: model.LoginPresent}, false, false},
-		{"Redis 7", model.NodeView{Login: model.LoginAbsent}, false, false},
-		{"Redis 8", model.NodeView{SecretKind: model.SecretRedis, Login: model.LoginAbsent}, true, false},
-		{"an older Skein", model.NodeView{SecretKind: model.SecretSkein, Login: model.LoginAbsent}, true, true},
-	} {
-		v := &model.View{Secret: secret, Nodes: []*model.NodeView{{}, &tt.other}}
-		allows := nodelogin.InternalRights(v, secret[:])
-		if (allows != nil) != tt.login || tt.login && (!allows(&command.Spec{Flags: command.SyncsSlots}) || allows(&command.Spec{Flags: command.SearchesShard}) != tt.search) {
-			t.Errorf("beside %s, want a login: %v, searches: %v", tt.name, tt.login, tt.search)
-		}
-		if nodelogin.InternalRights(v, []byte("wrong")) != nil {
-			t.Errorf("beside %s, a wrong secret is accepted", tt.name)
-		}
 	}
 }
 

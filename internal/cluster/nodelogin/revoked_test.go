@@ -48,11 +48,10 @@ func TestLoginThatIsRevokedHalfwayFails(t *testing.T) {
 func TestLoginWithTheInternalSecret(t *testing.T) {
 	secret := strings.Repeat("s", model.IDLen)
 	for name, revoke := range map[string]func(*model.View){
-		"the secret is renewed":        func(v *model.View) { v.SecretRenewals++ },
-		"no member needs it":           func(v *model.View) { v.Nodes = nil },
-		"no member needs it to search": func(v *model.View) { v.Nodes[0].SecretKind = model.SecretRedis },
+		"the secret is renewed": func(v *model.View) { v.SecretRenewals++ },
+		"no member needs it":    func(v *model.View) { v.Nodes[0].UsesSecret = false },
 	} {
-		v := &model.View{Secret: model.Secret([]byte(secret)), Nodes: []*model.NodeView{{SecretKind: model.SecretSkein}}}
+		v := &model.View{Secret: model.Secret([]byte(secret)), Nodes: []*model.NodeView{{UsesSecret: true}}}
 		n, logins := labtest.New(t, labtest.NewDisk(), 16<<20), nodelogin.New(nodelogin.Options{View: func() *model.View { return v }})
 		t.Cleanup(n.Close)
 		n.E.Peers = logins
@@ -70,6 +69,12 @@ func TestLoginWithTheInternalSecret(t *testing.T) {
 		revoke(v)
 		if logins.Recheck(); logins.Granted(c.S) {
 			t.Errorf("%s, but the login lasts", name)
+		}
+
+		other := n.Client()
+		other.S.Feed(resp.AppendCommandStrings(nil, "AUTH", clients.InternalUser, secret))
+		if reply := other.Take(); other.S.Client.IsInternal() != v.Nodes[0].UsesSecret {
+			t.Errorf("%s, and a new login gets %q", name, reply)
 		}
 	}
 }

@@ -19,17 +19,15 @@ import (
 	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
-var (
-	other  = model.NodeID{1}
-	secret = strings.Repeat("s", model.IDLen)
-)
+var other = model.NodeID{1}
 
-// besideOlderNode returns the Peers of a node with a password. The other member lacks the login between nodes.
-// It replies with the line that answer returns, or hangs up if that is empty. It pauses for a second after each ~.
-func besideOlderNode(t *testing.T, answer func(command string) string) *peers.Peers {
-	return besideNode(t, &model.NodeView{ID: other, Login: model.LoginAbsent, Answers: true}, answer)
+// besideSkein is besideNode for a member that accepts the login between nodes.
+func besideSkein(t *testing.T, answer func(command string) string) *peers.Peers {
+	return besideNode(t, &model.NodeView{ID: other, Login: model.LoginPresent, Answers: true}, answer)
 }
 
+// besideNode returns the Peers of a node with a password. The other member replies with the line that answer returns, or hangs
+// up if that is empty. It pauses for a second after each ~. Unless that line is an error, AUTH gets the reply of a real login.
 func besideNode(t *testing.T, member *model.NodeView, answer func(command string) string) *peers.Peers {
 	n := labtest.New(t, labtest.NewDisk(), 16<<20)
 	t.Cleanup(n.Close)
@@ -38,11 +36,13 @@ func besideNode(t *testing.T, member *model.NodeView, answer func(command string
 	if err := n.Conf.Set([]string{"requirepass", "password", "masterauth", "password"}, true); err != nil {
 		t.Fatal(err)
 	}
-	v := &model.View{Secret: model.Secret([]byte(secret)), Nodes: []*model.NodeView{{}, member}}
+	v, theirs := &model.View{Nodes: []*model.NodeView{{}, member}}, &model.View{Nodes: []*model.NodeView{member, {}}}
+	n.E.Peers = nodelogin.New(nodelogin.Options{Config: n.Conf, ACL: users, Engine: n.E, View: func() *model.View { return theirs }})
 	view := func() *model.View { return v }
 	dial := func(context.Context, string, string, bool, bool) (net.Conn, error) {
 		near, far := net.Pipe()
 		t.Cleanup(func() { far.Close() })
+		login := n.Client()
 		go func() {
 			defer far.Close()
 			for in := resp.NewReader(far); ; {
@@ -53,6 +53,11 @@ func besideNode(t *testing.T, member *model.NodeView, answer func(command string
 				line := answer(command.String())
 				if line == "" {
 					return
+				}
+				if args := command.Elems; args[0].Text() == "AUTH" && line[0] != '-' {
+					login.S.Feed(resp.AppendCommand(nil, args[0].Str, args[1].Str, args[2].Str))
+					far.Write(login.Take())
+					continue
 				}
 				for part := range strings.SplitAfterSeq(line+"\r\n", "~") {
 					fmt.Fprint(far, part)
@@ -89,7 +94,7 @@ func TestStrangerReportsNoRefusedLogin(t *testing.T) {
 }
 
 func TestNothingIsSentToANodeThatIsNotTrusted(t *testing.T) {
-	p := besideOlderNode(t, func(command string) string {
+	p := besideNode(t, &model.NodeView{ID: other, Login: model.LoginAbsent, Answers: true}, func(command string) string {
 		t.Errorf("the node got %s", command)
 		return "+OK"
 	})
@@ -97,17 +102,10 @@ func TestNothingIsSentToANodeThatIsNotTrusted(t *testing.T) {
 		id     model.NodeID
 		rights peers.Rights
 		want   error
-	}{{other, peers.Trusted, nodelogin.ErrUnsupported}, {other, peers.Replication, nodelogin.ErrOpenBus}, {model.NodeID{2}, peers.Partner, nodelogin.ErrNotMember}} {
+	}{{other, peers.Internal, nodelogin.ErrUnsupported}, {other, peers.Trusted, nodelogin.ErrUnsupported}, {other, peers.Replication, nodelogin.ErrOpenBus}, {model.NodeID{2}, peers.Partner, nodelogin.ErrNotMember}} {
 		if _, err := p.Ask(t.Context(), tt.id, tt.rights, "PING"); !errors.Is(err, tt.want) {
 			t.Errorf("rights %d: got %v, want %v", tt.rights, err, tt.want)
 		}
-	}
-}
-
-func TestErrorDoesNotShowTheInternalSecret(t *testing.T) {
-	p := besideOlderNode(t, func(command string) string { return "-ERR unknown command " + command })
-	if _, err := p.Ask(t.Context(), other, peers.Internal, "PING"); err == nil || strings.Contains(err.Error(), secret) {
-		t.Errorf("got %v", err)
 	}
 }
 
@@ -127,7 +125,7 @@ func TestRequestEndsOnlyOnSilence(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p := besideOlderNode(t, func(command string) string {
+				p := besideSkein(t, func(command string) string {
 					delay, reply := tt.other, "+OK"
 					if strings.Contains(command, "work") {
 						delay, reply = tt.work, tt.reply
@@ -160,7 +158,7 @@ func TestEachRequestGetsItsOwnReply(t *testing.T) {
 	impatient, giveUp := context.WithCancel(t.Context())
 	defer giveUp()
 	var hangUp sync.Once
-	p := besideOlderNode(t, func(command string) (line string) {
+	p := besideSkein(t, func(command string) (line string) {
 		switch line = "+" + command; {
 		case strings.Contains(command, "slow"):
 			giveUp()

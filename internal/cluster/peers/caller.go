@@ -12,7 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// Caller describes the client that a request is for. It goes ahead of the request, and older nodes refuse it:
+// Caller describes the client that a request is for. It goes ahead of the request:
 //
 //	CLUSTER CALLER user standing address name db command [first-argument]
 //
@@ -46,7 +46,7 @@ func (who Caller) send(c *client.Conn, args []string) (resp.Reply, error) {
 	}
 
 	reply, err := c.SendEncoded(resp.AppendCommandStrings(resp.AppendCommandStrings(nil, who...), args...))
-	if err == nil && !client.Is(reply.Err(), client.UnknownSubcommand, client.UnknownCommand) {
+	if err == nil {
 		err = reply.Err()
 	}
 	if err != nil {

@@ -19,7 +19,6 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
-	"github.com/skeindb/skein/internal/command/clients"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -55,7 +54,7 @@ func New(ctx context.Context, o Options) *Peers {
 type Rights uint8
 
 const (
-	// Internal allows the commands with the flag command.Peers. An older node is sent Redis's internal secret.
+	// Internal allows the commands with the flag command.Peers. Redis and Valkey have none, and are sent nothing.
 	Internal Rights = iota
 	// Trusted is Internal, but fails with ErrUntrusted, before anything is sent, unless the node has proved full trust.
 	Trusted
@@ -143,15 +142,8 @@ func (p *Peers) logIn(ctx context.Context, c *client.Conn, id model.NodeID, righ
 	}
 	c.MaxBytes = math.MaxInt64 // an answer may be as large as a client's reply
 	in, err := p.LogInAs(ctx, c.Conn, id, "")
-	switch {
-	case rights == Trusted && err == nil && !nodelogin.ProvedTrust(in):
+	if rights == Trusted && err == nil && !nodelogin.ProvedTrust(in) {
 		return ErrUntrusted
-	case rights == Trusted || err != nodelogin.ErrUnsupported:
-		return err
-	}
-	if _, err = c.Call("AUTH", clients.InternalUser, string(p.o.View().Secret[:])); client.Refused(err) {
-		// Only the error's code, because a server that does not know AUTH repeats its arguments.
-		return fmt.Errorf("it does not accept the cluster's internal secret (%s)", client.Code(err))
 	}
 	return err
 }

@@ -15,7 +15,7 @@ func TestNodeComesBackAsAnotherServer(t *testing.T) {
 		extensions bool
 	}{
 		{"Redis 7.0", 0, false},
-		{"an older Skein, Valkey or Redis 8, before it knows that self accepts extensions", model.MFlagExtData, true},
+		{"Valkey or Redis 8, before it knows that self accepts extensions", model.MFlagExtData, true},
 	} {
 		l := observerLab(t, func(s *model.Settings) {
 			s.CompactBus, s.NewSecret = true, func() model.Secret { return model.Secret{'z'} }
@@ -33,10 +33,10 @@ func TestNodeComesBackAsAnotherServer(t *testing.T) {
 			return l.sentOf(model.TypePing)[0]
 		}
 		pong(func(msg *model.Message) {
-			msg.MFlags, msg.ClusterID, msg.Features = model.MFlagExtData|model.MFlagSecret, 7, model.FeatureVoters|model.FeatureWatch|model.FeatureCompact
+			msg.MFlags, msg.ClusterID, msg.Features = model.MFlagExtData, 7, model.FeatureVoters|model.FeatureWatch|model.FeatureCompact
 		})
 		l.recv("b", &model.Message{Type: model.TypeAuthAck, Sender: b.ID, ClusterID: 7}) // only pings tell about extensions
-		if e := nextPing(); !e.Compact || e.Msg.Ext.Secret == nil || !l.m.View().Node(b.ID).Skein {
+		if e := nextPing(); !e.Compact || !l.m.View().Node(b.ID).Skein {
 			t.Fatalf("a Skein node is not treated as one: %+v", e.Msg)
 		}
 
@@ -48,7 +48,7 @@ func TestNodeComesBackAsAnotherServer(t *testing.T) {
 		if got := !e.Msg.Ext.ShardID.IsZero(); got != tt.extensions {
 			t.Errorf("%s is sent extensions: %v", tt.name, got)
 		}
-		if v := l.m.View().Node(b.ID); e.Compact || e.Msg.Ext.Secret != nil || v.SecretKind != model.SecretNone || v.Skein || b.Features != 0 {
+		if v := l.m.View().Node(b.ID); e.Compact || e.Msg.Ext.Secret != nil || v.UsesSecret || v.Skein || b.Features != 0 {
 			t.Errorf("%s is still treated as a current Skein: compact %v, secret %v, %+v", tt.name, e.Compact, e.Msg.Ext.Secret != nil, v)
 		}
 	}

@@ -184,30 +184,6 @@ func TestSwitchOverHappensOrIsRefused(t *testing.T) {
 	}
 }
 
-// Older releases send no health, and do not go on without the primary.
-func TestSwitchOverBesideAnOlderRelease(t *testing.T) {
-	for _, tt := range []struct {
-		offset uint64 // of the replica that runs the older release
-		reply  string
-		owner  int
-	}{{100, "", 2}, {200, "ERR", -1}} {
-		w := votingShard(t)
-		old := w.peers[1]
-		old.m.env.Cfg.ShareHealth, old.m.self.Health, old.offset = false, 0, tt.offset
-		old.m.nodes.Changed(old.m.self)
-		w.run(testTimeout)
-		for _, p := range w.peers {
-			p.m.env.Cfg.NodeTimeout = 60000 // so that there is no other failover
-		}
-		w.crash(0)
-		w.run(3000)
-		reply, _, _ := strings.Cut(w.peers[2].admin(model.SwitchOver{Primary: w.id(0)}), " ")
-		if w.run(5000); reply != tt.reply || w.owner() != tt.owner {
-			t.Errorf("offset %d: reply %q, and node %d has the slots", tt.offset, reply, w.owner())
-		}
-	}
-}
-
 func TestPrimaryThatCannotReceiveIsReplaced(t *testing.T) {
 	for _, safe := range []bool{false, true} {
 		w := votingShard(t, func(_ int, s *model.Settings) { s.SafeWrites = safe })

@@ -360,7 +360,7 @@ func TestClaimWaitsForKeysElsewhere(t *testing.T) {
 		slot := b.Slots.Next(0)
 		switch kind { // these drain
 		case "own":
-			b.ClusterID = 9
+			b.Features = model.FeatureVoters
 		case "own without an id":
 			b.Features = model.FeatureVoters
 		}

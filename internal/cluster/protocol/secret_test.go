@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,87 +9,85 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// Nodes that have secrets agree on the smallest, also after a restart, and a node that is reset
-// forgets it. A node that takes no part is never sent one.
-func TestSecretsConverge(t *testing.T) {
-	const without = 3
-	next := byte('z')
-	w := newCluster(t, []int{1, 1, 0}, func(i int, s *model.Settings) {
-		if i != without {
-			s.NewSecret = func() model.Secret {
-				next--
-				return model.Secret{next}
-			}
+var firstSecret = model.Secret{'z', '!', '!', '!', '!', '!', '!', '!'}
+
+// secretLab returns a node whose secrets are firstSecret with a count at the end.
+func secretLab(t *testing.T) *lab {
+	drawn := byte(0)
+	return observerLab(t, func(s *model.Settings) {
+		s.NewSecret = func() model.Secret {
+			secret := firstSecret
+			drawn++
+			secret[8] = drawn
+			return secret
 		}
 	})
-	agree := func(want model.Secret) {
-		t.Helper()
-		w.until(10*testTimeout, "one secret", func() bool {
-			return w.all(func(p *peer) bool { return p == w.peers[without] || p.m.View().Secret == want })
-		})
-	}
-	agree(model.Secret{next})
-	w.crash(4)
-	w.restart(4)
-	common := model.Secret{next}
-	agree(common)
-
-	if e := w.peers[0].m.pongFor(w.sees(0, without)).Ext; e.Secret != nil || w.peers[without].m.View().Secret != (model.Secret{}) {
-		t.Error("a node without a secret is sent one")
-	}
-	if e := w.peers[0].m.pongFor(w.sees(0, 1)).Ext; e.Secret == nil || !e.SecretForSkein {
-		t.Errorf("a Skein node is sent the secret %v, in Skein's form: %v", e.Secret != nil, e.SecretForSkein)
-	}
-	if w.peers[4].must(model.Reset{}); w.peers[4].m.View().Secret == common {
-		t.Error("CLUSTER RESET keeps the secret")
-	}
 }
 
-// A Redis is sent the secret as extension 4 only after it has sent its own.
-func TestSecretOfRedis(t *testing.T) {
-	w := newCluster(t, []int{0, 0}, func(i int, s *model.Settings) {
-		if i == 0 {
-			s.NewSecret = func() model.Secret { return model.Secret{'z'} }
+// pingAsRedis8 lets a member send its secret.
+func (l *lab) pingAsRedis8(from string, secret model.Secret) {
+	msg := l.msg(from, model.TypePing)
+	msg.Features, msg.MFlags, msg.Ext.Secret = 0, model.MFlagExtData, secret[:]
+	l.recv(from, msg)
+}
+
+func TestSmallerSecretWins(t *testing.T) {
+	l := secretLab(t)
+	own, smaller := l.m.View().Secret, model.Secret{'a', 'b', 'c'}
+	for _, step := range [][2]model.Secret{{{'~'}, own}, {{}, own}, {smaller, smaller}} {
+		l.pingAsRedis8("b", step[0])
+		if got := l.m.pongFor(l.node("b")).Ext.Secret; string(got) != string(step[1][:]) {
+			t.Errorf("after the secret %q, the Redis is sent %q", step[0][:], got)
 		}
-	})
-	m, redis, theirs := w.peers[0].m, w.sees(0, 1), model.Secret{'a', 'b', 'c'}
-	m.members.Gossip.TakeSecret(redis, &model.Message{Ext: model.Extensions{Secret: theirs[:]}})
-	if e := m.pongFor(redis).Ext; string(e.Secret) != string(theirs[:]) || e.SecretForSkein {
-		t.Errorf("the Redis is sent %q, in Skein's form: %v", e.Secret, e.SecretForSkein)
 	}
-	if text := fmt.Sprintf("%v %+v %#v", m.View().Secret, m.View(), m.View().Secret); strings.Contains(text, "abc") || strings.Contains(text, "97 98 99") {
+
+	if text := fmt.Sprintf("%v %+v %#v", l.m.View().Secret, l.m.View(), l.m.View().Secret); strings.Contains(text, "abc") || strings.Contains(text, "97 98 99") {
 		t.Errorf("the secret is printed: %s", text)
 	}
-}
-
-// Nodes with the login between nodes keep their secrets to themselves.
-func TestSecretIsNotSentToNodesWithLogin(t *testing.T) {
-	w := newCluster(t, []int{0, 0}, func(i int, s *model.Settings) {
-		s.NodeLogin, s.NewSecret = true, func() model.Secret { return model.Secret{'a' + byte(i)} }
-	})
-	if a, b := w.peers[0].m.View(), w.peers[1].m.View(); a.Secret == b.Secret || a.Node(b.Myself().ID).Login != model.LoginPresent {
-		t.Error("the nodes have exchanged a secret, or do not know of each other's login")
+	if refusal := l.admin(model.Reset{}); refusal != "" || l.m.View().Secret == smaller {
+		t.Errorf("CLUSTER RESET keeps the secret: %q", refusal)
 	}
 }
 
-// After FORGET, the other members agree on a secret that the forgotten node does not have.
-func TestForgetRenewsTheSecret(t *testing.T) {
-	drawn := byte(0)
-	w := newCluster(t, []int{1, 0, 0}, func(_ int, s *model.Settings) {
-		s.NewSecret = func() model.Secret {
-			drawn++
-			return model.Secret{'z', '!', '!', '!', '!', '!', '!', '!', drawn}
+// Method: a Redis 8 has sent its secret, and then a ping without one comes under its ID.
+func TestOnlyRedis8IsSentTheSecret(t *testing.T) {
+	for name, tt := range map[string]struct {
+		next model.Message
+		sent bool
+	}{
+		"Redis 8, before it knows that self accepts extensions": {model.Message{MFlags: model.MFlagExtData}, true},
+		"Redis 7.0": {model.Message{}, false},
+		"Valkey":    {model.Message{MFlags: model.MFlagExtData, Ext: model.Extensions{ShardID: nid("b")}}, false},
+		"Skein":     {model.Message{MFlags: model.MFlagExtData, Features: model.FeatureLogin}, false},
+	} {
+		l := secretLab(t)
+		l.pingAsRedis8("b", model.Secret{'a'})
+		if l.m.pongFor(l.node("c")).Ext.Secret != nil {
+			t.Error("a node that has sent no secret is sent one")
 		}
-	})
-	gone := w.peers[3]
-	agree := func(but *peer) bool {
-		return w.all(func(p *peer) bool { return p == but || p.m.View().Secret == w.peers[0].m.View().Secret })
+
+		msg := l.msg("b", model.TypePing)
+		msg.Features, msg.MFlags, msg.Ext = tt.next.Features, tt.next.MFlags, tt.next.Ext
+		l.recv("b", msg)
+		sent, accepted := l.m.pongFor(l.node("b")).Ext.Secret != nil, l.m.View().Node(nid("b")).UsesSecret
+		if sent != tt.sent || accepted != tt.sent {
+			t.Errorf("%s is sent the secret: %v, and may log in with it: %v", name, sent, accepted)
+		}
 	}
-	w.until(10*testTimeout, "one secret", func() bool { return agree(nil) })
-	old := gone.m.View().Secret
-	w.peers[0].must(model.Forget{Node: gone.m.self.ID.String()})
-	w.until(10*testTimeout, "a new secret", func() bool { return agree(gone) })
-	if now := w.peers[0].m.View().Secret; now == old || gone.m.View().Secret != old || now[8] == old[8] {
-		t.Error("the forgotten node knows the secret, or its random part")
+}
+
+// After FORGET, the remaining Redis is told a secret that it will adopt, and that the forgotten one does not have.
+func TestForgetRenewsTheSecret(t *testing.T) {
+	l := secretLab(t)
+	old := l.m.View().Secret
+	l.pingAsRedis8("b", old)
+	l.pingAsRedis8("c", old)
+	if refusal := l.admin(model.Forget{Node: nid("c").String()}); refusal != "" {
+		t.Fatal(refusal)
+	}
+
+	l.pingAsRedis8("b", old)
+	if now := l.m.pongFor(l.node("b")).Ext.Secret; bytes.Compare(now, old[:]) >= 0 || now[8] == old[8] {
+		t.Errorf("the secret %q follows %q", now, old[:])
 	}
 }

@@ -28,8 +28,6 @@ func (m *Machine) switchOver(c model.SwitchOver) error {
 		return model.AdminError("NOQUORUM A failover needs a majority of the voters, and this node does not reach one")
 	case best == m.self:
 		m.hearSwitch(p.ID, true)
-	case silent && best.Health == 0:
-		return model.Errorf("The primary does not answer, and the best replica, %s, runs an older release. Send CLUSTER FAILOVER FORCE to that replica", best.ID)
 	default:
 		m.fitness.HandOver.Ask(best, p != m.self)
 	}

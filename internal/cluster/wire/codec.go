@@ -111,9 +111,7 @@ const (
 	extClientPort
 	extClientTLSPort
 	extZone
-
-	extSkeinSecret uint16 = 'S'<<8 | 'K' // the internal secret between two Skein nodes
-	extPongTimes   uint16 = 'S'<<8 | 'G' // compact.go
+	extPongTimes uint16 = 'S'<<8 | 'G' // compact.go
 )
 
 // ErrCloseLink marks bytes that are not a bus stream: the link must be closed.
@@ -282,11 +280,7 @@ func encodeExtensions(dst []byte, e *model.Extensions) []byte {
 	port(extClientTLSPort, e.ClientTLSPort)
 	text(extZone, e.Zone)
 	if len(e.Secret) == model.IDLen {
-		kind := extIPv4OrSecret
-		if e.SecretForSkein {
-			kind = extSkeinSecret
-		}
-		dst = append(extHeader(dst, kind, extHeaderLen+model.IDLen), e.Secret...)
+		dst = append(extHeader(dst, extIPv4OrSecret, extHeaderLen+model.IDLen), e.Secret...)
 	}
 	return dst
 }
@@ -529,7 +523,7 @@ func decodeExtension(e *model.Extensions, kind uint16, data []byte, sender model
 	case extIPv4OrSecret:
 		if !sender.Has(model.FlagLightPubSub) {
 			if len(data) == model.IDLen {
-				e.Secret, e.SecretForSkein = bytes.Clone(data), false
+				e.Secret = bytes.Clone(data)
 			}
 			return nil
 		}
@@ -539,10 +533,6 @@ func decodeExtension(e *model.Extensions, kind uint16, data []byte, sender model
 		}
 		if a, err := netip.ParseAddr(ip); err == nil && a.Is4() {
 			e.ClientIPv4 = ip
-		}
-	case extSkeinSecret:
-		if len(data) == model.IDLen {
-			e.Secret, e.SecretForSkein = bytes.Clone(data), true
 		}
 	case extIPv6:
 		return extText(&e.ClientIPv6, kind, data)

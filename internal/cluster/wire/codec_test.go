@@ -261,7 +261,6 @@ func TestDecodeExtensionFour(t *testing.T) {
 		{"address from Valkey", model.FlagLightPubSub, model.Extensions{Names: model.Names{ClientIPv4: "10.0.0.1"}}, model.Extensions{Names: model.Names{ClientIPv4: "10.0.0.1"}}},
 		{"no address from Valkey", model.FlagLightPubSub, model.Extensions{Names: model.Names{ClientIPv4: "ten"}}, model.Extensions{}},
 		{"secret from Redis", 0, model.Extensions{Secret: secret}, model.Extensions{Secret: secret}},
-		{"secret from Skein", model.FlagLightPubSub, model.Extensions{Secret: secret, SecretForSkein: true}, model.Extensions{Secret: secret, SecretForSkein: true}},
 		{"another length from Redis", 0, model.Extensions{Names: model.Names{ClientIPv4: "10.0.0.1"}}, model.Extensions{}},
 	} {
 		m, err := Decode(Encode(nil, &model.Message{Type: model.TypePing, Flags: tt.flags, MFlags: model.MFlagExtData, Ext: tt.ext}))

@@ -122,7 +122,7 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 			t.Errorf("%s: AwaitMembers does not return %v", when, want)
 		}
 	}
-	confirms("fack 5", 5) // from an older release
+	confirms("fack 5", 5)
 	confirms("fack 5 skein-safe 7", 7)
 	awaits("the member lags", func(s *Settings) { s.AwaitDisks = false }, false)
 	confirms(fmt.Sprint("skein-safe ", end), end)

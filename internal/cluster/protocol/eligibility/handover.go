@@ -135,17 +135,11 @@ func (ho *HandOver) Successor(p *node, silent bool) *node {
 func (ho *HandOver) best(p *node, fit func(*node) bool) (best *node) {
 	for _, r := range p.Replicas {
 		reachable := r == ho.self || ho.works(r) && r.Features&model.FeatureWatch != 0
-		if reachable && fit(r) && !r.Is(model.FlagNoFailover) && (best == nil || ho.outranks(r, best)) {
+		if reachable && fit(r) && !r.Is(model.FlagNoFailover) && (best == nil || ho.ranking.Compare(r, best) > 0) {
 			best = r
 		}
 	}
 	return best
-}
-
-// outranks reports whether a has more data than b, or as much while the health of b is unknown.
-func (ho *HandOver) outranks(a, b *node) bool {
-	order := ho.ranking.Compare(a, b)
-	return order > 0 || (order == 0 && a.Health != 0 && b.Health == 0)
 }
 
 // works reports whether another node answers and is not suspected.

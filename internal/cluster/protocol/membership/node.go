@@ -44,7 +44,7 @@ type nodeRest struct {
 	byHandshake bool // added by a handshake
 	Shared      bool // slots came from outside or were given out: copy before a change
 	Told        bool // it has itself said what it owns with its configEpoch
-	secretKind  model.SecretKind
+	usesSecret  bool
 	Idx         uint16 // a small number that identifies the node; reused after deletion
 	reportAt    uint16 // where its last report was found, which is usually where the next one is
 	ConfigEpoch uint64 // own, also for a replica: see Epoch
@@ -109,9 +109,8 @@ func (n *Node) IsFail() bool { return n.Flags&model.FlagFail != 0 }
 // IsPFail reports whether self suspects n.
 func (n *Node) IsPFail() bool { return n.Flags&model.FlagPFail != 0 }
 
-// RunsSkein reports whether the node has shown that it is Skein. The oldest releases send no features, and a
-// cluster may have no id.
-func (n *Node) RunsSkein() bool { return n.Features != 0 || n.ClusterID != 0 }
+// RunsSkein reports whether the node has shown that it is Skein.
+func (n *Node) RunsSkein() bool { return n.Features != 0 }
 
 // InHandshake reports whether n's ID is not known yet.
 func (n *Node) InHandshake() bool { return n.Flags&model.FlagHandshake != 0 }

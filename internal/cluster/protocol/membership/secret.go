@@ -10,9 +10,8 @@ import (
 // Redis's atomic slot migration. Each node draws one at its start and sends it in its pings. A node
 // that receives a smaller one adopts it, so all members end up with the same. It is never saved.
 //
-// A node sends its secret only to members that need it: a Redis 8 that has sent its own, and a Skein
-// that sets MFlagSecret but not FeatureLogin. Other servers would log a warning for each ping, or read
-// the secret as an address. So it does not cross the network in a cluster of current Skein nodes.
+// A node sends its secret only to a Redis 8 that has sent its own. Other servers would log a warning for
+// each ping, or read the secret as an address. So it does not cross the network in a cluster of Skein nodes.
 
 // DrawSecret gives self a new secret, if it is to have one.
 func (gs *Gossip) DrawSecret() {
@@ -45,8 +44,8 @@ func (gs *Gossip) hasSecret() bool { return gs.secret != model.Secret{} }
 
 // addSecret adds the secret to the ping extensions for node to.
 func (gs *Gossip) addSecret(e *model.Extensions, to *Node) {
-	if gs.hasSecret() && to.secretKind != model.SecretNone && to.Features&model.FeatureLogin == 0 {
-		e.Secret, e.SecretForSkein = bytes.Clone(gs.secret[:]), to.secretKind == model.SecretSkein
+	if gs.hasSecret() && to.usesSecret && !to.RunsSkein() {
+		e.Secret = bytes.Clone(gs.secret[:])
 	}
 }
 
@@ -55,20 +54,14 @@ func (gs *Gossip) TakeSecret(sender *Node, msg *model.Message) {
 	if !gs.hasSecret() {
 		return
 	}
-	theirs, kind := msg.Ext.Secret, model.SecretNone
-	switch {
-	case msg.MFlags&model.MFlagSecret != 0:
-		kind = model.SecretSkein
-	case theirs != nil:
-		kind = model.SecretRedis
-	case sender.secretKind == model.SecretRedis && msg.MFlags&model.MFlagExtData != 0 && msg.Ext.ShardID.IsZero():
-		// A Redis 8 sends no extensions until it has heard that self accepts them.
-		return
-	}
-	if sender.secretKind != kind {
-		sender.secretKind = kind
+	theirs := msg.Ext.Secret
+	// A Redis 8 sends no extensions until it has heard that self accepts them.
+	mayFollow := msg.Features == 0 && msg.MFlags&model.MFlagExtData != 0 && msg.Ext.ShardID.IsZero()
+	if uses := theirs != nil || (sender.usesSecret && mayFollow); uses != sender.usesSecret {
+		sender.usesSecret = uses
 		gs.nodes.Changed(sender)
 	}
+
 	switch order := bytes.Compare(theirs, gs.secret[:]); {
 	case len(theirs) != model.IDLen:
 	case order < 0 && model.Secret(theirs) != model.Secret{}:

@@ -101,7 +101,7 @@ func (fd *Detector) TellSuspects() {
 	}
 	for _, n := range to {
 		msg := fd.links.Header(model.TypePong)
-		msg.MFlags |= fd.gossip.pingFlags()
+		msg.MFlags |= model.MFlagExtData
 		msg.Gossip = append(msg.Gossip, gossip...) // copied, as the message's memory is reused
 		if n.Is(model.FlagExtensions) {
 			fd.gossip.extend(&msg.Ext, n)

@@ -142,7 +142,6 @@ func (sl *Stall) keepsUp(o model.Member) bool {
 
 // gone reports whether a member will neither confirm writes nor replace self: it has lost its data, says that
 // it cannot go on, gets no writes and must not take over, or is not heard by a majority of the voters.
-// Voters of older releases report silence only through FAIL.
 func (sl *Stall) gone(id model.NodeID) bool {
 	n := sl.nodes.Get(&id)
 	if n == nil || n.IsFail() {
@@ -209,7 +208,7 @@ func (sl *Stall) conditionOf(n, leader *node) condition {
 		return memberGone
 	case n != sl.self && sl.env.Since(n.DataRecv) > newsTime:
 		return memberUnknown
-	case n.Health == 0 || n.Health.Any(withoutData) || n.Shard != leader.Shard: // early releases tell no health
+	case n.Health == 0 || n.Health.Any(withoutData) || n.Shard != leader.Shard: // Redis and Valkey tell no health
 		return memberGone
 	case n == sl.self && (sl.env.Local.Stopping || sl.env.Local.Applying && n.Health.Any(model.HealthDiskError)):
 		return memberGone

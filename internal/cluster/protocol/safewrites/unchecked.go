@@ -43,7 +43,7 @@ func (cp *Copies) dropUnchecked(id model.NodeID) {
 }
 
 // tickUnchecked drops nodes that have left the shard. A primary also gives up on those that are
-// connected and do not tell their position, as older releases do not.
+// connected and do not tell their position, as Redis and Valkey do not.
 func (cp *Copies) tickUnchecked() {
 	for _, u := range cp.unchecked {
 		n, since := cp.nodes.Get(&u.ID), cp.connectedAt[u.ID]

@@ -72,10 +72,6 @@ func (vt *Voter) release(shard model.NodeID, term uint64) {
 
 // hearSet records the set that a leader proposes, if it may replace the recorded one, and answers.
 func (vt *Voter) hearSet(l *link, sender *node, set *model.InSync, request []byte, sameVoters bool) {
-	length := model.Millis(binary.BigEndian.Uint64(request) >> model.LeaseShift)
-	if sender == vt.self.Primary && vt.shard.oldPrimary != (length == 0) {
-		vt.shard.oldPrimary, vt.out.ViewChanged = length == 0, true
-	}
 	if sender == vt.self.Primary && set.Settled {
 		vt.candidate.ledAt = vt.env.Now.Mono
 	}
@@ -116,7 +112,7 @@ func (vt *Voter) hearSet(l *link, sender *node, set *model.InSync, request []byt
 		vt.abstain(l)
 		return
 	}
-	vt.giveLease(set.Shard, cmp.Or(length, min(vt.env.Cfg.NodeTimeout, model.MaxLease)))
+	vt.giveLease(set.Shard, model.Millis(binary.BigEndian.Uint64(request)>>model.LeaseShift))
 	b := append(make([]byte, 0, 64), set.Shard[:]...)
 	b = binary.BigEndian.AppendUint64(b, set.Term)
 	b = binary.BigEndian.AppendUint64(b, set.Number)
@@ -190,7 +186,7 @@ func (vt *Voter) learnRecords(b []byte) {
 		r.Vote = max(r.Vote, c.Vote)
 		vt.shard.records.Put(c.Shard, r)
 	}
-	if len(b) == 8 { // older releases send no lease
+	if len(b) == 8 {
 		vt.longestLease, vt.longestLeaseAt = max(vt.longestLease, model.Millis(min(binary.BigEndian.Uint64(b), model.MaxLease))), vt.env.Now.Mono
 	}
 	vt.holdVotes()

@@ -309,7 +309,7 @@ func (p *peer) alive(life uint64) {
 }
 
 // confirm takes a replica's acknowledgement. safe is the offset that it confirms by its own
-// settings; an older release sends none (-1), and is taken to have those of this node.
+// settings. One whose safe writes are off sends none (-1), and is taken to have those of this node.
 func (p *peer) confirm(off, fack, safe int64) {
 	w := &p.r.safe
 	if !p.r.held.State().On {
