@@ -123,34 +123,30 @@ func TestRestartedPrimarySendsNoOutdatedFailover(t *testing.T) {
 	}
 }
 
-// The target has the keys a and {a}moved in every database. The source has only a, in database 1.
-func TestOnlyStaleCopiesAreDeletedAtTheTarget(t *testing.T) {
+func TestOnlyTheOwnerInChargeHasCopiesDeleted(t *testing.T) {
 	const slot = 15495
 	synctest.Test(t, func(t *testing.T) {
-		source := labtest.New(t, labtest.NewDisk(), 16<<20)
-		defer source.Close()
-		source.Serve()
-		source.Client().Send("SELECT 1", "SET a 1")
-		replies := map[string]string{"CLUSTER GETKEYSINSLOT": "*2\r\n+a\r\n+{a}moved\r\n"}
-		b, v, heard := besideScriptedNode(replies)
-		b.opt.Engine, v.Targets = source.E, map[uint16]uint16{slot: 1}
+		b, v, _ := besideScriptedNode(nil)
+		v.Targets = map[uint16]uint16{slot: 1}
+		attempts := 0
+		b.opt.DeleteCopies = func(context.Context, *model.View, *model.NodeView, uint16) error {
+			attempts++
+			if attempts < 3 {
+				return io.EOF
+			}
+			return nil
+		}
+
 		for _, v.Safe = range []model.SafeLead{{}, {Leads: true, Moves: []model.SlotMove{{Stage: model.MoveGiven, Slots: one(slot)}}}} {
-			if b.ClearCopies(slot); len(*heard) > 0 {
-				t.Fatalf("a source that may have lost the slot sends %q", *heard)
+			b.ClearCopies(slot)
+			if attempts > 0 {
+				t.Fatal("a source that may have lost the slot has copies deleted")
 			}
 		}
 		v.Safe.Moves = nil
 		b.ClearCopies(slot)
-		sent := strings.Join(slices.DeleteFunc(*heard, func(line string) bool { return strings.HasPrefix(line, "CLUSTER") }), "; ")
-		if want := "SELECT 1; ASKING; DEL a; SELECT 2; SELECT 3"; sent != want {
-			t.Errorf("the target gets %q, want %q", sent, want)
-		}
-		for _, refused := range []string{"CLUSTER REFUSECOPIES", "SELECT", "CLUSTER COUNTKEYSINSLOT", "ASKING", "DEL", "CLUSTER GETKEYSINSLOT"} {
-			replies[refused] = "-ERR no\r\n"
-			if b.clearCopies(t.Context(), v.Nodes[1], slot) == nil {
-				t.Errorf("the copies count as deleted although %s has failed", refused)
-			}
-			delete(replies, refused)
+		if attempts != 3 {
+			t.Errorf("%d attempts, of which the third would succeed", attempts)
 		}
 	})
 }

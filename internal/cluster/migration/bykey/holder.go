@@ -50,7 +50,7 @@ type value struct {
 	digest  store.Digest // zero if it comes from Redis or Valkey
 }
 
-// removeBatch is how many keys one CLUSTER COPIES deletes.
+// removeBatch is how many keys one request deletes.
 const removeBatch = 256
 
 // skeinHolder uses CLUSTER COPIES (copies.go), for which masteruser needs no more rights than for replication.

@@ -1,14 +1,10 @@
 package bykey
 
 import (
-	"context"
-	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/route"
 )
 
@@ -123,64 +119,6 @@ func (s *Settler) checkStale(slot uint16, st *openSlot) int {
 // ConflictingSlots lists this node's slots in which the operator must choose between two values of a key, each with the other node.
 func (s *Settler) ConflictingSlots() []model.SlotMark {
 	return s.slotsWith(func(slot uint16, st *openSlot) bool { return s.view.Mine.Has(int(slot)) && st.kept.has(conflicting) })
-}
-
-// KeptCopies asks the target of a migrating slot which copies were asked for, and returns a test for them. It is for safe
-// writes, where the bus deletes all other copies. Nobody may write to the slot meanwhile.
-func (s *Settler) KeptCopies(ctx context.Context, slot uint16) (keeps func(db int, name string) bool, err error) {
-	s.mu.Lock()
-	p := &pass{s: s, slot: slot, view: s.view, other: s.otherEnd(slot)}
-	s.mu.Unlock()
-
-	found := keptCopies{}
-	if p.other != nil && p.other.RunsSkein() {
-		if err := p.findAskedFor(ctx, found); err != nil && !denied(err) { // 0.10.0 does not know the question
-			return nil, err
-		}
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if st := s.open(slot); st != nil {
-		st.kept = maps.Clone(found)
-		s.watchStale(slot, st)
-	}
-	return func(db int, name string) bool { return found[keyName{db, name}] != notKept }, nil
-}
-
-func (p *pass) findAskedFor(ctx context.Context, found keptCopies) error {
-	opening, cancel := context.WithTimeout(ctx, silenceLimit)
-	defer cancel()
-	c, err := p.s.o.OpenInternal(opening, p.other.ID)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	c.SetLimit(silenceLimit)
-	c.MaxBytes = math.MaxInt64
-
-	h := &skeinHolder{pass: p, conn: c}
-	keys, _, err := h.list()
-	if err != nil {
-		return err
-	}
-	for db, inDB := range keys {
-		for _, k := range inDB {
-			if k.origin != command.Copied || !p.s.withKey(p.slot, db, k.name, nil) {
-				continue
-			}
-			same, err := p.isSame(h, db, k.name)
-			if err != nil {
-				return err
-			}
-			if same {
-				found[keyName{db, k.name}] = askedFor
-			} else { // equal values can look different, so a tool may still rely on it
-				found[keyName{db, k.name}] = stale
-			}
-		}
-	}
-	return nil
 }
 
 // noteKept records what the target has answered to a MIGRATE of the owner. The caller holds Settler.mu.

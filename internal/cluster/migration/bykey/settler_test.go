@@ -32,10 +32,11 @@ type move struct {
 
 	mu           sync.Mutex
 	hasCopy      bool
-	ownerIsKnown bool // to the target
-	hasSuccessor bool // the target has the owner's replica as a newer primary, but ignores its claim to the slot
-	replicated   bool // the owner's replicas confirm
-	confirmed    int  // by the target's one replica
+	ownerIsKnown bool   // to the target
+	hasSuccessor bool   // the target has the owner's replica as a newer primary, but ignores its claim to the slot
+	replicated   bool   // the owner's replicas confirm
+	confirmed    int    // by the target's one replica
+	refused      string // the target refuses the commands that begin so
 	heard        []string
 }
 
@@ -109,6 +110,8 @@ func (m *move) answer(args []string) string {
 	line := strings.Join(args, " ")
 	m.heard = append(m.heard, line)
 	switch {
+	case m.refused != "" && strings.HasPrefix(line, m.refused):
+		return "-ERR no"
 	case line == "CLUSTER NODES":
 		owner, target, slots := m.view.Nodes[0].ID, m.view.Nodes[1].ID, "1"
 		if m.ownerIsKnown {
