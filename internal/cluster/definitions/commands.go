@@ -101,12 +101,12 @@ func (cs Commands) answer(c *command.Ctx) (err error) {
 		q.Sums[string(c.Arg(i))] = string(c.Arg(i + 1))
 	}
 	asked := len(q.Sums)
-	if !cs.Peers.Trusted(s) {
+	if !cs.Peers.Trusted(&s.Client) {
 		maps.DeleteFunc(q.Sums, cs.needsTrust)
 	}
 	err = q.decodeRows(string(c.Arg(2)))
 	if err == nil {
-		cs.Peers.Shield(s, func() { a, err = cs.Catalog.Answer(q) })
+		cs.Peers.Shield(c, func() { a, err = cs.Catalog.Answer(q) })
 	}
 	if err != nil {
 		return errors.New("ERR " + err.Error())
@@ -169,7 +169,7 @@ func (cs Commands) Run(c *command.Ctx, run func(*command.Ctx)) {
 	ctx := cs.Peers.KeepCredentials(cs.Context)
 	replyAt := len(c.Buf)
 	changed := cs.Catalog.edits.collect(c, func() {
-		cs.Peers.Shield(s, func() { run(c) })
+		cs.Peers.Shield(c, func() { run(c) })
 	})
 	if c.Failed {
 		return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clients"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -33,8 +34,8 @@ type attempt struct {
 func (l *Logins) LogInNode(c *command.Ctx, message []byte) {
 	s := engine.SessionOf(c)
 	l.mu.Lock()
-	a := l.pending[s]
-	delete(l.pending, s)
+	a := l.pending[&s.Client]
+	delete(l.pending, &s.Client)
 	l.mu.Unlock()
 	errText := errMalformed
 	if h, ok := parseHello(message); ok {
@@ -66,7 +67,7 @@ func (l *Logins) challenge(c *command.Ctx, h hello) (errText string) {
 	}
 	a.agreed = agreed
 	l.mu.Lock()
-	l.pending[engine.SessionOf(c)] = a
+	l.pending[&engine.SessionOf(c).Client] = a
 	l.mu.Unlock()
 	c.Bulk(message)
 	return ""
@@ -109,7 +110,7 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 		}
 		// A login as a user gives no more than AUTH with that password, and outlasts the password as AUTH does.
 		likeAuth := h.method == byPassword && h.user != ""
-		l.grant(s, &h, func(v *model.View) bool {
+		l.grant(&s.Client, &h, func(v *model.View) bool {
 			return check(v, !likeAuth) == "" || member(v, h.from) != nil && l.accepted.has(h.from, token, l.secretKeys())
 		})
 		c.OK()
@@ -178,7 +179,7 @@ func (l *Logins) LogInInternal(c *command.Ctx, secret []byte) {
 	}
 	s.LogInInternal(func(spec *command.Spec) bool { return spec.Flags&command.SyncsSlots != 0 }) // all that Redis sends
 	renewals := v.SecretRenewals
-	l.grant(s, nil, func(v *model.View) bool { return v.SecretRenewals == renewals && needsSecret(v) })
+	l.grant(&s.Client, nil, func(v *model.View) bool { return v.SecretRenewals == renewals && needsSecret(v) })
 	c.OK()
 }
 
@@ -198,65 +199,64 @@ type grant struct {
 	shielded bool // under Logins.mu
 }
 
-// grant notes the login of a session, which has just been logged in.
-func (l *Logins) grant(s *engine.Session, h *hello, valid func(*model.View) bool) {
+// grant notes the login of a client, which has just been logged in.
+func (l *Logins) grant(client *clients.Client, h *hello, valid func(*model.View) bool) {
 	l.mu.Lock()
-	l.granted[s] = &grant{hello: h, valid: valid}
+	l.granted[client] = &grant{hello: h, valid: valid}
 	l.mu.Unlock()
 	if !valid(l.o.View()) { // Recheck may have run since the last check
-		s.Client.Kill()
+		client.Kill()
 	}
 }
 
 // LoggedOut implements engine.Peers.
-func (l *Logins) LoggedOut(s *engine.Session) {
+func (l *Logins) LoggedOut(client *clients.Client) (abandoned bool) {
 	l.mu.Lock()
-	abandoned := l.pending[s] != nil
-	delete(l.pending, s)
-	delete(l.granted, s)
-	l.mu.Unlock()
-	if abandoned { // a challenge lets the dialer test a guess, so it counts as a failed login
-		s.RefuseLogin(engine.NodeUserShown)
-	}
+	defer l.mu.Unlock()
+	abandoned = l.pending[client] != nil // a challenge lets the dialer test a guess, so it counts as a failed login
+	delete(l.pending, client)
+	delete(l.granted, client)
+	return abandoned
 }
 
 // Recheck closes the connections whose login is no longer valid. It does not block.
 func (l *Logins) Recheck() {
-	var ended []*engine.Session
+	var ended []*clients.Client
 	l.mu.Lock()
 	v := l.o.View()
-	for s, g := range l.granted {
+	for client, g := range l.granted {
 		if !g.shielded && !g.valid(v) {
-			ended = append(ended, s)
-			delete(l.granted, s)
+			ended = append(ended, client)
+			delete(l.granted, client)
 		}
 	}
 	l.mu.Unlock()
-	for _, s := range ended {
-		s.Client.Dismiss()
+	for _, client := range ended {
+		client.Dismiss()
 	}
 }
 
-// Granted reports whether a session has logged in as a node.
-func (l *Logins) Granted(s *engine.Session) bool {
+// Granted reports whether a client has logged in as a node.
+func (l *Logins) Granted(client *clients.Client) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.granted[s] != nil
+	return l.granted[client] != nil
 }
 
-// Trusted reports whether a session is an internal connection that has proved full trust, and not only the right to
+// Trusted reports whether a client is an internal connection that has proved full trust, and not only the right to
 // PSYNC. That takes the cluster-secret, or the password of a user who may run ACL SYNC, unless anyone may run that here.
-func (l *Logins) Trusted(s *engine.Session) bool {
+func (l *Logins) Trusted(client *clients.Client) bool {
 	l.mu.Lock()
-	g := l.granted[s]
+	g := l.granted[client]
 	l.mu.Unlock()
-	return s.Client.IsInternal() && g != nil && g.hello != nil && (g.hello.method == bySecret || l.trusts(g.hello.owner))
+	return client.IsInternal() && g != nil && g.hello != nil && (g.hello.method == bySecret || l.trusts(g.hello.owner))
 }
 
-// Shield runs a change of passwords or secrets for a command of s. If that ends the login of s, it is closed only after the reply.
-func (l *Logins) Shield(s *engine.Session, change func()) {
+// Shield runs a change of passwords or secrets for the command c. If that ends the login of its client, the connection is closed only after the reply.
+func (l *Logins) Shield(c *command.Ctx, change func()) {
+	s := engine.SessionOf(c)
 	l.mu.Lock()
-	g := l.granted[s]
+	g := l.granted[&s.Client]
 	if g != nil {
 		g.shielded = true
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/command/clients"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -41,13 +42,13 @@ type Logins struct {
 	dialed, accepted proofs
 
 	mu      sync.Mutex // a leaf
-	pending map[*engine.Session]*attempt
-	granted map[*engine.Session]*grant
+	pending map[*clients.Client]*attempt
+	granted map[*clients.Client]*grant
 }
 
 // New returns the Logins of a node.
 func New(o Options) *Logins {
-	return &Logins{o: o, pending: map[*engine.Session]*attempt{}, granted: map[*engine.Session]*grant{},
+	return &Logins{o: o, pending: map[*clients.Client]*attempt{}, granted: map[*clients.Client]*grant{},
 		seed: rand.Text(), dialed: proofs{byNode: map[model.NodeID]proof{}}, accepted: proofs{byNode: map[model.NodeID]proof{}}}
 }
 

@@ -37,7 +37,7 @@ func TestEvictionFollowsEachDatabasesPolicy(t *testing.T) {
 	}
 	set := evict.Settings{Limit: 1, Samples: 5, Own: map[int]evict.Policy{1: {Order: evict.LRU}, 2: {Order: evict.TTL, Volatile: true}, 3: {Order: evict.LFU}}}
 	v := &evict.Evictor{Engine: l.Engine, Used: l.Store.Heap.Used, Settings: func() evict.Settings { return set }}
-	v.Run(nil)
+	v.Run(engine.Waiter{})
 	if !l.Gates.Closed(gate.OOM) {
 		t.Error("writes are not refused")
 	}

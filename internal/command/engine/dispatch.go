@@ -21,8 +21,8 @@ type Dispatcher interface {
 	RefuseSwap() string
 	// Interrupt runs CLIENT UNBLOCK for a command that waits outside the engine. Any goroutine may call it.
 	Interrupt(errText string) bool
-	// Lists is Session.Lists.
-	Lists(other *Session) bool
+	// Lists is Session.Lists, for a session with that Dispatcher. other may be nil.
+	Lists(other Dispatcher) bool
 }
 
 // Declined takes the place of the dash in the error reply to a command that has had no effect, and may

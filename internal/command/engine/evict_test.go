@@ -73,7 +73,7 @@ func TestEvictionBudget(t *testing.T) {
 	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings {
 		return evict.Settings{Limit: limit, Order: evict.Random, Samples: 5, Budget: time.Nanosecond}
 	}}
-	v.Run(nil)
+	v.Run(engine.Waiter{})
 	if n := e.Stats.Evicted(); n < 1 || n > 16 {
 		t.Errorf("%d keys were evicted", n)
 	}
@@ -116,7 +116,7 @@ func TestEvictionEndsSnapshot(t *testing.T) {
 	}
 	s.Feed(resp.AppendCommand(nil, []byte("SET"), []byte("k"), []byte("v")))
 	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings { return evict.Settings{Limit: limit} }}
-	v.Run(nil)
+	v.Run(engine.Waiter{})
 	if used := e.Store.Heap.Used(); used > limit || e.Gates.Closed(gate.OOM) {
 		t.Errorf("%d bytes are used, the limit is %d; writes refused: %v", used, limit, e.Gates.Closed(gate.OOM))
 	}
@@ -149,7 +149,7 @@ func TestEvictionPool(t *testing.T) {
 	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings {
 		return evict.Settings{Limit: limit, Order: evict.LRU, Samples: 5}
 	}}
-	v.Run(nil)
+	v.Run(engine.Waiter{})
 	old, left := 0, 0
 	for slot := range store.Slots {
 		e.Store.DB(0).ScanSlot(uint16(slot), 0, 1<<20, func(o *store.Obj) {
@@ -251,7 +251,7 @@ func TestSamplesAreBounded(t *testing.T) {
 	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings {
 		return evict.Settings{Limit: 1, Order: evict.LRU, Samples: 2_000_000_000}
 	}}
-	v.Run(nil)
+	v.Run(engine.Waiter{})
 	if e.Stats.Evicted() != 1 {
 		t.Errorf("%d keys were evicted", e.Stats.Evicted())
 	}

@@ -23,9 +23,9 @@ type shortage struct {
 	used  chan time.Duration // of each writer that waits
 }
 
-func (s *shortage) Trim(*engine.Session) bool { return s.begun.Load() }
+func (s *shortage) Trim(engine.Waiter) bool { return s.begun.Load() }
 
-func (s *shortage) Run(writer *engine.Session) (room int64) {
+func (s *shortage) Run(writer engine.Waiter) (room int64) {
 	if s.begun.Load() {
 		s.used <- writer.PatienceUsed()
 		writer.Wait(engine.ForMemory, func() { <-s.over })
@@ -99,11 +99,11 @@ type slowAck struct {
 	begun atomic.Bool
 }
 
-func (a *slowAck) AwaitReplicas(*engine.Session, bool) bool { return true }
+func (a *slowAck) AwaitReplicas(engine.Waiter, bool) bool { return true }
 
-func (a *slowAck) AwaitPrimary(*engine.Session, int64, bool) bool { return true }
+func (a *slowAck) AwaitPrimary(engine.Waiter, int64, bool) bool { return true }
 
-func (a *slowAck) AwaitLocal(s *engine.Session, _ bool) bool {
+func (a *slowAck) AwaitLocal(s engine.Waiter, _ bool) bool {
 	if was := a.begun.Swap(true); !was {
 		s.Wait(a.kind, func() { <-a.over })
 	}
@@ -165,8 +165,8 @@ type onlyFor struct {
 	s *engine.Session
 }
 
-func (a onlyFor) AwaitLocal(s *engine.Session, wrote bool) bool {
-	return s != a.s || a.slowAck.AwaitLocal(s, wrote)
+func (a onlyFor) AwaitLocal(s engine.Waiter, wrote bool) bool {
+	return s != a.s.Waiter() || a.slowAck.AwaitLocal(s, wrote)
 }
 
 // A write that adds no data waits for memory only after an earlier write of its connection. The retry follows the close at once.
@@ -248,9 +248,9 @@ type longShortage struct {
 	waits atomic.Int32 // that will be in vain
 }
 
-func (s *longShortage) Trim(*engine.Session) bool { return true }
+func (s *longShortage) Trim(engine.Waiter) bool { return true }
 
-func (s *longShortage) Run(*engine.Session) (room int64) {
+func (s *longShortage) Run(engine.Waiter) (room int64) {
 	s.gates.Set(gate.OOM, s.waits.Add(-1) >= 0)
 	return 0
 }

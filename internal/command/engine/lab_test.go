@@ -359,12 +359,12 @@ func (n fakeNode) Replicas() int                    { return n.replicas }
 // onEvict is an engine.Evictor that calls a function and frees nothing.
 type onEvict func()
 
-func (f onEvict) Run(*engine.Session) (room int64) {
+func (f onEvict) Run(engine.Waiter) (room int64) {
 	f()
 	return 0
 }
 
-func (f onEvict) Trim(*engine.Session) (short bool) {
+func (f onEvict) Trim(engine.Waiter) (short bool) {
 	f()
 	return false
 }

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"time"
-
 	"github.com/skeindb/skein/internal/command/clients"
 	"github.com/skeindb/skein/internal/command/gate"
 )
@@ -15,31 +13,15 @@ func (s *Session) evict() {
 	s.plans.heapCeiling = 0
 	if e.Evictor != nil && !e.Gates.Load().LogPaused() {
 		// Only a part of the free memory counts, because buffers and fragmentation grow too.
-		before, room := e.Store.Heap.Booked(), e.Evictor.Run(s)
+		before, room := e.Store.Heap.Booked(), e.Evictor.Run(s.Waiter())
 		if s.Client.Flags&clients.FlagShortOfMemory != 0 && e.Gates.Closed(gate.OOM) && s.mayGrow() {
-			room = e.Evictor.Run(s) // the first wait was that of the last batch (trimMemory), and this is the write's own
+			room = e.Evictor.Run(s.Waiter()) // the first wait was that of the last batch (trimMemory), and this is the write's own
 		}
 		if room > 0 {
 			s.plans.heapCeiling = min(before, e.Store.Heap.Booked()) + min(room, max(room/64, 64<<10))
 		}
 	}
 	s.Client.Flags &^= clients.FlagShortOfMemory
-}
-
-// PatienceUsed returns how much of the time limit of a wait for memory has passed already. s may be nil.
-//
-// If the client has timed out, later writes wait for its batch, so the limit counts from the start of that batch, and such waits do
-// not add up. If the write adds no data, it waits only because of the last batch (trimMemory), so the limit counts from there.
-func (s *Session) PatienceUsed() time.Duration {
-	switch {
-	case s == nil || !s.Client.Rule().WaitsInTurn:
-		return 0
-	case s.placed && s.plans.place.HungUp() && s.timedOut():
-		return s.e.since(s.plans.place.Since())
-	case s.Client.Flags&clients.FlagShortOfMemory != 0 && !s.mayGrow():
-		return s.Client.Idle()
-	}
-	return 0
 }
 
 // timedOut tells a client that has waited and left from one that has closed its side after sending, and still reads.
@@ -54,7 +36,7 @@ func (s *Session) trimMemory() {
 	if s.e.Evictor == nil || s.e.Gates.Load().LogPaused() {
 		return
 	}
-	if short := s.e.Evictor.Trim(s); short {
+	if short := s.e.Evictor.Trim(s.Waiter()); short {
 		s.Client.Flags |= clients.FlagShortOfMemory
 	}
 }

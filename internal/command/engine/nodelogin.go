@@ -44,7 +44,10 @@ func (s *Session) logInPeer(c *command.Ctx) {
 func (s *Session) logOutPeer() {
 	if s.Client.Login.Peer {
 		s.Client.Login.Peer = false
-		s.e.Peers.LoggedOut(s)
+		abandoned := s.e.Peers.LoggedOut(&s.Client)
+		if abandoned {
+			s.RefuseLogin(NodeUserShown)
+		}
 	}
 }
 

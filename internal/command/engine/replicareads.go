@@ -181,7 +181,7 @@ func (s *Session) awaitReads() (ok bool) {
 
 // awaitStream returns offset once the stream is confirmed up to there, or else -1.
 func (s *Session) awaitStream(offset int64, canRedirect bool) (confirmed int64) {
-	if offset < 0 || offset == effects.UnknownOffset || !s.e.Ack.AwaitPrimary(s, offset, canRedirect) {
+	if offset < 0 || offset == effects.UnknownOffset || !s.e.Ack.AwaitPrimary(s.Waiter(), offset, canRedirect) {
 		return -1
 	}
 	return offset

@@ -82,10 +82,10 @@ func (l *replicaLab) confirm() {
 	l.Effects.Recent.Confirm(l.told.Load())
 }
 
-func (l *replicaLab) AwaitLocal(*engine.Session, bool) bool    { return true }
-func (l *replicaLab) AwaitReplicas(*engine.Session, bool) bool { return l.confirms.Load() }
+func (l *replicaLab) AwaitLocal(engine.Waiter, bool) bool    { return true }
+func (l *replicaLab) AwaitReplicas(engine.Waiter, bool) bool { return l.confirms.Load() }
 
-func (l *replicaLab) AwaitPrimary(_ *engine.Session, offset int64, _ bool) bool {
+func (l *replicaLab) AwaitPrimary(_ engine.Waiter, offset int64, _ bool) bool {
 	if offset <= l.told.Load() {
 		return true
 	}

@@ -29,8 +29,9 @@ func (s *Session) share() upkeep.Share {
 	return s.e.Brake.Share(int(s.ctx.Keys[0].Slot))
 }
 
-// ChargeWrites returns how long the session must wait for its writes so far.
-func (s *Session) ChargeWrites() time.Duration {
+// ChargeWrites returns how long the client must wait for its writes so far.
+func (w Waiter) ChargeWrites() time.Duration {
+	s := w.s
 	cost := s.meter.TakeOwed()
 	if cost == 0 || !s.e.Brake.On() {
 		return 0

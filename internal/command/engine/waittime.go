@@ -36,14 +36,14 @@ func (s *Session) Suspect(cause waits.Cause, who waits.Suspect) {
 }
 
 // Evicting calls evict, for which the writer waits, and returns how long that took. writer may be nil.
-func (e *Engine) Evicting(writer *Session, evict func()) time.Duration {
-	if writer == nil {
+func (e *Engine) Evicting(writer Waiter, evict func()) time.Duration {
+	if !writer.HasClient() {
 		began := e.nanos()
 		evict()
 		return e.since(began)
 	}
 
-	return writer.meter.TimeEviction(writer.ledger(), evict)
+	return writer.s.meter.TimeEviction(writer.s.ledger(), evict)
 }
 
 // invokeWithAllLocks runs a command for which all others wait, so that it can be named before it ends.

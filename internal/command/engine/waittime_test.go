@@ -84,7 +84,7 @@ func TestAWaitWithinAnotherCountsOnce(t *testing.T) {
 func TestEvictionIsAWaitForMemoryExceptForItsLocks(t *testing.T) {
 	var l *lab
 	l = stallLab(t, func(s *engine.Session, hour func()) {
-		l.Evicting(s, func() {
+		l.Evicting(s.Waiter(), func() {
 			hour()
 			s.Wait(engine.ForLocks, func() { hour(); hour() })
 		})

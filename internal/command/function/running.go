@@ -165,9 +165,9 @@ const defaultSlowMillis = 1000
 
 // awaitSlow waits until the script is slow, which is when Redis would read a SCRIPT KILL. It returns
 // false if the script ends first or is blocked, or if the session is killed.
-func (in invocation) awaitSlow(s *engine.Session) bool {
-	for waits := 0; !in.ended() && !s.Closing() && waits < blockedChecks; <-s.Engine().Clock.After(askAgain) {
-		if w := s.Engine().Watchdog; w == nil || s.Elapsed()-in.began >= cmp.Or(w.Threshold(), defaultSlowMillis) {
+func (in invocation) awaitSlow(e *engine.Engine, killer engine.Waiter) bool {
+	for waits := 0; !in.ended() && !killer.Closing() && waits < blockedChecks; <-e.Clock.After(askAgain) {
+		if w := e.Watchdog; w == nil || e.Elapsed()-in.began >= cmp.Or(w.Threshold(), defaultSlowMillis) {
 			return true
 		}
 		if waits++; !in.r.awaitsLock.Load() {
@@ -181,7 +181,8 @@ func (in invocation) awaitSlow(s *engine.Session) bool {
 func (l *Libraries) killed(c *command.Ctx, function bool) {
 	text := errNotBusy
 	if !c.Scripted { // a script would wait for its own answer
-		text = l.kill(function, false, func(in invocation) bool { return in.awaitSlow(engine.SessionOf(c)) })
+		s := engine.SessionOf(c)
+		text = l.kill(function, false, func(in invocation) bool { return in.awaitSlow(s.Engine(), s.Waiter()) })
 	}
 	switch {
 	case text == "":

@@ -136,13 +136,13 @@ func (a *AOF) reached(target int64, strict bool) bool {
 // EndTurn waits before a client's replies are sent (see ack.Policy) until
 // everything logged so far is written and, with appendfsync always, synced. With other
 // settings only write commands wait for a running fsync, and only once that has taken slowSync.
-func (a *AOF) EndTurn(s *engine.Session, wrote bool) (ok bool) {
+func (a *AOF) EndTurn(s engine.Waiter, wrote bool) (ok bool) {
 	target := a.appended.Load()
 	if a.is(off) || a.synced.Load() >= target {
 		return true
 	}
 	strict := a.strict()
-	writer := wrote && (strict || (s != nil && s.RanWrite()))
+	writer := wrote && (strict || s.RanWrite())
 
 	ok = true
 	if !a.reached(target, strict) {

@@ -77,7 +77,7 @@ func (s *Saver) bgsaveRun(c *command.Ctx) {
 		return
 	}
 
-	err := s.startNow(client)
+	err := s.startNow(client.Waiter())
 	switch {
 	case err == nil:
 		c.Simple("Background saving started")

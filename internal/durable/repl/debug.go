@@ -38,11 +38,11 @@ func (r *Repl) DebugSubcommands() []command.DebugSubcommand {
 	}
 }
 
-// beforeStops returns what a link that s has asked for has to wait for, or nil. A process that stopped before it
+// beforeStops returns what a link that the command c has asked for has to wait for, or nil. A process that stopped before it
 // had answered would never be woken by that client.
-func (r *Repl) beforeStops(s *engine.Session) <-chan struct{} {
+func (r *Repl) beforeStops(c *command.Ctx) <-chan struct{} {
 	if !r.node.Stops.At(local.AllStops) {
 		return nil
 	}
-	return s.Answered()
+	return engine.SessionOf(c).Answered()
 }

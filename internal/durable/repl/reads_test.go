@@ -32,7 +32,7 @@ func awaitInBackground(n *node, offset int64, canRedirect bool) <-chan bool {
 	outcome := make(chan bool, 1)
 	go func() {
 		s := n.e.OpenPrimary("reader", func() {})
-		confirmed := n.repl.Replica.AwaitPrimary(s, offset, canRedirect)
+		confirmed := n.repl.Replica.AwaitPrimary(s.Waiter(), offset, canRedirect)
 		s.Close()
 		outcome <- confirmed
 	}()
@@ -100,6 +100,6 @@ func TestRecordOfWritesEndsWithTheRole(t *testing.T) {
 // primaryConfirms ends every wait with success.
 type primaryConfirms struct{}
 
-func (primaryConfirms) AwaitLocal(*engine.Session, bool) bool          { return true }
-func (primaryConfirms) AwaitReplicas(*engine.Session, bool) bool       { return true }
-func (primaryConfirms) AwaitPrimary(*engine.Session, int64, bool) bool { return true }
+func (primaryConfirms) AwaitLocal(engine.Waiter, bool) bool          { return true }
+func (primaryConfirms) AwaitReplicas(engine.Waiter, bool) bool       { return true }
+func (primaryConfirms) AwaitPrimary(engine.Waiter, int64, bool) bool { return true }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/replclient"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/durable/insync"
 	"github.com/skeindb/skein/internal/durable/repl/feed"
@@ -129,7 +130,7 @@ func TestWriteIsConfirmedOnlyByTheDisksOfMembers(t *testing.T) {
 	awaits("it has everything", func(*Settings) {}, true)
 	awaits("the primary's disk lags", func(s *Settings) { s.AwaitDisks = true }, false)
 	awaits("too few members", func(s *Settings) { s.AwaitDisks, s.SafeReplicas = false, 2 }, false)
-	if write, read := n.repl.AwaitConfirmed(nil, true), n.repl.AwaitConfirmed(nil, false); write || !read {
+	if write, read := n.repl.AwaitConfirmed(engine.Waiter{}, true), n.repl.AwaitConfirmed(engine.Waiter{}, false); write || !read {
 		t.Errorf("with too few members, a write is answered: %v, and a read: %v", write, read)
 	}
 
@@ -149,7 +150,7 @@ func TestCutOffReplicaDoesNotVouchForUnconfirmedWrites(t *testing.T) {
 	waitForSync(t, p, r)
 	r.repl.SetSafe(insync.State{On: true})
 	r.links.cut(true)
-	if r.repl.AwaitConfirmed(nil, false) || !r.e.Gates.Closed(gate.Unconfirmed) {
+	if r.repl.AwaitConfirmed(engine.Waiter{}, false) || !r.e.Gates.Closed(gate.Unconfirmed) {
 		t.Error("the replica answers reads")
 	}
 }

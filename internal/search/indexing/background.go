@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/base/yield"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -50,7 +51,7 @@ func (cat *Catalog) carryOut(ctx context.Context, chores []chore) {
 			chores = slices.DeleteFunc(chores, func(do chore) bool {
 				steps++
 				if steps%stepsPerCheck == 0 && cat.e.Gates.Closed(gate.CheckOOM) && !cat.e.Gates.Closed(gate.Recovery) && !cat.unverified() {
-					cat.e.Evictor.Run(nil)
+					cat.e.Evictor.Run(engine.Waiter{})
 				}
 				turns.Pass()
 				return !do()

@@ -132,7 +132,7 @@ const (
 // await holds a writer back while holes leave no room. It returns how many bytes the writer may add, or
 // false if it must be refused. The append-only file of a full cache and a primary's stream make the same
 // holes as the clients did, so they wait too, unless that has been in vain.
-func (h *Holes) await(writer *engine.Session, replaying bool) (room int64, ok bool) {
+func (h *Holes) await(writer engine.Waiter, replaying bool) (room int64, ok bool) {
 	room, ok = h.writable()
 	if ok && h.inVain.Load() {
 		h.inVain.Store(false)

@@ -124,7 +124,7 @@ func (l *Limiter) NewEvictor(awaitShrinking func(short func() bool)) *evict.Evic
 		return l.heap.Booked() - l.engine.Store.HeldBySnapshot() - l.engine.Env.Transient.Load() + l.bufferMemory() // evicting more would not free those bytes
 	}
 	short := l.nearlyExhausted
-	await := func(writer *engine.Session, replaying bool) (room int64, ok bool) {
+	await := func(writer engine.Waiter, replaying bool) (room int64, ok bool) {
 		if l.engine.Gates.Closed(gate.Loading) {
 			awaitShrinking(short)
 		}

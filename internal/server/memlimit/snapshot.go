@@ -27,7 +27,7 @@ func (l *Limiter) snapshotBehind() bool {
 
 // awaitSnapshot holds a writer back while a snapshot is behind. It returns false if the writer must be
 // refused.
-func (l *Limiter) awaitSnapshot(writer *engine.Session) (ok bool) {
+func (l *Limiter) awaitSnapshot(writer engine.Waiter) (ok bool) {
 	if !l.snapshotBehind() {
 		return true
 	}

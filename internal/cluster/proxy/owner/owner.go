@@ -234,7 +234,7 @@ func (o *owner) admits(spec *command.Spec, argv [][]byte) bool {
 }
 
 // Lists implements engine.Dispatcher.
-func (o *owner) Lists(s *engine.Session) bool { return o.Port.Lists(s, o.self) }
+func (o *owner) Lists(other engine.Dispatcher) bool { return o.Port.Lists(other, o.self) }
 
 // Describe implements engine.Dispatcher.
 func (o *owner) Describe(*clientinfo.Info, bool) {}

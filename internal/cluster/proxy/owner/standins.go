@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clients"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/tracking"
 )
@@ -22,17 +23,17 @@ type standIns struct {
 type standIn struct {
 	cache tracking.Client
 	id    int64
-	link  atomic.Pointer[engine.Session]
+	link  atomic.Pointer[clients.Client]
 }
 
 // maxUnsent limits the output of a link with stand-ins, whose other end may have stopped reading.
 const maxUnsent = 1 << 30
 
 func (s *standIn) Push(message []byte) {
-	conn := s.link.Load().Client.Conn()
+	conn := s.link.Load().Conn()
 	conn.Push(append(resp.AppendHeader([]byte(">2\r\n"), resp.Integer, s.id), message...))
 	if conn.OutputPending() > maxUnsent {
-		s.link.Load().Client.Kill()
+		s.link.Load().Kill()
 	}
 }
 
@@ -54,7 +55,7 @@ func (t *standIns) find(id int64) *tracking.Client {
 }
 
 // track runs CLUSTER FORWARD TRACK.
-func (t *standIns) track(link *engine.Session, id int64, mode []byte, args [][]byte) {
+func (t *standIns) track(e *engine.Engine, link *clients.Client, id int64, mode []byte, args [][]byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byID == nil {
@@ -70,7 +71,7 @@ func (t *standIns) track(link *engine.Session, id int64, mode []byte, args [][]b
 	}
 	if s == nil {
 		s = &standIn{id: id}
-		s.cache.Init(&link.Engine().Tracking, s, -id)
+		s.cache.Init(&e.Tracking, s, -id)
 		t.byID[id] = s
 	}
 	var prefixes []string
@@ -96,7 +97,7 @@ func (t *standIns) sweep(e *engine.Engine) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, s := range t.byID {
-		if e.Client(s.link.Load().Client.ID) == nil {
+		if e.Client(s.link.Load().ID) == nil {
 			s.cache.Stop()
 			delete(t.byID, id)
 		}

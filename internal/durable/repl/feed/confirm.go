@@ -76,7 +76,7 @@ func (r *Replicas) ImportReplicas() (aware, unaware int) {
 // acknowledged before anything else ended the wait. late reports whether a replica may have been sent a snapshot since then
 // that lacks the command's effect. If so, whoever carries out the effect must append the
 // command again (Append).
-func (r *Replicas) Confirm(s *engine.Session, cmd []byte, n int, timeoutMs int64, done func(ok bool, late func() bool)) {
+func (r *Replicas) Confirm(s engine.Waiter, cmd []byte, n int, timeoutMs int64, done func(ok bool, late func() bool)) {
 	cuts := r.cuts.Load()
 	end := r.log.AppendControl(cmd)
 	w := &wait{s: s, target: r.log.End().At(end), want: n, excuses: true}

@@ -87,7 +87,7 @@ func (p *pacer) limit() int64 {
 
 // Pace is called at the end of a session's batch that wrote, before its replies leave. It
 // runs on the session's goroutine, without locks.
-func (r *Replicas) Pace(s *engine.Session) {
+func (r *Replicas) Pace(s engine.Waiter) {
 	owed := s.ChargeWrites()
 	if owed == 0 && !r.pace.on.Load() {
 		return

@@ -11,6 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clients"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/upkeep"
@@ -35,9 +36,9 @@ const (
 // peer is a replica of ours, from its first REPLCONF on. Once there is something to send,
 // one goroutine, its feed, owns the output.
 type peer struct {
-	r    *Replicas
-	s    *engine.Session
-	conn clients.Conn
+	r      *Replicas
+	client *clients.Client
+	conn   clients.Conn
 
 	gone    chan struct{} // closed when the link must end
 	endOnce sync.Once
@@ -97,14 +98,14 @@ type peer struct {
 // loads, an empty line is its sign of life.
 func (p *peer) Heard() { p.ackAt.Set(p.r.clock.Now()) }
 
-// peerOf returns the peer of a session. It makes one if there is none.
-func (r *Replicas) peerOf(s *engine.Session) *peer {
-	if p, ok := s.Client.Link.Replica.(*peer); ok {
+// peerOf returns the peer of a connection. It makes one if there is none.
+func (r *Replicas) peerOf(client *clients.Client) *peer {
+	if p, ok := client.Link.Replica.(*peer); ok {
 		return p
 	}
-	p := &peer{r: r, s: s, conn: s.Client.Conn(), gone: make(chan struct{}), acked: make(chan struct{}, 1)}
+	p := &peer{r: r, client: client, conn: client.Conn(), gone: make(chan struct{}), acked: make(chan struct{}, 1)}
 	p.fackOff.Store(-1)
-	s.Client.Link.Replica = p
+	client.Link.Replica = p
 	return p
 }
 
@@ -205,18 +206,18 @@ func (p *peer) nameLocked() string {
 	return ip + ":" + strconv.Itoa(port)
 }
 
-// become turns the session into a replica's, and sets up the socket as the settings say.
-func (p *peer) become() {
-	p.s.BecomeReplica()
-	if c, ok := p.conn.(interface{ SetNoDelay(on bool) }); ok {
-		c.SetNoDelay(!p.r.node.Settings().TCPDelay)
+// become turns the session that runs c into a replica's, and sets up the socket as the settings say.
+func (p *peer) become(c *command.Ctx) {
+	engine.SessionOf(c).BecomeReplica()
+	if conn, ok := p.conn.(interface{ SetNoDelay(on bool) }); ok {
+		conn.SetNoDelay(!p.r.node.Settings().TCPDelay)
 	}
 }
 
 // serveContinue begins to feed a replica whose stream continues.
-func (p *peer) serveContinue(rd *changelog.Reader, h *changelog.History) {
+func (p *peer) serveContinue(c *command.Ctx, rd *changelog.Reader, h *changelog.History) {
 	r := p.r
-	p.become()
+	p.become(c)
 	now := p.r.clock.Now()
 	r.mu.Lock()
 	p.psync, p.reader, p.start, p.fed = true, rd, rd.Start(), true

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clients"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/repl/local"
@@ -31,7 +32,7 @@ func (r *Replicas) PSync(c *command.Ctx) {
 		c.Error(command.ErrNotInteger)
 		return
 	}
-	p := r.peerOf(s)
+	p := r.peerOf(&s.Client)
 	if r.node.Cluster != nil && !p.unsharded && len(r.e.Store.Pins()) > 0 {
 		c.Error(errUnsharded)
 		return
@@ -51,7 +52,7 @@ func (r *Replicas) PSync(c *command.Ctx) {
 		if p.observer { // it may join the stream without knowing the selected database
 			r.log.Reselect()
 		}
-		p.serveContinue(rd, &h)
+		p.serveContinue(c, rd, &h)
 		return
 	case changelog.FullAsked:
 		r.slog.Info("Full resync requested by replica " + p.name())
@@ -72,7 +73,7 @@ func (r *Replicas) Sync(c *command.Ctx) {
 	if s.Client.IsReplica() || s.Client.IsPrimary() || !r.maySync(c) {
 		return
 	}
-	r.startFull(c, r.peerOf(s), false)
+	r.startFull(c, r.peerOf(&s.Client), false)
 }
 
 // maySync reports whether replicas can be served. It refuses them while there is no data
@@ -81,14 +82,14 @@ func (r *Replicas) maySync(c *command.Ctx) bool {
 	st := r.node.Role.State()
 	if st.LinkDown() {
 		// This replica may have the last copy of its shard, and a cluster that is down refuses reads.
-		if !st.Phase.InFullSync() && r.wantsBackup(engine.SessionOf(c)) {
+		if !st.Phase.InFullSync() && r.wantsBackup(&engine.SessionOf(c).Client) {
 			return true
 		}
 		c.Error(errNoPrimaryLink)
 		return false
 	}
 	if r.log.InRecovery() {
-		if r.wantsCopy(engine.SessionOf(c)) {
+		if r.wantsCopy(&engine.SessionOf(c).Client) {
 			return true
 		}
 		c.Error(errRecovering)
@@ -106,8 +107,8 @@ func (r *Replicas) maySync(c *command.Ctx) bool {
 }
 
 // wantsBackup reports whether a connection asks only for a snapshot, and will never serve its data.
-func (r *Replicas) wantsBackup(s *engine.Session) bool {
-	p, ok := s.Client.Link.Replica.(*peer)
+func (r *Replicas) wantsBackup(client *clients.Client) bool {
+	p, ok := client.Link.Replica.(*peer)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return ok && p.observer && p.rdbOnly
@@ -115,8 +116,8 @@ func (r *Replicas) wantsBackup(s *engine.Session) bool {
 
 // wantsCopy reports whether a connection asks for a snapshot of this very node, as --rdb does. A backup
 // and a replica would take it for the data of the shard.
-func (r *Replicas) wantsCopy(s *engine.Session) bool {
-	p, ok := s.Client.Link.Replica.(*peer)
+func (r *Replicas) wantsCopy(client *clients.Client) bool {
+	p, ok := client.Link.Replica.(*peer)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !ok || p.isSide {
@@ -151,9 +152,9 @@ func (r *Replicas) startFull(c *command.Ctx, p *peer, psync bool) {
 	}
 	r.Stats.Full.Add(1)
 	if side {
-		p.s.Client.MarkSnapshotOnly()
+		p.client.MarkSnapshotOnly()
 	}
-	p.become()
+	p.become(c)
 	if filter {
 		r.sendFiltered(p)
 		return

@@ -14,7 +14,7 @@ import (
 
 // ReplConf implements REPLCONF option value ..., from a replica.
 func (r *Replicas) ReplConf(c *command.Ctx) {
-	p := r.peerOf(engine.SessionOf(c))
+	p := r.peerOf(&engine.SessionOf(c).Client)
 	for i := 1; i+1 < len(c.Argv); i += 2 {
 		if command.Word(c.Arg(i), "ack") { // never answered
 			p.readAck(c.Argv[i+1:])
@@ -131,7 +131,7 @@ func (r *Replicas) ReplConf(c *command.Ctx) {
 // readAck takes the words after REPLCONF ACK: an offset, and options with their values.
 func (p *peer) readAck(words [][]byte) {
 	off, ok := command.ParseInt(words[0])
-	if !ok || !p.s.Client.IsReplica() {
+	if !ok || !p.client.IsReplica() {
 		return
 	}
 	fack := int64(-1)

@@ -89,8 +89,8 @@ func (r *Replicas) ResetSafe() {
 // AwaitConfirmed returns when every member of the in-sync set has all that was written here
 // before the call, by anybody: what a client has read must not be lost either. It returns false
 // if this node loses its role first. A client's write also waits for the set to have enough members,
-// for as long as s needs the outcome. s may be nil.
-func (r *Replicas) AwaitConfirmed(s *engine.Session, write bool) bool {
+// for as long as s needs the outcome.
+func (r *Replicas) AwaitConfirmed(s engine.Waiter, write bool) bool {
 	for target := r.log.Offset(); ; {
 		confirmed := r.held.Await(s, target, false)
 		state := r.held.State()
@@ -98,7 +98,7 @@ func (r *Replicas) AwaitConfirmed(s *engine.Session, write bool) bool {
 		if !confirmed || !needsMembers || r.safeEnough(len(state.Must)) {
 			return confirmed
 		}
-		if s == nil || !s.Client.NeedsOutcome() {
+		if !s.NeedsOutcome() {
 			return false
 		}
 

@@ -61,8 +61,8 @@ func (r *Replicas) offerSide(c *command.Ctx, p *peer) bool {
 		p.way, p.state, p.asked = redisWay, peerWaitSide, r.clock.Now()
 		ok := r.addLocked(p)
 		r.mu.Unlock()
-		c.Simple("RDBCHANNELSYNC " + strconv.FormatInt(p.s.Client.ID, 10))
-		p.become()
+		c.Simple("RDBCHANNELSYNC " + strconv.FormatInt(p.client.ID, 10))
+		p.become(c)
 		if !ok {
 			p.close()
 		}
@@ -102,7 +102,7 @@ func (p *peer) nameMain(id int64) bool {
 	r := p.r
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.peers, func(m *peer) bool { return m.s.Client.ID == id && m.state == peerWaitSide && m.other == nil })
+	i := slices.IndexFunc(r.peers, func(m *peer) bool { return m.client.ID == id && m.state == peerWaitSide && m.other == nil })
 	if i < 0 || p.state != peerNone || p.other != nil {
 		return false
 	}
@@ -132,7 +132,7 @@ func (p *peer) cutLocked(rd *changelog.Reader) {
 	r, main := p.r, p.other
 	switch {
 	case p.way == valkeyWay:
-		r.places[p.s.Client.ID] = keptPlace{p, rd}
+		r.places[p.client.ID] = keptPlace{p, rd}
 	case main.ended():
 		r.log.Detach(rd)
 	default:
@@ -149,7 +149,7 @@ func (t *transfer) serveSide(p *peer, at *rdb.ReplInfo) {
 	defer p.close()
 	head := fullResync(at)
 	if p.way == valkeyWay {
-		head = fmt.Appendf(nil, "%s%d %s %d %d\r\n", replclient.EndOff, at.Offset, at.ID, at.DB, p.s.Client.ID)
+		head = fmt.Appendf(nil, "%s%d %s %d %d\r\n", replclient.EndOff, at.Offset, at.ID, at.DB, p.client.ID)
 	}
 	if p.write(head) != nil || !t.sendChunks(p) {
 		return
@@ -185,7 +185,7 @@ func (p *peer) orphanLocked() *peer {
 	if p.isSide && p.delivered {
 		return nil // its work is done
 	}
-	p.r.dropPlaceLocked(p.s.Client.ID)
+	p.r.dropPlaceLocked(p.client.ID)
 	return p.other
 }
 

@@ -18,7 +18,7 @@ const (
 // wait is a client in WAIT or WAITAOF. It is woken when enough replicas have
 // acknowledged; its answer is the number at that moment.
 type wait struct {
-	s       *engine.Session
+	s engine.Waiter
 	parking engine.Parking
 	await   chan struct{}  // for Await, which listens here instead of a session; bound 1
 	target  changelog.Mark // after the client's last write
@@ -41,7 +41,7 @@ func (r *Replicas) Wait(c *command.Ctx) {
 		c.Error(errWaitReplica)
 		return
 	}
-	s := engine.SessionOf(c)
+	s := engine.SessionOf(c).Waiter()
 	n, ok := command.ParseInt(c.Arg(1))
 	if !ok {
 		c.Error(command.ErrNotInteger)
@@ -61,7 +61,7 @@ func (r *Replicas) Wait(c *command.Ctx) {
 
 // WaitAOF implements WAITAOF numlocal numreplicas timeout.
 func (r *Replicas) WaitAOF(c *command.Ctx) {
-	s := engine.SessionOf(c)
+	s := engine.SessionOf(c).Waiter()
 	local, ok := command.ParseInt(c.Arg(1))
 	if !ok || local < 0 || local > 1 {
 		c.Error(command.ErrOutOfRange + ", value must between 0 and 1")

@@ -45,7 +45,7 @@ func TestWaitThatBeginsTooLate(t *testing.T) {
 		want  string
 	}{{a, 0, command.ErrUnblockedRole}, {p, 1, errWaitAOFLocal}} {
 		tt.on.e.Table.ByName("wait").Run = func(c *command.Ctx) {
-			tt.on.replicas.park(c, &wait{s: engine.SessionOf(c), want: 2, local: tt.local}, 0, func() { c.Int(0) })
+			tt.on.replicas.park(c, &wait{s: engine.SessionOf(c).Waiter(), want: 2, local: tt.local}, 0, func() { c.Int(0) })
 		}
 		if got, err := resp.NewReader(tt.on.connect("WAIT 2 0\r\n", nil)).Next(); err != nil || got.String() != "-"+tt.want {
 			t.Errorf("got %s, %v; want %s", got, err, tt.want)

@@ -39,12 +39,12 @@ func (r *Replica) PrimaryMayHold() bool {
 }
 
 // AwaitPrimary waits on a replica until its primary has confirmed the stream up to an offset. It returns false if the
-// node loses its link or its role first or, with canRedirect, once the confirmation is overdue. s may be nil.
-func (r *Replica) AwaitPrimary(s *engine.Session, offset int64, canRedirect bool) bool {
+// node loses its link or its role first or, with canRedirect, once the confirmation is overdue.
+func (r *Replica) AwaitPrimary(s engine.Waiter, offset int64, canRedirect bool) bool {
 	if !r.node.IsReplica() {
 		return false
 	}
-	if l := r.safe.live.Load(); l != nil && s != nil && r.held.Confirmed() < offset {
+	if l := r.safe.live.Load(); l != nil && s.HasClient() && r.held.Confirmed() < offset {
 		first := hold.Raise(&l.awaited, offset)
 		if first {
 			l.ack(r.log.Offset())

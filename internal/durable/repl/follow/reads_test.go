@@ -81,6 +81,6 @@ func TestRecordOfWritesEndsWithASnapshot(t *testing.T) {
 // primaryConfirms ends every wait with success.
 type primaryConfirms struct{}
 
-func (primaryConfirms) AwaitLocal(*engine.Session, bool) bool          { return true }
-func (primaryConfirms) AwaitReplicas(*engine.Session, bool) bool       { return true }
-func (primaryConfirms) AwaitPrimary(*engine.Session, int64, bool) bool { return true }
+func (primaryConfirms) AwaitLocal(engine.Waiter, bool) bool          { return true }
+func (primaryConfirms) AwaitReplicas(engine.Waiter, bool) bool       { return true }
+func (primaryConfirms) AwaitPrimary(engine.Waiter, int64, bool) bool { return true }

@@ -60,8 +60,8 @@ func (h *Replies) SetState(s *insync.State) { h.state.Store(s) }
 func (h *Replies) Confirmed() int64 { return h.confirmed.Load() }
 
 // Await waits until the stream is confirmed up to target, and reports whether it was. canRedirect says that the
-// client can be sent to the primary instead. s may be nil.
-func (h *Replies) Await(s *engine.Session, target int64, canRedirect bool) bool {
+// client can be sent to the primary instead.
+func (h *Replies) Await(s engine.Waiter, target int64, canRedirect bool) bool {
 	if h.confirmed.Load() >= target {
 		return true
 	}

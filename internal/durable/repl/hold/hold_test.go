@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/insync"
 	"github.com/skeindb/skein/internal/durable/repl/local"
 	"github.com/skeindb/skein/internal/durable/role"
@@ -56,7 +57,7 @@ func TestWhatEndsAWait(t *testing.T) {
 func TestConfirmationDoesNotOutliveAReset(t *testing.T) {
 	h := newReplies(t)
 	h.Confirm(100, Member{})
-	if !h.Await(nil, 100, false) {
+	if !h.Await(engine.Waiter{}, 100, false) {
 		t.Error("a confirmed offset is refused")
 	}
 	h.Reset()
