@@ -63,11 +63,13 @@ func TestLoginWithTheInternalSecret(t *testing.T) {
 				t.Errorf("AUTH with %q: %q", given, reply)
 			}
 		}
-		if logins.Recheck(); !strings.HasPrefix(c.Do("GET a"), "-NOPERM") || !logins.Granted(&c.S.Client) {
+		logins.Recheck()
+		if !strings.HasPrefix(c.Do("GET a"), "-NOPERM") || !logins.Granted(&c.S.Client) {
 			t.Error("the login has ended, or gives access to keys")
 		}
 		revoke(v)
-		if logins.Recheck(); logins.Granted(&c.S.Client) {
+		logins.Recheck()
+		if logins.Granted(&c.S.Client) {
 			t.Errorf("%s, but the login lasts", name)
 		}
 
