@@ -170,7 +170,7 @@ func TestLibrariesDoNotImportCobra(t *testing.T) {
 	}
 	for pkg := range strings.FieldsSeq(string(out)) {
 		serverNeeds := pkg == "github.com/zeebo/xxh3" || strings.HasPrefix(pkg, "github.com/blevesearch/snowballstem") ||
-			pkg == "github.com/klauspost/compress/s2" || strings.HasPrefix(pkg, "github.com/klauspost/compress/internal/")
+			strings.HasPrefix(pkg, "github.com/klauspost/compress") || strings.HasPrefix(pkg, "github.com/pierrec/lz4/")
 		if strings.HasPrefix(pkg, "github.com/") && !strings.HasPrefix(pkg, "github.com/skeindb/") && !serverNeeds {
 			t.Errorf("package skein or skeintest imports %s", pkg)
 		}

@@ -86,3 +86,6 @@ func UnknownCommand(argv [][]byte) string {
 
 // ErrUnsharded is the reply to MOVE, COPY and SWAPDB if the keys would change their slots.
 const ErrUnsharded = "ERR Keys cannot move to or from an unsharded database"
+
+// ErrDiscarded comes before the reason for which EXEC has run nothing.
+const ErrDiscarded = "EXECABORT Transaction discarded because of: "

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/store"
@@ -56,10 +57,10 @@ func (e *Env) Removing(o *store.Obj) {
 // reapBatch is the most expired fields that are deleted from one hash at a time.
 const reapBatch = 256
 
-// ReapFields deletes expired fields of a hash if this command may do so: all that are in
+// ReapFields deletes expired fields of a hash, or members of a set, if this command may do so: all that are in
 // named, and some others unless DEBUG SET-ACTIVE-EXPIRE 0 has asked to leave them. It
 // writes that to the log and records the event. A hash that becomes empty is deleted, and o
-// is then on no key. It does nothing unless o is a hash with expiring fields.
+// is then on no key. It does nothing unless o is a hash with expiring fields, or a set with expiring members.
 //
 // A command that writes must name its fields. Readers of the log keep a field until they
 // are told that it is gone, and would otherwise change one that no longer exists here.
@@ -73,6 +74,19 @@ func (c *Ctx) ReapFields(o *store.Obj, named [][]byte) {
 
 // ReapAnyFields is ReapFields for a command that was asked for any field, and so for all.
 func (c *Ctx) ReapAnyFields(o *store.Obj) { c.reapFields(o, reapBatch, nil) }
+
+// ReapAllFields is ReapFields for a write that depends on all elements. If it returns false, it has replied with an error.
+func (c *Ctx) ReapAllFields(o *store.Obj) bool {
+	c.reapFields(o, math.MaxInt32, nil)
+	if !o.Exists() || c.Expire != ExpireDelete {
+		return true
+	}
+	if at := o.FieldTime(); at != 0 && at <= c.Now { // there was no room to expand the value
+		c.Error(ErrNoRoom)
+		return false
+	}
+	return true
+}
 
 func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 	if !o.Exists() || !o.FieldsExpire() || c.Expire != ExpireDelete || most+len(named) == 0 {

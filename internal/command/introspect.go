@@ -316,7 +316,7 @@ func commandGetKeys(c *Ctx) {
 	case s == nil:
 		c.Error("ERR Invalid command specified")
 		return
-	case len(s.Keys) == 0 && s.ExtraKeys == nil, len(s.Keys) > 0 && s.Keys[0].Flags&NotKey != 0:
+	case len(s.Keys) == 0 && s.ExtraKeys == nil && s.FindKeys == nil, len(s.Keys) > 0 && s.Keys[0].Flags&NotKey != 0:
 		c.Error("ERR The command has no key arguments")
 		return
 	case !s.ArityOK(len(argv)):

@@ -5,9 +5,10 @@ import (
 	"sync"
 )
 
-// knownCommands are the commands of Redis up to 8.12 and Valkey up to 9.1, and this server's
+// knownCommands are the commands of Redis up to 8.12 and Valkey up to 9.2, and this server's
 // own that belong to no value type. A configuration may remove or rename any of them. Any
-// other name is a typing error, which would leave a command open that its owner believes closed.
+// other name is a typing error, which would leave a command open that its owner believes closed. The last line has the
+// subcommands and categories that ACL rules may name although this server lacks them.
 const knownCommands = `
 	acl append asking auth bgrewriteaof bgsave bitcount bitfield bitfield_ro bitop bitpos blmove blmpop blpop brpop brpoplpush bzmpop
 	bzpopmax bzpopmin client cluster clusterscan command commandlog config copy dbsize debug decr decrby del delifeq discard dump echo
@@ -31,6 +32,8 @@ const knownCommands = `
 	backup blmovem himport lmovem sdiffcard sunioncard
 	bitconvert bitrangeintarray bitroarop bless bzmove saddex sexpire sexpireat sexpiretime spersist spexpire spexpireat spexpiretime
 	spttl sttl zmove zmovemember
+	phdel phget phgetall phmget phmset phpathcount phpathdel phpathexists phpathscan phprefixes phscan phset
+	acl|digest config|info @pathhash
 `
 
 // KnownNames returns those names, and those of the given commands.

@@ -34,7 +34,7 @@ func TestUnprintedFlags(t *testing.T) {
 		command.AllDBs:            "flushall ft._dump cluster|flushslot cluster|migrateslots cluster|cancelslotmigrations cluster|migration trimslots",
 		command.LocksLate:         "save bgsave sync psync replicaof slaveof failover cluster|addslots cluster|addslotsrange cluster|delslots cluster|delslotsrange cluster|flushslots cluster|setslot cluster|reset cluster|replicate",
 		command.SetsRole:          "replicaof slaveof failover",
-		command.ChangesUsers:      "acl|setuser acl|deluser acl|load",
+		command.ChangesUsers:      "acl|setuser acl|deluser acl|setrole acl|delrole acl|load",
 		command.SetsConfig:        "config|set",
 		command.SyncsSlots:        "cluster|syncslots",
 		command.TrimsSlots:        "trimslots",

@@ -587,7 +587,7 @@ func TestKeyspaceCountsExpiringFields(t *testing.T) {
 		t.Errorf("without such a hash: %q", got)
 	}
 	p.raw(t, "HEXPIRE", "h", "100", "FIELDS", "1", "a")
-	if got := p.raw(t, "INFO", "keyspace"); !strings.Contains(got, ",subexpiry=1,keys_with_volatile_items=1\r\n") {
+	if got := p.raw(t, "INFO", "keyspace"); !strings.Contains(got, ",subexpiry=1\r\n") {
 		t.Errorf("with one: %q", got)
 	}
 }

@@ -99,9 +99,10 @@ var specDifferences = []specDifference{
 	// What came with Redis 8.2 to 8.8. TestSurfaceOfRedis88 compares these.
 	{proc.Reals, "arguments", "bitop set xadd xreadgroup xtrim zinter zinterstore zunion zunionstore", "Redis 8.8 has more options"},
 	{proc.Reals, "arguments", "xread", "Redis 8.10 has more options"},
-	{proc.Reals, "arguments", "move sismember zrange zrangebylex zrangebyscore zrevrange zrevrangebylex zrevrangebyscore", "Valkey 9.2 has more options"},
-	{proc.Reals, "arity", "move sismember", "Valkey 9.2 has more options"},
-	{proc.Reals, "keys of a call", "move sismember", "Valkey 9.2 has more options"},
+	{proc.Reals, "arguments", "exec move sismember zrange zrangebylex zrangebyscore zrevrange zrevrangebylex zrevrangebyscore", "Valkey 9.2 has more options"},
+	{proc.Reals, "arity", "exec move sismember", "Valkey 9.2 has more options"},
+	{proc.Reals, "keys of a call", "exec move sismember", "Valkey 9.2 has more options"},
+	{proc.Reals, "flags", "exec", "in Valkey 9.2 its conditions may name keys"},
 	{proc.Reals, "flags", "subscribe psubscribe ssubscribe", "Redis 8.8 refuses them when it is out of memory"},
 	{proc.Reals, "flags", "cluster|count-failure-reports cluster|keyslot cluster|links cluster|replicas cluster|slaves", "Redis 8.8 runs them while it loads data"},
 

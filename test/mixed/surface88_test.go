@@ -35,9 +35,10 @@ var specDifferences88 = []specDifference{
 	{only88, "arguments", "bgsave bitcount client|kill client|list cluster|replicate cluster|setslot geosearch geosearchstore hsetex script|debug " +
 		"shutdown zscan", "Skein has Valkey's options too"},
 	{only88, "arguments", "xread xreadgroup", "Redis 8.10 has more options"},
-	{only88, "arguments", "increx move sismember zrange zrangebylex zrangebyscore zrevrange zrevrangebylex zrevrangebyscore", "Valkey 9.2 has more options"},
-	{only88, "arity", "move sismember", "Valkey 9.2 has more options"},
-	{only88, "keys of a call", "move sismember", "Valkey 9.2 has more options"},
+	{only88, "arguments", "exec increx move sismember zrange zrangebylex zrangebyscore zrevrange zrevrangebylex zrevrangebyscore", "Valkey 9.2 has more options"},
+	{only88, "arity", "exec move sismember", "Valkey 9.2 has more options"},
+	{only88, "keys of a call", "exec move sismember", "Valkey 9.2 has more options"},
+	{only88, "flags", "exec", "in Valkey 9.2 its conditions may name keys"},
 	{only88, "arity", "cluster|replicate", "NO ONE comes from Valkey"},
 	{only88, "arguments", "georadiusbymember*", "ANY has the same version as in GEORADIUS"},
 	{only88, "flags", "memory|malloc-stats memory|purge", "they need no data, so they run while it is loaded"},

@@ -30,6 +30,7 @@ const (
 	NotSlotOwner
 	SlotUnassigned
 	NoSuchDatabase
+	NoSuchKey
 	NoSuchLibrary
 	LibraryExists // or one of its functions
 	NoSuchSeries
@@ -53,6 +54,7 @@ var refusalTexts = [...][]string{
 	NotSlotOwner:      {"not the owner"},
 	SlotUnassigned:    {"already unassigned"},
 	NoSuchDatabase:    {"DB index is out of range", "SELECT is not allowed in cluster mode"},
+	NoSuchKey:         {"ERR no such key"},
 	NoSuchLibrary:     {"Library not found"},
 	LibraryExists:     {"already exists"},
 	NoSuchSeries:      {"ERR TSDB: the key does not exist"},

@@ -59,3 +59,25 @@ func NeedsShortBacklens(info map[string]string) bool {
 // SubscribeDeniesOOM reports whether a Redis version refuses new subscriptions while it is out of
 // memory. Redis 8.8 does; Redis 8.0 and Valkey do not.
 func SubscribeDeniesOOM(version string) bool { return VersionNumber(version) >= VersionNumber("8.8.0") }
+
+// RDBVersionOf returns the newest version of Redis's format whose data the server with these fields of INFO can hold,
+// or 0 if they do not tell. Valkey 9 has the data of version 12 in a format of its own.
+func RDBVersionOf(info map[string]string) int {
+	type release struct{ from, version int } // from as VersionNumber returns it
+	number, releases := VersionNumber(info["redis_version"]), []release{{0x080c00, 17}, {0x080a00, 15}, {0x080800, 14}, {0x080600, 13}, {0x070400, 12}, {0x070200, 11}, {0x070000, 10}}
+	switch {
+	case info["rdb_version_needed"] != "": // Skein from 0.11.0 on
+		return 17
+	case info["skein_version"] != "":
+		return 14
+	case info["valkey_version"] != "":
+		number, releases = VersionNumber(info["valkey_version"]), []release{{0x090000, 12}, {0x070200, 11}}
+	}
+
+	for _, r := range releases {
+		if number >= r.from {
+			return r.version
+		}
+	}
+	return 0
+}

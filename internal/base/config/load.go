@@ -283,7 +283,10 @@ func (r *reader) directive(args []string, depth int) error {
 		}
 		r.c.Renames = append(r.c.Renames, Rename{values[0], values[1]})
 		return nil
-	case name == "user" && n >= 1:
+	case (name == "user" || name == "role") && n >= 1:
+		if name == "role" {
+			values = append([]string{RolePrefix + values[0]}, values[1:]...)
+		}
 		r.c.Users = append(r.c.Users, values)
 		return accept(r.User)
 	case name == "loadmodule" && n >= 1:
@@ -292,8 +295,6 @@ func (r *reader) directive(args []string, depth int) error {
 			return err
 		}
 		return r.moduleArguments(values[1:])
-	case name == "role":
-		return errors.New("this server has no ACL roles. Give the role's rules to each of its users, and remove their role= rules")
 	case name == "sentinel":
 		return errors.New("sentinel directive while not in sentinel mode")
 	case (name == "list-max-ziplist-entries" || name == "list-max-ziplist-value" || name == "lua-replicate-commands") && n == 1:

@@ -71,6 +71,9 @@ func (c *Config) loadableRewrite(old []byte) (text []byte, elsewhere [][]string,
 		}
 		users = slices.DeleteFunc(c.UserLines(), func(line string) bool {
 			words, _ := SplitArgs(line)
+			if words[0] == "role" {
+				return defined[RolePrefix+words[1]]
+			}
 			return defined[words[1]]
 		})
 	}
@@ -166,6 +169,8 @@ func (c *Config) scan(p *page, s string) {
 			name := strings.ToLower(args[0])
 			if d := c.byName[name]; d != nil {
 				name = d.Name
+			} else if name == "role" {
+				name = "user" // both are written together
 			}
 			p.places[name] = append(p.places[name], len(p.lines))
 			switch {
@@ -253,3 +258,6 @@ func first(errs ...error) error {
 	}
 	return errs[i]
 }
+
+// RolePrefix makes the name of an ACL role one that no user can have. Roles are kept and shared as users of such names.
+const RolePrefix = "role "

@@ -348,6 +348,7 @@ func notifyFlags(v *Value[NotifyFlags]) kind {
 					f |= NotifyAll
 				case j >= 0:
 					f |= 1 << j
+				case s[i] == 'b', s[i] == 'p': // Roaring bitmaps and path hashes, of which there are none
 				default:
 					return 0, errors.New("Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")
 				}

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -61,7 +62,7 @@ func (p *Proxy) listKeys(c asker, r request) reply {
 // scanKeys asks the owner of the slot in the cursor. That node goes on to its next slots, also past those of
 // other shards, so its reply is cut at the end of its run of slots.
 func (p *Proxy) scanKeys(c asker, r request) reply {
-	cursor, err := strconv.ParseUint("0"+strings.TrimPrefix(string(r.Argv[1]), "+"), 10, 64) // as in Redis, an empty one is 0
+	cursor, err := strconv.ParseUint("0"+strings.TrimPrefix(string(r.Argv[cursorArg(r)]), "+"), 10, 64) // as in Redis, an empty one is 0
 	if err != nil {
 		return errorReply("ERR invalid cursor")
 	}
@@ -96,8 +97,18 @@ func (p *Proxy) scanKeys(c asker, r request) reply {
 	}
 }
 
+// cursorArg returns the position of the cursor, which follows the name of a command or a subcommand.
+func cursorArg(r request) int {
+	if r.Spec.Parent != nil {
+		return 2
+	}
+	return 1
+}
+
 func withCursor(r request, cursor uint64) request {
-	return request{Spec: r.Spec, Argv: append([][]byte{r.Argv[0], strconv.AppendUint(nil, cursor, 10)}, r.Argv[2:]...)}
+	r.Argv = slices.Clone(r.Argv)
+	r.Argv[cursorArg(r)] = strconv.AppendUint(nil, cursor, 10)
+	return r
 }
 
 // cutScan returns the keys of a reply to SCAN that are in the slots from first up to end, and the next cursor.

@@ -147,7 +147,7 @@ func (c *Client) onWatcher(one *link.Call) (sent bool) {
 	return true
 }
 
-func (c *Client) exec(request) reply {
+func (c *Client) exec(exec request) reply {
 	t := &c.tx
 	if !t.open {
 		return errorReply("ERR EXEC without MULTI")
@@ -158,12 +158,16 @@ func (c *Client) exec(request) reply {
 	}
 	for _, r := range t.queue {
 		if !c.s.Permits(r.Spec, r.Argv) {
-			return errorReply("EXECABORT Transaction discarded because of: NOPERM The user may no longer run the queued command " + r.Spec.String())
+			return errorReply(command.ErrDiscarded + "NOPERM The user may no longer run the queued command " + r.Spec.String())
 		}
 	}
-	slot, selects := noSlot, false
+	slot, selects := c.slotOf(exec), false // of the keys in its conditions
+	conditional := len(exec.Argv) > 1
+	if slot != noSlot && c.pin != noSlot {
+		slot = c.pin
+	}
 	if t.watcher != nil {
-		slot = t.watched
+		slot = join(slot, t.watched)
 	}
 	pin := c.pin
 	for _, r := range t.queue {
@@ -177,15 +181,15 @@ func (c *Client) exec(request) reply {
 	}
 	c.inlineScripts(t.queue, slot)
 	if slot != manySlot || c.OneShard() {
-		if whole := c.execWhole(slot, selects); !crossed(whole) {
+		if whole := c.execWhole(exec, slot, selects); !crossed(whole) {
 			return c.p.asStandalone(c, t.queue, whole.Result())
 		}
 	}
 	switch split := c.p.o.Config.ProxySplitMulti.Get(); {
-	case selects || c.pin != noSlot || slices.ContainsFunc(t.queue, c.indivisible):
+	case conditional, selects, c.pin != noSlot, slices.ContainsFunc(t.queue, c.indivisible):
 		return errorReply(errCrossSlot)
 	case t.watcher != nil && split == config.SplitWatched:
-		return c.execWatchedFirst()
+		return c.execWatchedFirst(exec)
 	case t.watcher != nil:
 		return errorReply(errCrossSlot)
 	case split == config.SplitNever:
@@ -204,7 +208,7 @@ func (c *Client) indivisible(r request) bool {
 
 // execWatchedFirst runs the commands on the watched slot as one transaction. Only if that succeeds do
 // the others follow, in pieces.
-func (c *Client) execWatchedFirst() reply {
+func (c *Client) execWatchedFirst(exec request) reply {
 	t := &c.tx
 	if t.watched < 0 {
 		return errorReply(errCrossSlot)
@@ -228,7 +232,7 @@ func (c *Client) execWatchedFirst() reply {
 		return failure
 	}
 	t.queue = first
-	guarded := c.execWhole(t.watched, false)
+	guarded := c.execWhole(exec, t.watched, false)
 	if !guarded.Succeeded() || bytes.Equal(guarded.Result(), c.nullArray()) {
 		return guarded.Result()
 	}
@@ -260,12 +264,13 @@ func (c *Client) newTransaction(slot int, queue ...request) *link.Call {
 }
 
 // execWhole runs the transaction on one node, and returns the settled call.
-func (c *Client) execWhole(slot int, selects bool) *link.Call {
+func (c *Client) execWhole(exec request, slot int, selects bool) *link.Call {
 	t := &c.tx
 	if slot < 0 {
 		slot = c.home()
 	}
 	whole := c.newTransaction(slot, t.queue...)
+	whole.Argv = append(whole.Argv[:1:1], exec.Argv[1:]...)
 	whole.Private = selects || t.watcher != nil
 	if t.watcher == nil && slices.ContainsFunc(t.queue, byHash) {
 		whole.Treat(link.NeedsScripts) // the owner may change while it waits

@@ -56,8 +56,8 @@ func TestScriptReachesAllKeysOfOneShardAndIsCounted(t *testing.T) {
 func TestRefusedExecEndsTheTransaction(t *testing.T) {
 	t.Parallel()
 	c := dial(t, skeintest.Cluster(t, 3, 0).Nodes()[0].ProxyAddr())
-	c.want("MULTI; SET a 1; EXEC x; GET a; EXEC", "OK; QUEUED; EXECABORT ...wrong number...; nil; ERR EXEC without MULTI")
-	c.want("WATCH a; EXEC x; SET a 2; MULTI; GET a; EXEC", "OK; EXECABORT ...; OK; OK; QUEUED; [2]")
+	c.want("MULTI; SET a 1; EXEC x; GET a; EXEC", "OK; QUEUED; EXECABORT ...condition syntax; nil; ERR EXEC without MULTI")
+	c.want("WATCH a; MULTI; EXEC x; SET a 2; MULTI; GET a; EXEC", "OK; OK; EXECABORT ...; OK; OK; QUEUED; [2]")
 	c.want("ACL SETUSER u on nopass ~* +@all -exec; AUTH u x", "OK; OK")
 	c.want("MULTI; SET a 3; EXEC; GET a", "OK; QUEUED; EXECABORT ...NOPERM...; 2")
 }

@@ -3,7 +3,7 @@
 // also from requirepass. A User never changes; an Account is a name under which
 // clients are logged in, and leads to the present User.
 //
-// Read acl.go, rights.go, user.go, file.go, startup.go, narrower.go, preview.go, log.go, commands.go. Everything is safe for
+// Read acl.go, rights.go, user.go, roles.go, file.go, startup.go, narrower.go, preview.go, log.go, commands.go. Everything is safe for
 // concurrent use.
 package acl
 
@@ -129,7 +129,7 @@ func (a *ACL) parseLines(lines [][]string, allChannels bool) (map[string]*User, 
 		}
 		users[u.Name] = u
 	}
-	return users, nil
+	return users, checkRoles(users)
 }
 
 // ErrTwice is the error for a configuration with two lines for one user.
@@ -144,8 +144,16 @@ func (a *ACL) OnLimited(f func(bool)) {
 	f(a.bound > 0)
 }
 
-// account returns the account with that name, nil if there is none.
+// account returns the account of a user, nil if there is none.
 func (a *ACL) account(name string) *Account {
+	if isRole(name) {
+		return nil
+	}
+	return a.entry(name)
+}
+
+// entry is account for a user or a role.
+func (a *ACL) entry(name string) *Account {
 	acc, _ := a.accounts.Load(name)
 	mine, _ := acc.(*Account)
 	return mine
@@ -155,7 +163,7 @@ func (a *ACL) account(name string) *Account {
 // any more. These accounts keep their last user. The caller holds mu.
 func (a *ACL) replace(c *command.Ctx, users map[string]*User) (gone []*Account) {
 	for _, u := range users {
-		if old := a.account(u.Name); old == nil || old.user.Load().rules() != u.rules() {
+		if old := a.entry(u.Name); old == nil || old.user.Load().rules() != u.rules() {
 			c.Defined(command.UserKind, u.Name, u.rules(), false)
 		}
 		a.put(u)
@@ -173,13 +181,14 @@ func (a *ACL) replace(c *command.Ctx, users map[string]*User) (gone []*Account) 
 // put makes u the present user of its name. The caller must call recount afterwards, as
 // after drop.
 func (a *ACL) put(u *User) {
-	acc := a.account(u.Name)
+	u = a.resolved(u)
+	acc := a.entry(u.Name)
 	if acc == nil {
 		if acc = a.first; u.Name != defaultUser {
 			acc = &Account{name: u.Name}
 		}
 	}
-	was, free := acc.Free(), u.own.unlimited()
+	was, free := acc.Free(), u.own.unlimited() || isRole(u.Name)
 	if free {
 		acc.held.Store(nil)
 	} else {
@@ -188,14 +197,16 @@ func (a *ACL) put(u *User) {
 	acc.user.Store(u)
 	a.accounts.Store(u.Name, acc)
 	a.bound += count(!free) - count(!was)
+	a.refresh(u.Name)
 }
 
 // drop removes a user and returns its account, nil if there is no such user.
 func (a *ACL) drop(name string) *Account {
-	acc := a.account(name)
+	acc := a.entry(name)
 	if acc != nil {
 		a.accounts.Delete(name)
 		a.bound -= count(!acc.Free())
+		a.refresh(name)
 	}
 	return acc
 }
@@ -209,7 +220,7 @@ func (a *ACL) change(c *command.Ctx, name string, rules []string, f func(*User) 
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	u := newUser(a.table, name, a.allChannels())
-	if acc := a.account(name); acc != nil {
+	if acc := a.entry(name); acc != nil {
 		u = acc.user.Load().clone()
 	}
 	if err := f(u); err != nil {
@@ -224,7 +235,7 @@ func (a *ACL) change(c *command.Ctx, name string, rules []string, f func(*User) 
 	return nil
 }
 
-// users returns the present users by name, in a new map.
+// users returns the present users and roles by name, in a new map.
 func (a *ACL) users() map[string]*User {
 	users := map[string]*User{}
 	for name, acc := range a.accounts.Range {
@@ -235,18 +246,15 @@ func (a *ACL) users() map[string]*User {
 
 // byName returns the present users in the order of their names, as replies list them.
 func (a *ACL) byName() []*User {
-	return slices.SortedFunc(maps.Values(a.users()), func(x, y *User) int { return strings.Compare(x.Name, y.Name) })
+	users := a.users()
+	maps.DeleteFunc(users, func(name string, _ *User) bool { return isRole(name) })
+	return slices.SortedFunc(maps.Values(users), func(x, y *User) int { return strings.Compare(x.Name, y.Name) })
 }
 
-// sorted returns the present users by name, the default one first.
+// sorted returns what a file must have, in its order: the roles, the default user and the other users.
 func (a *ACL) sorted() []*User {
-	users := a.users()
-	out := []*User{users[defaultUser]}
-	delete(users, defaultUser)
-	for _, name := range slices.Sorted(maps.Keys(users)) {
-		out = append(out, users[name])
-	}
-	return out
+	others := slices.DeleteFunc(a.byName(), func(u *User) bool { return u.Name == defaultUser })
+	return slices.Concat(a.rolesToSave(), []*User{a.first.user.Load()}, others)
 }
 
 // byRequirePass returns the default user if nothing is configured for it but requirepass.

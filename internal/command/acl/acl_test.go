@@ -231,7 +231,7 @@ func TestFile(t *testing.T) {
 	for text, want := range map[string]string{
 		"user default on nonsense\n":                      path + ":1: Syntax error.",
 		"\nuser default on ~* ~a\n":                       path + ":2: " + errAllKeys.Error() + ".",
-		"role r +get\nuser bob role=r\n":                  path + ":1: " + errRoles.Error() + ". " + path + ":2: " + errRoles.Error() + ".",
+		"role r +get\nuser bob role=other\n":              path + ": Error in user declaration 'bob': " + errNoRole.Error() + ".",
 		"# a comment\nusers\n":                            path + ":2 " + errKeyword + ".",
 		"user default off\nuser default on\n":             "WARNING: Duplicate user 'default' found on line 2 of " + path + ".",
 		"user bob on +nosuch\nuser default on nonsense\n": path + ":1: Error in applying operation '+nosuch': " + errCommand.Error() + ". " + path + ":2: Syntax error.",

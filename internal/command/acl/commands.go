@@ -44,6 +44,10 @@ func (a *ACL) Specs() []*command.Spec {
 			sub("log", "6.0.0", -2, operator, "[operation: count | RESET]", "O(N), N being the number of entries.", "Lists recent commands and logins that the ACL denied.", a.showLog),
 			everywhere(secret(sub("setuser", "6.0.0", -3, operator|command.ChangesUsers, "username [rule...]", "O(N), N being the number of rules.", "Creates a user, or changes its passwords and permissions.", command.Defining(a.setUser)))),
 			everywhere(secret(sub("deluser", "6.0.0", -3, operator|command.ChangesUsers, "username...", "O(N), N being the number of users given.", "Deletes users.", command.Defining(a.delUser)))),
+			sub("roles", "9.2.0", 2, operator, "", "O(N), N being the number of users and roles.", "Lists the names of the roles.", consistent(a.roleNames)),
+			sub("getrole", "9.2.0", 3, operator, "rolename:string", "O(N), N being the number of users.", "Returns the rules of a role, and its users.", consistent(a.getRole)),
+			everywhere(sub("setrole", "9.2.0", -3, operator|command.ChangesUsers, "rolename:string [rule...]", "O(N), N being the number of users.", "Creates a role, or changes its permissions.", command.Defining(a.setRole))),
+			everywhere(sub("delrole", "9.2.0", -3, operator|command.ChangesUsers, "rolename:string...", "O(N), N being the number of users.", "Deletes roles that no user has.", command.Defining(a.delRole))),
 			sub("load", "6.0.0", 2, operator|command.ChangesUsers, "", "O(N), N being the number of users.", "Reloads the users from the ACL file.", command.Defining(a.loadCommand)),
 			everywhere(sub("save", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Saves the users to the ACL file.", a.saveCommand).Proxied(command.SavesFiles)),
 			sub("dryrun", "7.0.0", -4, operator, "username command [arg...]", "O(1)", "Tells whether a user may run a command.", consistent(a.dryRun)),
@@ -80,16 +84,19 @@ func (a *ACL) userNames(c *command.Ctx) {
 }
 
 func (a *ACL) list(c *command.Ctx) {
-	users := a.byName()
+	users := append(a.rolesToSave(), a.byName()...)
 	c.Array(len(users))
 	for _, u := range users {
 		c.BulkString(shown(c, u).String())
 	}
 }
 
+// asInValkey reports whether replies about a user have Valkey's form. Only Valkey has roles.
+func asInValkey(c *command.Ctx, u *User) bool { return c.Env.Valkey || len(u.roles) > 0 }
+
 // shown returns the user as replies show it: Valkey has no flag about payloads.
 func shown(c *command.Ctx, u *User) *User {
-	if !c.Env.Valkey {
+	if !asInValkey(c, u) {
 		return u
 	}
 	plain := *u
@@ -106,8 +113,8 @@ func (a *ACL) getUser(c *command.Ctx) {
 	u := acc.user.Load()
 	// Redis lacks the field for databases, so in its dialect only users have it that are limited
 	// to some.
-	dbs := c.Env.Valkey || slices.ContainsFunc(append(u.selectors[:len(u.selectors):len(u.selectors)], u.own), func(r *Rights) bool { return !r.allDBs })
-	c.Map(6 + count(dbs))
+	dbs := asInValkey(c, u) || slices.ContainsFunc(u.allRights(), func(r *Rights) bool { return !r.allDBs })
+	c.Map(6 + count(dbs) + count(len(u.roles) > 0))
 	c.BulkString("flags")
 	flags := shown(c, u).flags()
 	c.Set(len(flags))
@@ -119,6 +126,18 @@ func (a *ACL) getUser(c *command.Ctx) {
 	for _, h := range u.passwords {
 		c.BulkString(h)
 	}
+	replyAllRights(c, u, dbs)
+	if len(u.roles) > 0 {
+		c.BulkString("roles")
+		c.Array(len(u.roles))
+		for _, name := range u.roles {
+			c.BulkString(name)
+		}
+	}
+}
+
+// replyAllRights adds the fields for the own rights and the selectors of a user or a role.
+func replyAllRights(c *command.Ctx, u *User, dbs bool) {
 	replyRights(c, u.own, dbs)
 	c.BulkString("selectors")
 	c.Array(len(u.selectors))
@@ -154,16 +173,26 @@ func (a *ACL) setUser(c *command.Ctx) {
 		c.Error("ERR " + errName.Error())
 		return
 	}
+	a.applyArguments(c, name, "SETUSER", "acl selector")
+}
+
+// applyArguments applies the rules of a command to a user or a role, and replies. Errors use the last two names.
+func (a *ACL) applyArguments(c *command.Ctx, name, subcommand, selector string) {
 	var words []string
 	for _, w := range c.Argv[3:] {
 		words = append(words, string(w))
 	}
-	rules, err := joinSelectors(words)
+	rules, err := joinSelectors(words, selector)
 	if err == nil {
 		err = a.change(c, name, rules, func(u *User) error {
 			for _, rule := range rules {
-				if err := u.apply(rule, a.allChannels()); err != nil {
-					return fmt.Errorf("Error in ACL SETUSER modifier '%s': %w", rule[:min(len(rule), 128)], err)
+				before := u.roles
+				err := u.apply(rule, a.allChannels())
+				if err == nil && !slices.Equal(before, u.roles) && u.lacksRole(a.users()) {
+					err = errNoRole
+				}
+				if err != nil {
+					return fmt.Errorf("Error in ACL %s modifier '%s': %w", subcommand, rule[:min(len(rule), 128)], err)
 				}
 			}
 			return nil
@@ -217,18 +246,26 @@ func (a *ACL) delUser(c *command.Ctx) {
 	}
 	var gone []*Account
 	for _, name := range c.Argv[2:] {
-		acc := a.drop(string(name))
-		if acc != nil {
-			gone = append(gone, acc)
+		if isRole(string(name)) {
+			continue
 		}
-		if acc != nil || engine.SessionOf(c).Dispatcher() != nil { // at the proxy port, it is also for a user that only other nodes have
-			c.Defined(command.UserKind, string(name), "", true)
+		if acc := a.remove(c, string(name)); acc != nil {
+			gone = append(gone, acc)
 		}
 	}
 	a.recount()
 	a.mu.Unlock()
 	settleFor(c, gone)
 	c.Int(int64(len(gone)))
+}
+
+// remove is drop for a command. The caller holds mu.
+func (a *ACL) remove(c *command.Ctx, name string) *Account {
+	acc := a.drop(name)
+	if acc != nil || engine.SessionOf(c).Dispatcher() != nil { // at the proxy port, it is also for one that only other nodes have
+		c.Defined(command.UserKind, name, "", true)
+	}
+	return acc
 }
 
 func (a *ACL) loadCommand(c *command.Ctx) {
@@ -393,12 +430,16 @@ func genPass(c *command.Ctx) {
 func help(c *command.Ctx) {
 	c.Help("CAT [<category>]",
 		"    List the commands of <category>, or all categories.",
+		"DELROLE <rolename> [<rolename> ...]",
+		"    Delete roles that no user has.",
 		"DELUSER <username> [<username> ...]",
 		"    Delete users.",
 		"GENPASS [<bits>]",
 		"    Generate a random hexadecimal password of <bits> bits (default: 256).",
 		"DRYRUN <username> <command> [<arg> ...]",
 		"    Check whether a user may run a command, without running it.",
+		"GETROLE <rolename>",
+		"    Show the rules of a role, and its users.",
 		"GETUSER <username>",
 		"    Show the rules of a user.",
 		"LIST",
@@ -407,8 +448,12 @@ func help(c *command.Ctx) {
 		"    Reload the users from the ACL file.",
 		"LOG [<count> | RESET]",
 		"    List recent commands and logins that were denied. RESET empties the list.",
+		"ROLES",
+		"    List the names of the roles.",
 		"SAVE",
 		"    Save the users to the ACL file.",
+		"SETROLE <rolename> [<rule> ...]",
+		"    Create a role, or change its permissions.",
 		"SETUSER <username> [<rule> ...]",
 		"    Create a user, or change its passwords and permissions.",
 		"SYNC",

@@ -10,7 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 )
 
-// The ACL file (aclfile) has comments and a line for each user, in the form of a configuration
+// The ACL file (aclfile) has comments and a line for each user and role, in the form of a configuration
 // file, but quotes are ordinary characters. If it does not mention the
 // default user, that user's password is requirepass; redis-server then lets everybody in.
 
@@ -46,9 +46,10 @@ func (a *ACL) parseFile(text []byte, allChannels bool) (map[string]*User, error)
 		fault := func(sep, why string) {
 			faults = append(faults, fmt.Sprintf("%s:%d%s %s.", path, n, sep, strings.TrimSuffix(why, ".")))
 		}
+		if len(words) > 1 && words[0] == "role" {
+			words[0], words[1] = "user", config.RolePrefix+words[1]
+		}
 		switch {
-		case len(words) > 1 && words[0] == "role":
-			fault(":", errRoles.Error())
 		case len(words) < 2 || words[0] != "user":
 			fault("", errKeyword)
 		case users[words[1]] != nil:
@@ -66,6 +67,9 @@ func (a *ACL) parseFile(text []byte, allChannels bool) (map[string]*User, error)
 			}
 			users[u.Name] = u
 		}
+	}
+	if err := checkRoles(users); err != nil && faults == nil {
+		faults = append(faults, fmt.Sprintf("%s: %v.", path, err))
 	}
 	if faults != nil {
 		return nil, errors.New(strings.Join(append(faults, unchanged), " "))
@@ -103,7 +107,7 @@ func (a *ACL) load(c *command.Ctx) (gone []*Account, err error) {
 		}
 	}
 	for name := range before {
-		if users[name] == nil && a.account(name) == nil {
+		if users[name] == nil && a.entry(name) == nil {
 			c.Defined(command.UserKind, name, "", true)
 		}
 	}

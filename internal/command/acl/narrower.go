@@ -28,6 +28,9 @@ func (a *ACL) Narrower(kept, other string) string {
 	if all(o.allRights(), func(r *Rights) bool { return slices.ContainsFunc(u.allRights(), r.within) }) {
 		u.own, u.selectors = o.own, o.selectors
 	}
+	if subset(o.roles, u.roles) {
+		u.roles = o.roles
+	}
 	return u.rules()
 }
 

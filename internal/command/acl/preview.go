@@ -2,6 +2,7 @@ package acl
 
 import (
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/skeindb/skein/internal/command"
@@ -11,7 +12,8 @@ import (
 func (a *ACL) vet(c *command.Ctx, changed map[string]*User) error {
 	_, ofDefault := changed[defaultUser]
 	_, ofMasterUser := changed[a.cfg.MasterUser.Get()]
-	if c == nil || a.Vet == nil || (!ofDefault && !ofMasterUser) {
+	concernsLogins := ofDefault || ofMasterUser || slices.ContainsFunc(slices.Collect(maps.Keys(changed)), isRole)
+	if c == nil || a.Vet == nil || !concernsLogins {
 		return nil
 	}
 	return a.Vet(c, func() *ACL { return a.preview(changed) })

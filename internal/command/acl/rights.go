@@ -63,7 +63,6 @@ const (
 // Error texts of redis-server about rules.
 var (
 	errRule     = errors.New("Syntax error")
-	errRoles    = errors.New("Syntax error: this server has no ACL roles. Give each user the rules of its roles")
 	errCommand  = errors.New("Unknown command or category name in ACL")
 	errFirstArg = errors.New("Allowing first-arg of a subcommand is not supported")
 	errAllKeys  = errors.New("Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. Try 'resetkeys' to start with an empty list of patterns")
@@ -130,9 +129,6 @@ func (r *Rights) apply(rule string) error {
 		if name, list, ok := strings.Cut(rule, "="); ok && strings.EqualFold(name, "db") {
 			return r.setDBs(list)
 		}
-		if name, _, _ := strings.Cut(strings.ToLower(rule), "="); name == "role" || name == "resetroles" {
-			return errRoles
-		}
 		switch rule[0] {
 		case '+', '-':
 			return r.applyCommand(rule[0] == '+', strings.ToLower(rule[1:]))
@@ -183,7 +179,7 @@ func (r *Rights) letOne(s *command.Spec, on bool) {
 // command|subcommand or, only after +, command|first argument.
 func (r *Rights) applyCommand(on bool, name string) error {
 	if cat, ok := strings.CutPrefix(name, "@"); ok {
-		if !slices.Contains(r.table.Categories(), cat) {
+		if !slices.Contains(r.table.Categories(), cat) && !command.Known(name) {
 			return errCommand
 		}
 		for _, s := range r.table.All() {
@@ -202,7 +198,7 @@ func (r *Rights) applyCommand(on bool, name string) error {
 	top, sub, parts := strings.Cut(name, "|")
 	s := r.table.ByName(top)
 	switch {
-	case s == nil && command.Known(top): // nobody can call it here, but the rule is kept
+	case s == nil && command.Known(top), parts && command.Known(name): // nobody can call it here, but the rule is kept
 	case s == nil || s.Parent != nil:
 		return errCommand
 	case parts && sub == "":
@@ -433,7 +429,10 @@ func (r *Rights) mayEnter(c *rights.Call) (arg int, ok bool) {
 			return i, false
 		}
 	}
-	return 0, r.ofData[s.ID>>6]&(1<<(s.ID&63)) == 0 || s.DBArgs != nil && !s.HasKeys() || may(c.DB)
+
+	usesData := r.ofData[s.ID>>6]&(1<<(s.ID&63)) != 0 || (s.FindKeys != nil && len(argv) > 1)
+	usesOnlyNamed := s.DBArgs != nil && !s.HasKeys()
+	return 0, !usesData || usesOnlyNamed || may(c.DB)
 }
 
 func (r *Rights) mayUse(key []byte, f command.KeyFlags) bool {

@@ -29,7 +29,7 @@ func (a *ACL) Lines() map[string]string {
 
 // Line returns the rules of one user, or "" if there is no such user.
 func (a *ACL) Line(name string) string {
-	acc := a.account(name)
+	acc := a.entry(name)
 	if acc == nil {
 		return ""
 	}
@@ -214,7 +214,11 @@ func (a *ACL) SetLine(e *engine.Engine, name, rules string, gone bool, pending f
 
 // parseRules is the reverse of User.rules.
 func (a *ACL) parseRules(name, rules string) (*User, error) {
-	u, err := parseUser(a.table, append([]string{name}, splitLine(rules)...), false)
+	words := splitLine(rules)
+	if isRole(name) { // in this form it has the flags of a disabled user
+		words = slices.DeleteFunc(words, func(w string) bool { return w == "off" || w == "sanitize-payload" })
+	}
+	u, err := parseUser(a.table, append([]string{name}, words...), false)
 	if err == nil && !strings.Contains(" "+rules+" ", "sanitize-payload ") {
 		u.sanitize = "" // the first default user does not have this word
 	}

@@ -43,5 +43,5 @@ func (a *ACL) Find(name string) rights.Account {
 	return nil
 }
 
-// Names returns the names of all users.
+// Names returns the names of all users and roles.
 func (a *ACL) Names() []string { return slices.Collect(maps.Keys(a.users())) }

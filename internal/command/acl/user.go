@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/rights"
 )
@@ -24,6 +25,8 @@ type User struct {
 	passwords []string // SHA-256 in hexadecimal, in the order in which they were added
 	own       *Rights
 	selectors []*Rights // further rights; each selector must allow a call alone
+	roles     []string  // their names
+	further   []*Rights // the selectors and the rights of the roles; set by ACL.put
 	written   []string  // the rules of the line that it was read from, if any
 }
 
@@ -82,10 +85,14 @@ func CheckLine(t *command.Table, line []string) error {
 // parseUser reads a user line without its first word: the name, then rules.
 func parseUser(t *command.Table, line []string, allChannels bool) (*User, error) {
 	u := newUser(t, line[0], allChannels)
-	if spaced(u.Name) {
+	if role, ok := strings.CutPrefix(u.Name, config.RolePrefix); ok {
+		if err := checkRoleName(role); err != nil {
+			return nil, err
+		}
+	} else if spaced(u.Name) {
 		return nil, errName
 	}
-	rules, err := joinSelectors(line[1:])
+	rules, err := joinSelectors(line[1:], "acl selector")
 	if err != nil {
 		return nil, err
 	}
@@ -109,8 +116,8 @@ func (e *ruleError) Error() string {
 }
 func (e *ruleError) Unwrap() error { return e.why }
 
-// joinSelectors joins the words of each selector, which is in parentheses, into one word.
-func joinSelectors(words []string) (out []string, err error) {
+// joinSelectors joins the words of each selector, which is in parentheses, into one word. An error calls the selector what.
+func joinSelectors(words []string, what string) (out []string, err error) {
 	open := -1
 	for _, w := range words {
 		switch {
@@ -129,7 +136,7 @@ func joinSelectors(words []string) (out []string, err error) {
 	}
 	if open >= 0 {
 		first, _, _ := strings.Cut(out[open], " ")
-		return nil, fmt.Errorf("Unmatched parenthesis in acl selector starting at '%s'.", first)
+		return nil, fmt.Errorf("Unmatched parenthesis in %s starting at '%s'.", what, first)
 	}
 	return out, nil
 }
@@ -142,7 +149,16 @@ func (u *User) clone() *User {
 
 // apply applies one rule of ACL SETUSER or of a user line.
 func (u *User) apply(rule string, allChannels bool) error {
+	if isRole(u.Name) {
+		return u.applyToRole(rule, allChannels)
+	}
+	if name, list, ok := strings.Cut(rule, "="); ok && strings.EqualFold(name, "role") {
+		return u.setRoles(list)
+	}
+
 	switch strings.ToLower(rule) {
+	case "resetroles":
+		u.roles = nil
 	case "on":
 		u.On = true
 	case "off":
@@ -228,13 +244,13 @@ func (u *User) has(password []byte) bool {
 	return same == 1
 }
 
-// check returns what a call lacks: nothing if the user's own rights or a selector allow it,
+// check returns what a call lacks: nothing if the user's own rights, a selector or a role allow it,
 // otherwise the result of the one that got furthest.
 func (u *User) check(c *rights.Call) (lack, arg int) {
 	if lack, arg = u.own.check(c); lack == fine {
 		return fine, 0
 	}
-	for _, r := range u.selectors {
+	for _, r := range u.further {
 		switch l, a := r.check(c); {
 		case l == fine:
 			return fine, 0
@@ -251,7 +267,7 @@ func (u *User) readsAll(c *rights.Call) bool {
 		lack, _ := r.check(c)
 		return lack == fine && slices.ContainsFunc(r.keys, func(p keyPattern) bool { return p.all(read) })
 	}
-	return all(u.own) || slices.ContainsFunc(u.selectors, all)
+	return all(u.own) || slices.ContainsFunc(u.further, all)
 }
 
 // KeyPatterns implements engine.Rights.
@@ -260,7 +276,7 @@ func (u *User) KeyPatterns(c rights.Call, writing bool) (patterns []string) {
 	if writing {
 		use = write
 	}
-	for _, r := range append([]*Rights{u.own}, u.selectors...) {
+	for _, r := range append([]*Rights{u.own}, u.further...) {
 		lack, _ := r.check(&c)
 		for _, p := range r.keys {
 			if lack == fine && p.use&use != 0 {
@@ -273,7 +289,7 @@ func (u *User) KeyPatterns(c rights.Call, writing bool) (patterns []string) {
 
 // mayHear reports whether the user may listen to a channel, or to a pattern.
 func (u *User) mayHear(name string, pattern bool) bool {
-	return u.own.mayHear(name, pattern) || slices.ContainsFunc(u.selectors, func(r *Rights) bool { return r.mayHear(name, pattern) })
+	return u.own.mayHear(name, pattern) || slices.ContainsFunc(u.further, func(r *Rights) bool { return r.mayHear(name, pattern) })
 }
 
 // flags returns what ACL shows before the passwords.
@@ -292,14 +308,28 @@ func (u *User) flags() []string {
 }
 
 // String returns the user as a line of a file, from which the same user can be read.
-func (u *User) String() string { return "user " + u.Name + " " + u.rules() }
+func (u *User) String() string {
+	if isRole(u.Name) {
+		return u.Name + " " + strings.Join(u.rightsWords(), " ")
+	}
+	return "user " + u.Name + " " + u.rules()
+}
 
 func (u *User) rules() string {
 	words := u.flags()
 	for _, h := range u.passwords {
 		words = append(words, "#"+h)
 	}
-	words = append(words, u.own.words()...)
+	words = append(words, u.rightsWords()...)
+	if len(u.roles) > 0 {
+		words = append(words, "role="+strings.Join(u.roles, ","))
+	}
+	return strings.Join(words, " ")
+}
+
+// rightsWords returns the rules for the user's own rights and its selectors.
+func (u *User) rightsWords() []string {
+	words := u.own.words()
 	for _, r := range u.selectors {
 		selector := "(" + strings.Join(r.words(), " ") + ")"
 		if strings.Contains(selector, ") ") { // read word by word, it would end at that rule
@@ -307,7 +337,7 @@ func (u *User) rules() string {
 		}
 		words = append(words, selector)
 	}
-	return strings.Join(words, " ")
+	return words
 }
 
 // hash returns the form in which a password is stored: its SHA-256 in hexadecimal.

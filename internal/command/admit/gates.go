@@ -127,15 +127,12 @@ func passesRecovery(g gate.Set, spec *command.Spec) bool {
 // checkPauses asks whether a pause stops the request.
 func (c *Check) checkPauses() (w gate.Wait, stops bool) {
 	r := &c.Request
-	q := gate.Request{Access: r.Access(), DBs: []int{c.Client.DB}, Keys: r.Ctx.Keys}
-	if r.Queue != nil {
-		q.DBs = nil
-		r.Each(c.Server.Store, func(_ request.Part, db *store.DB) {
-			if !slices.Contains(q.DBs, db.Index()) {
-				q.DBs = append(q.DBs, db.Index())
-			}
-		})
-	}
+	q := gate.Request{Access: r.Access(), Keys: r.Ctx.Keys}
+	r.Each(c.Server.Store, func(_ request.Part, db *store.DB) {
+		if !slices.Contains(q.DBs, db.Index()) {
+			q.DBs = append(q.DBs, db.Index())
+		}
+	})
 
 	if p := r.Program(); p != nil && p.Undeclared && c.Locks.Undeclared() && !c.Locks.Confined() {
 		q.Access |= gate.AnyKey

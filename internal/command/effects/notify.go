@@ -70,7 +70,7 @@ func (h *Hub) SetNotify(f uint32) {
 	if f&(NotifyOverwritten|NotifyTypeChanged) != 0 {
 		hear |= command.HearOverwrite
 	}
-	if f&notifyFields != 0 && f&NotifyHash != 0 {
+	if f&notifyFields != 0 && f&(NotifyHash|NotifySet) != 0 {
 		hear |= command.HearFields
 	}
 	h.Env.SetEvents(hear)
@@ -80,7 +80,7 @@ func (h *Hub) SetNotify(f uint32) {
 // genericEvents have a class of their own, whatever the command's family.
 var genericEvents = map[string]uint32{"del": NotifyGeneric, "expire": NotifyGeneric, "persist": NotifyGeneric, "rename_from": NotifyGeneric,
 	"rename_to": NotifyGeneric, "move_from": NotifyGeneric, "move_to": NotifyGeneric, "copy_to": NotifyGeneric, "restore": NotifyGeneric,
-	"expired": NotifyExpired, "hexpired": NotifyHash, "evicted": NotifyEvicted, "sortstore": NotifyList, "new": NotifyNew,
+	"expired": NotifyExpired, "hexpired": NotifyHash, "sexpired": NotifySet, "evicted": NotifyEvicted, "sortstore": NotifyList, "new": NotifyNew,
 	command.EventMiss: NotifyMiss, command.EventOverwritten: NotifyOverwritten, command.EventTypeChanged: NotifyTypeChanged}
 
 // eventClass returns the class of an event: that in genericEvents or else that of the
@@ -117,7 +117,7 @@ func (h *Hub) notifyEvent(by *Recorder, ch *command.Change) {
 	}
 }
 
-// notifyFields publishes the events that name the fields of a hash.
+// notifyFields publishes the events that name the fields of a hash, or the members of a set.
 func (h *Hub) notifyFields(by *Recorder, f uint32, ch *command.Change) {
 	var list []byte // 2:f1,3:f22
 	for i, field := range *ch.Fields {

@@ -6,6 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/command/pubsub"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/txn"
 )
 
 // Specs returns the commands that this package runs itself.
@@ -23,8 +24,10 @@ func Specs() []*command.Spec {
 			Summary: "Closes the connection.", Flags: conn | command.Fast | command.Loading | command.Stale | command.NoAuth | command.NoScript | command.AllowBusy | command.AllowSubscribed | command.NotQueued, Run: quitRun},
 		{Name: "multi", Group: command.Transactions, Since: "1.2.0", Arity: 1, Proxy: command.BeginsMulti, Complexity: "O(1)",
 			Summary: "Begins a transaction.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.NotQueued | command.NoMultiInValkey | command.DelimitsMulti, Run: multiCommandRun},
-		{Name: "exec", Group: command.Transactions, Since: "1.2.0", Arity: 1, Proxy: command.CommitsMulti, Complexity: "Depends on the commands of the transaction",
-			Summary: "Runs the commands of a transaction.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.SkipSlowlog | command.NotQueued | command.DelimitsMulti | command.RunsQueue, Run: execRun},
+		{Name: "exec", Group: command.Transactions, Since: "1.2.0", Arity: -1, Proxy: command.CommitsMulti, Complexity: "Depends on the commands of the transaction",
+			Summary: "Runs the commands of a transaction, if all conditions hold.", FindKeys: txn.ConditionKeys,
+			Syntax: "[condition: IFEQ {equal: name/key value} | IFNE {different: name/key value} | NX absent/key | XX present/key]...",
+			Flags:  conn | command.NoMandatoryKeys | command.NoScript | command.Loading | command.Stale | command.SkipSlowlog | command.NotQueued | command.DelimitsMulti | command.RunsQueue, Run: execRun},
 		{Name: "discard", Group: command.Transactions, Since: "2.0.0", Arity: 1, Proxy: command.DiscardsMulti, Complexity: "O(N) with the commands queued",
 			Summary: "Discards a transaction.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.NotQueued | command.DelimitsMulti, Run: discardRun},
 		{Name: "watch", Group: command.Transactions, Since: "2.2.0", Arity: -2, Proxy: command.Watches, Complexity: "O(1) for each key",

@@ -57,13 +57,14 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Counter("expired_keys", stats.Int(st.Expired.Load()), "Keys that have expired.")
 	s.Counter("expired_keys_active", stats.Int(st.ActiveExpired.Load()), "Expired keys that the periodic search has deleted.")
 	fields := stats.Int(st.ExpiredFields.Load())
-	s.Counter("expired_subkeys", fields, "Hash fields that have expired.") // the name in Redis
-	s.Counter("expired_fields", fields, "Hash fields that have expired.")  // the name in Valkey
-	s.Counter("expired_subkeys_active", stats.Int(st.ActiveExpiredFields.Load()), "Expired hash fields that the periodic search has deleted.")
+	s.Counter("expired_subkeys", fields, "Hash fields and set members that have expired.") // the name in Redis
+	s.Counter("expired_fields", fields, "Hash fields and set members that have expired.")  // the name in Valkey
+	s.Counter("expired_subkeys_active", stats.Int(st.ActiveExpiredFields.Load()), "Expired hash fields and set members that the periodic search has deleted.")
 	s.Gauge("expired_stale_perc", stats.Float(st.StalePercent(), 2), "Estimated percentage of keys that have expired but are not deleted yet.")
 	s.Counter("expired_time_cap_reached_count", stats.Int(st.ExpireCapped.Load()), "Searches for expired keys that ran out of time.")
 	s.Counter("expire_cycle_cpu_milliseconds", stats.Millis(st.ExpireNanos.Load()/1e6), "Time spent on finding expired keys.")
 	s.Counter("evicted_keys", stats.Int(st.Evicted()), "Keys evicted because of maxmemory.")
+	s.Gauge("blessed_keys", stats.Int(e.Store.NoEvictKeys()), "Keys that BLESS protects from eviction.")
 	s.Counter("evicted_clients", stats.Int(st.EvictedClients.Load()), "Clients disconnected because of maxmemory-clients.")
 	total, current := st.OverLimit()
 	s.Counter("total_eviction_exceeded_time", stats.Millis(total.Milliseconds()), "Total time for which memory has been over its limit.")
@@ -147,13 +148,12 @@ func (e *Engine) collectKeyspace(s *stats.Set) {
 			stats.Col("expires", stats.Int(count.Volatile)),
 			stats.Col("avg_ttl", stats.Millis(averageTTL)),
 		}
-		// Many parsers accept only three or four columns, so the dialect of Redis adds those of
-		// Redis 8 and Valkey 9 only if there are hashes with expiring fields.
-		hashes := stats.Int(db.HashesWithTTL())
+		// Many parsers accept only three or four columns, so the dialect of Redis adds that of Redis 8 only if elements expire.
+		expiring := stats.Int(db.HashesWithTTL())
 		if e.Env.Valkey {
-			columns = append(columns, stats.Col("keys_with_volatile_items", hashes))
-		} else if hashes.Int() > 0 {
-			columns = append(columns, stats.Col("subexpiry", hashes), stats.Col("keys_with_volatile_items", hashes))
+			columns = append(columns, stats.Col("keys_with_volatile_items", expiring))
+		} else if expiring.Int() > 0 {
+			columns = append(columns, stats.Col("subexpiry", expiring))
 		}
 		s.Row("db", strconv.Itoa(i), columns...)
 	}

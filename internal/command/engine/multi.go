@@ -92,6 +92,19 @@ func (s *Session) watchesHold() bool {
 	return w.Hold(&s.ctx)
 }
 
+// checkConditions reports whether those of EXEC hold. If not, it has replied.
+func (s *Session) checkConditions() bool {
+	s.noteRevealed() // even if they hold
+	hold, errText := s.queue.ConditionsHold(&s.ctx, s.e.Store)
+	switch {
+	case errText != "":
+		s.ctx.Error(command.ErrDiscarded + errText)
+	case !hold:
+		s.ctx.NullArray()
+	}
+	return hold
+}
+
 // execRun runs EXEC. It has the locks of all queued commands and watched keys, so nothing
 // comes between the commands.
 func execRun(c *command.Ctx) {
@@ -111,6 +124,9 @@ func execRun(c *command.Ctx) {
 		s.noteRevealed() // the reply says that a key was changed
 		s.discardMulti()
 		c.NullArray()
+		return
+	case s.queue.HasConditions() && !s.checkConditions():
+		s.discardMulti()
 		return
 	}
 	queue, changesRules := s.queue.Commands(), s.queue.ChangesRules()

@@ -29,7 +29,7 @@ func TestMulti(t *testing.T) {
 	c.is("GET a", "$1 2")
 
 	c.is("MULTI", "+OK")
-	c.is("EXEC x", "-EXECABORT^Transaction^discarded^because^of:^wrong^number^of^arguments^for^'exec'^command")
+	c.is("EXEC x", "-EXECABORT^Transaction^discarded^because^of:^invalid^check^condition^syntax")
 	c.is("EXEC", "-ERR^EXEC^without^MULTI")
 	c.is("MULTI", "+OK")
 	c.is("EXEC", "*0")

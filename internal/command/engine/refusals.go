@@ -32,7 +32,7 @@ func (s *Session) refuse(spec *command.Spec, text string) {
 		text = admit.ErrNoAuth // an unauthenticated client must not learn which commands exist
 	}
 	if runsQueue(spec) {
-		text = "EXECABORT Transaction discarded because of: " + strings.TrimPrefix(text, "ERR ")
+		text = command.ErrDiscarded + strings.TrimPrefix(text, "ERR ")
 	}
 	s.refuseVerbatim(spec, text)
 }

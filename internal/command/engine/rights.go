@@ -117,7 +117,7 @@ func (s *Session) deny(spec *command.Spec, argv [][]byte, lack rights.Lack, obje
 // after a SELECT run in that database.
 func (s *Session) Call(spec *command.Spec, argv [][]byte) rights.Call {
 	db := s.Client.DB
-	if s.Client.Special&clients.SpecialMulti != 0 {
+	if s.Client.InMulti() && spec.Flags&command.NotQueued == 0 {
 		db = s.queue.DB()
 	}
 	return rights.Call{Spec: spec, Argv: argv, DB: db, DBs: s.UsableDBs()}

@@ -20,6 +20,9 @@ type pool struct {
 	second uint32
 	policy Policy // of all victims
 
+	protected int // keys that the last refill has met and that must not be evicted
+	barren    int // refills in a row that have met only such keys
+
 	log store.Deferred // the deletions of a run
 	obj store.Obj
 	buf []byte
@@ -50,9 +53,13 @@ func (p *pool) evictOne(set *Settings, nowMs int64) bool {
 			return false
 		}
 		if !p.refill(set) && p.n == 0 {
-			// Others may have taken the last keys of this policy, while another policy still has some.
-			return len(set.Own) > 0 && !p.e.ScriptBusy()
+			if p.protected > 0 {
+				p.barren++
+			}
+			// Another policy may still have keys, if others have taken the last ones of this policy, or those are protected.
+			return len(set.Own) > 0 && p.barren < maxBarren && !p.e.ScriptBusy()
 		}
+		p.barren = 0
 	}
 	for p.n > 0 {
 		p.n, p.left = p.n-1, p.left-1
@@ -90,7 +97,8 @@ func (p *pool) refill(set *Settings) (found bool) {
 	}
 	from := func(db int) (ok, volatile bool) { return set.policyOf(db) == p.policy, p.policy.Volatile }
 	var room [store.MaxDraws]store.Draw
-	for skipped := 0; want > 0 || !found; {
+	p.protected = 0
+	for skipped := 0; (want > 0 || !found) && p.protected < maxProtected; {
 		draws := room[:min(max(want/perDraw, min(want, minDraws), 1), len(room))]
 		if !e.Store.Draw(draws, from) {
 			return found
@@ -107,16 +115,24 @@ func (p *pool) refill(set *Settings) (found bool) {
 					return false
 				}
 			}
+			met := p.protected
 			n := p.sample(d)
+			n -= p.protected - met
 			want, found = want-max(n, 1), found || n > 0
 			e.Store.Unlock(d.Slot)
 		}
 	}
-	return true
+	return found
 }
 
 // maxSamples bounds the time of a refill. More samples would hardly improve the choice.
 const maxSamples = 64
+
+// A refill gives up after maxProtected keys that must not be evicted, and a run after maxBarren such refills in a row.
+const (
+	maxProtected = 1024
+	maxBarren    = 8
+)
 
 // minDraws is the fewest draws whose cache misses overlap well.
 const minDraws = 4
@@ -154,8 +170,12 @@ func (p *pool) score() int64 {
 	return 0
 }
 
-// offer puts the key at p.obj into the pool, unless it is there already or all others are as good.
+// offer puts the key at p.obj into the pool, unless it is protected, is there already, or all others are as good.
 func (p *pool) offer(d store.Draw) {
+	if p.obj.NoEvict() {
+		p.protected++
+		return
+	}
 	c := victim{score: p.score(), db: int32(d.DB), slot: d.Slot}
 	if p.n == poolSize && c.score <= p.victims[0].score {
 		return
@@ -199,7 +219,8 @@ func (p *pool) take(c *victim, set *Settings) bool {
 	if !e.Gates.Load().MayDelete() || e.View().Replica != set.replica || e.Store.SlotHidden(c.slot) || !db.Find(c.slot, c.hash, c.key, o) {
 		return false
 	}
-	if set.policyOf(db.Index()) != p.policy || p.policy.Volatile && o.ExpireAt() == 0 || p.score() < c.score {
+	exempt := o.NoEvict() || (p.policy.Volatile && o.ExpireAt() == 0)
+	if exempt || set.policyOf(db.Index()) != p.policy || p.score() < c.score {
 		return false
 	}
 	e.Stats.CountEvicted(p.lane, db.Index()) // first, so that INFO never shows freed memory without its evictions

@@ -44,6 +44,7 @@ const (
 // Queue is the commands of a transaction.
 type Queue struct {
 	Parts []Part
+	Sent  [][]byte        // EXEC with its own arguments
 	Locks store.StripeSet // of their keys, and of the watched ones
 }
 
@@ -155,7 +156,7 @@ func (r *Request) Access() (a gate.Access) {
 // Sent returns the arguments as the client has sent them.
 func (r *Request) Sent() [][]byte {
 	if r.Queue != nil {
-		return r.Ctx.Argv[:1]
+		return r.Queue.Sent
 	}
 	return r.Ctx.Argv
 }

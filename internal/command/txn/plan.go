@@ -10,11 +10,12 @@ import (
 )
 
 // Plan gives c, whose command is EXEC, the arguments and keys of all queued commands, and finds the locks that they and the
-// watched keys need. open says that the client has sent MULTI. It follows Borrow, and may be repeated.
-func (q *Queue) Plan(c *command.Ctx, st *store.Store, open bool, watcher *watch.Watcher) {
+// watched keys need. sent is EXEC with its own arguments, and db the selected database. open says that the client has sent MULTI.
+// It follows Borrow, and may be repeated.
+func (q *Queue) Plan(c *command.Ctx, sent [][]byte, db int, st *store.Store, open bool, watcher *watch.Watcher) {
 	m := q.mem
 	c.Keys = c.Keys[:0]
-	m.planned, m.own = request.Queue{Parts: q.parts}, command.OwnScripts{}
+	m.planned, m.own = request.Queue{Parts: q.parts, Sent: sent}, command.OwnScripts{}
 	q.traits &= request.Aborts
 	if !open || q.Failed() {
 		return
@@ -22,8 +23,9 @@ func (q *Queue) Plan(c *command.Ctx, st *store.Store, open bool, watcher *watch.
 
 	if m.earlier != nil {
 		q.parts, m.earlier = slices.Concat(append(m.earlier, q.parts)...), nil
-		m.planned.Parts = q.parts
 	}
+	q.addConditions(sent, db)
+	m.planned.Parts = q.parts
 	q.findPrograms()
 	if q.flags&(command.Global|command.OwnLocks) != 0 || m.own.Missing { // it may load that script itself
 		q.traits |= request.Global
@@ -90,7 +92,7 @@ func (q *Queue) Describe(r *request.Request) {
 	if q.mem != nil {
 		r.Queue = &q.mem.planned
 	} else { // it has ended
-		r.Queue = new(request.Queue)
+		r.Queue = &request.Queue{Sent: r.Ctx.Argv}
 	}
 }
 

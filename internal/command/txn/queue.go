@@ -1,8 +1,8 @@
 // Package txn keeps a client's transaction between MULTI and EXEC, and makes one request of it. The session admits each
-// command before it calls Add. At EXEC it calls Plan, admits the request of Describe like any other, asks Watches.Hold, and runs
-// Commands one by one. Package effects collects what they do.
+// command before it calls Add. At EXEC it calls Plan, admits the request of Describe like any other, asks Watches.Hold and
+// ConditionsHold, and runs Commands one by one. Package effects collects what they do.
 //
-// Read queue.go, plan.go, watches.go and memory.go.
+// Read queue.go, plan.go, watches.go, conditions.go and memory.go.
 //
 // Invariants:
 //
@@ -74,7 +74,12 @@ func (q *Queue) noteFlags(f command.Flags) {
 }
 
 // Commands returns the commands after Plan.
-func (q *Queue) Commands() []request.Part { return q.parts }
+func (q *Queue) Commands() []request.Part {
+	if q.HasConditions() {
+		return q.parts[1:]
+	}
+	return q.parts
+}
 
 // Each visits the commands in any order. Another goroutine may call it while the owner waits.
 func (q *Queue) Each(visit func(spec *command.Spec, argv [][]byte)) {
@@ -120,5 +125,6 @@ func (q *Queue) Discard(argsInUse bool) {
 		clear(m.args) // long arguments are not in text
 	}
 	q.parts, m.text, m.args, m.planned.Parts = q.parts[:0], m.text[:0], m.args[:0], nil
+	m.planned.Sent = nil
 	m.unshown, m.unshownSize, m.queuedBytes = 0, 0, 0
 }

@@ -109,3 +109,25 @@ func TestLongQueueKeepsItsOrderWhileIdle(t *testing.T) {
 		}
 	}
 }
+
+func TestConditionsAreAReadOfTheRequest(t *testing.T) {
+	k := testrequest.New(t)
+	var q txn.Queue
+	k.Queue(&q, "DEL a")
+	for range 2 { // a transaction may be planned again
+		r := k.Exec(&q, new(watch.Watcher), "NX b", "IFNE c v")
+		names := ""
+		for _, key := range r.Ctx.Keys {
+			names += string(r.Ctx.Argv[key.Arg])
+		}
+		if names != "bca" || r.Queue.Locks.Len() != 3 || r.All&command.ReadOnly == 0 {
+			t.Errorf("keys %q, %d locks, flags %v", names, r.Queue.Locks.Len(), r.All.Names())
+		}
+		if len(q.Commands()) != 1 || len(r.Sent()) != 6 {
+			t.Errorf("%d commands, sent as %q", len(q.Commands()), r.Sent())
+		}
+		if hold, errText := q.ConditionsHold(r.Ctx, k.Store); !hold || errText != "" {
+			t.Errorf("on an empty store: %v, %q", hold, errText)
+		}
+	}
+}

@@ -49,9 +49,17 @@ func AsCommands(out io.Writer, r *Reader, types *store.Types) error {
 			if k.ExpireAtMs != 0 && w.commands > before {
 				w.Put([]byte("PEXPIREAT"), k.Name, strconv.AppendInt(nil, k.ExpireAtMs, 10))
 			}
+			if k.NoEvict && w.commands > before {
+				w.Put(NoEvictCommand(k.Name)...)
+			}
 		}
 	}
 	return w.err
+}
+
+// NoEvictCommand returns the command that protects a key from eviction. A DUMP payload lacks that mark.
+func NoEvictCommand(key []byte) [][]byte {
+	return [][]byte{[]byte("BLESS"), []byte("SET"), key, []byte("NO-EVICT")}
 }
 
 // The most elements, and about the most bytes, that one command of a batch adds.

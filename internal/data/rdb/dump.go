@@ -54,8 +54,10 @@ func (t Type) MinVersion() int {
 		return 12
 	case t == TypeStream4:
 		return 13
+	case t.isTimedSet():
+		return NoEvictVersion
 	}
-	return MaxWrittenVersion
+	return ArrayVersion
 }
 
 // CheckDump verifies a payload's footer and returns the bytes before it.

@@ -183,6 +183,7 @@ type Key struct {
 	ExpireAtMs int64 // Unix time; 0 means never
 	IdleSec    int64 // since the last use; NoIdle if the file does not say
 	Freq       int   // LFU counter 0..255; NoFreq if the file does not say
+	NoEvict    bool  // BLESS protects it; needs NoEvictVersion
 }
 
 // Values of Key fields that were not given.
@@ -193,7 +194,7 @@ const (
 
 // AppendKey appends what stands before the body of a value:
 //
-//	[fc expireAtMs i64] [f8 len(idle)] [f9 freq u8] | type u8 | str(name)
+//	[fc expireAtMs i64] [f8 len(idle)] [f9 freq u8] [f1] | type u8 | str(name)
 //
 // The database is not part of it (AppendSelectDB).
 func AppendKey(dst []byte, k *Key, t Type, compress bool) []byte {
@@ -205,6 +206,9 @@ func AppendKey(dst []byte, k *Key, t Type, compress bool) []byte {
 	}
 	if k.Freq >= 0 {
 		dst = append(dst, opFreq, byte(k.Freq))
+	}
+	if k.NoEvict {
+		dst = append(dst, opNoEvict)
 	}
 	return AppendString(append(dst, t.Byte()), k.Name, compress)
 }

@@ -2,8 +2,16 @@ package rdb
 
 import "cmp"
 
-// ShiftFieldTTLs returns a hash whose fields expire shiftMs later, in Valkey's format or in that of Redis. t is a type
-// that HasFieldTTLs.
+// AppendElementTime appends when an element of TypeHashTTL or TypeSetTTL expires, 0 for never. firstMs is the time with which the body begins.
+func AppendElementTime(dst []byte, atMs, firstMs int64) []byte {
+	if atMs != 0 {
+		atMs += 1 - firstMs
+	}
+	return AppendLen(dst, uint64(atMs))
+}
+
+// ShiftFieldTTLs returns a value whose elements expire shiftMs later. t is a type that HasElementTTLs. A hash gets Valkey's
+// format or that of Redis.
 func ShiftFieldTTLs(t Type, body []byte, shiftMs int64, valkey bool) (Type, []byte, error) {
 	each := func(visit func(e *Elem)) error {
 		r := &Reader{}
@@ -30,18 +38,29 @@ func ShiftFieldTTLs(t Type, body []byte, shiftMs int64, valkey bool) (Type, []by
 		return 0, nil, err
 	}
 
-	to, out := TypeHashValkey, make([]byte, 0, len(body))
+	plain, to := TypeHash, TypeHashTTL
+	if t.isTimedSet() {
+		plain, to = TypeSet, TypeSetTTL
+	} else if valkey {
+		to = TypeHashValkey
+	}
 	if firstMs == 0 {
-		to = TypeHash
-	} else if !valkey {
-		to, out = TypeHashTTL, AppendMs(out, firstMs)
+		to = plain
+	}
+
+	out := make([]byte, 0, len(body))
+	if to.beginsWithTime() {
+		out = AppendMs(out, firstMs)
 	}
 	out = AppendLen(out, fields)
 	err = each(func(e *Elem) {
-		if to == TypeHashTTL {
-			out = AppendLen(out, uint64(max(e.ExpireAtMs-firstMs+1, 0))) // 0 if it does not expire
+		if to.beginsWithTime() {
+			out = AppendElementTime(out, e.ExpireAtMs, firstMs)
 		}
-		out = AppendString(AppendString(out, e.Str, false), e.Value, false)
+		out = AppendString(out, e.Str, false)
+		if plain == TypeHash {
+			out = AppendString(out, e.Value, false)
+		}
 		if to == TypeHashValkey {
 			out = AppendMs(out, cmp.Or(e.ExpireAtMs, ValkeyNever))
 		}

@@ -28,11 +28,11 @@ func TestFieldTTLsAreShiftedInBothFormats(t *testing.T) {
 func FuzzShiftFieldTTLs(f *testing.F) {
 	f.Add(uint8(TypeHashValkey), valkeyHash(5, ValkeyNever), int64(7), false)
 	f.Fuzz(func(t *testing.T, from uint8, body []byte, shiftMs int64, valkey bool) {
-		if !Type(from).HasFieldTTLs() {
+		if !Type(from).HasElementTTLs() {
 			return
 		}
 		typ, body, err := ShiftFieldTTLs(Type(from), body, shiftMs, valkey)
-		if err != nil || !typ.HasFieldTTLs() {
+		if err != nil || !typ.HasElementTTLs() {
 			return
 		}
 		if _, again, err := ShiftFieldTTLs(typ, body, 0, valkey); err != nil || !bytes.Equal(again, body) {

@@ -309,6 +309,7 @@ func (l *recordLoader) load(s *source, v *Value, k *Key, slot uint16, hash uint6
 	}
 	l.b.Create(db, slot, hash, k.Name, k.ExpireAtMs, second, obj)
 	obj.SetAccessFacts(second, k.IdleSec, k.Freq)
+	obj.SetNoEvict(k.NoEvict)
 	l.stats.Keys++
 	return nil
 }

@@ -54,7 +54,7 @@ func AppendRecord(dst []byte, o *store.Obj, opts *RecordOptions) []byte {
 
 // appendKeyOf appends what comes before the body.
 func appendKeyOf(dst []byte, o *store.Obj, opts *RecordOptions) []byte {
-	k := Key{Name: o.Key(), ExpireAtMs: o.ExpireAt()}
+	k := Key{Name: o.Key(), ExpireAtMs: o.ExpireAt(), NoEvict: o.NoEvict()}
 	k.IdleSec, k.Freq = o.AccessFacts(opts.Second)
 	return AppendKey(dst, &k, TypeOf(o, opts.encode()), opts.Compress)
 }

@@ -47,6 +47,7 @@ type extent struct {
 	idleSec    int64
 	db         uint32
 	freq       int16
+	noEvict    bool
 }
 
 // block is a piece of input with the records in it.
@@ -146,7 +147,7 @@ func (p *pipeline) close(s *LoadStats) error {
 
 // add adds a record to the present block.
 func (p *pipeline) add(at, end int, k *Key) {
-	p.records = append(p.records, extent{at: uint32(at), end: uint32(end), db: uint32(k.DB), expireAtMs: k.ExpireAtMs, idleSec: k.IdleSec, freq: int16(k.Freq)})
+	p.records = append(p.records, extent{at: uint32(at), end: uint32(end), db: uint32(k.DB), expireAtMs: k.ExpireAtMs, idleSec: k.IdleSec, freq: int16(k.Freq), noEvict: k.NoEvict})
 }
 
 // exchange hands over the present block up to from. It returns a buffer for the next
@@ -363,7 +364,7 @@ func (w *worker) record(b *block, x *extent, i int) error {
 	g := &w.group[i]
 	s.r, s.w = g.value, int(x.end)
 	w.value.open(s, s.typeOf(b.buf[x.at]))
-	k := Key{Name: g.name, DB: int(x.db), ExpireAtMs: x.expireAtMs, IdleSec: x.idleSec, Freq: int(x.freq)}
+	k := Key{Name: g.name, DB: int(x.db), ExpireAtMs: x.expireAtMs, IdleSec: x.idleSec, Freq: int(x.freq), NoEvict: x.noEvict}
 	if err := w.load(s, &w.value, &k, w.touch[i].Slot, w.touch[i].Hash); err != nil {
 		return err
 	}

@@ -60,9 +60,9 @@ func Rewrite(out io.Writer, types *store.Types, key []byte, t Type, body []byte)
 	return w.err
 }
 
-// HasFieldTTLs reports whether values of this type are hashes with fields that expire.
-func (t Type) HasFieldTTLs() bool {
-	return t == TypeHashValkey || t >= TypeHashTTLAbs && t <= TypeHashListpackEx
+// HasElementTTLs reports whether values of this type are hashes or sets with elements that expire.
+func (t Type) HasElementTTLs() bool {
+	return t == TypeHashValkey || (t >= TypeHashTTLAbs && t <= TypeHashListpackEx) || t.isTimedSet()
 }
 
 // PlainString returns the value of a string's body, as Reader.Body has returned it, unless the

@@ -41,10 +41,11 @@ type Reader struct {
 	// DropKeyMeta drops the metadata of keys even if its module has not marked it as dispensable.
 	DropKeyMeta bool
 
-	s       source
-	version int
-	started bool
-	ended   bool
+	s          source
+	compressed *countingReader // nil unless the file is compressed as a whole
+	version    int
+	started    bool
+	ended      bool
 
 	key        Key
 	keyName    []byte
@@ -68,11 +69,6 @@ var (
 	ErrType     = errors.New("type of value not known") // also ErrCorrupt, since damage can look like this
 	ErrChecksum = errors.New("RDB CRC error")
 )
-
-// magicCompressed begins a file or a full sync that Valkey 9.2 has compressed as a whole.
-const magicCompressed = "VCS"
-
-var errCompressed = fmt.Errorf("%w: Valkey has compressed it as a whole (LZ4 or zstd). Set rdbcompression yes there, and save or sync again", ErrVersion)
 
 // relaxedHint is the advice for data of a version that is newer than those known here.
 const relaxedHint = "the setting rdb-version-check relaxed accepts newer versions as long as they hold only known types"
@@ -132,7 +128,13 @@ func (r *Reader) Next() (Event, error) {
 }
 
 func (s *source) isOpcode(b byte) bool {
-	return b >= firstOpcode || b == opPin || b == opHashTemplate && s.templates != nil
+	switch b {
+	case opHashTemplate:
+		return s.templates != nil
+	case opNoEvict:
+		return s.templates != nil || s.redisTypes
+	}
+	return b >= firstOpcode || b == opPin
 }
 
 // opcode reads what follows the opcode op. It returns false if op belongs to later
@@ -157,6 +159,8 @@ func (r *Reader) opcode(op byte) (Event, bool) {
 	case opIdle:
 		s.what = "idle time"
 		r.key.IdleSec = int64(min(s.length(), math.MaxInt64/1000))
+	case opNoEvict:
+		r.key.NoEvict = true
 	case opFreq:
 		s.what = "access frequency"
 		r.key.Freq = int(s.u8())
@@ -263,7 +267,7 @@ func (r *Reader) pass(t Type) bool {
 	}
 	s.held = s.r - 1 // including the type
 	s.skipString()
-	if info.kind == KindString || info.form == formBlob && t != TypeHashListpackEx { // most records
+	if info.kind == KindString || info.form == formBlob && !t.beginsWithTime() { // most records
 		s.skipString()
 	} else {
 		r.value.open(s, t)
@@ -318,9 +322,9 @@ func (r *Reader) header() {
 	if p == nil {
 		return
 	}
-	if bytes.HasPrefix(p, []byte(magicCompressed)) {
-		s.r -= len(p)
-		s.fail(errCompressed)
+	if bytes.HasPrefix(p, []byte(magicCompressed)) && r.compressed == nil {
+		r.decompress()
+		r.header()
 		return
 	}
 	digits, redis := bytes.CutPrefix(p, []byte(magicRedis))
@@ -367,13 +371,21 @@ func (r *Reader) trailer() {
 		s.fail(fmt.Errorf("%w: have %016x, computed %016x", ErrChecksum, got, want))
 	}
 	r.trailerCRC = got
+	if r.compressed != nil {
+		r.endFrame()
+	}
 }
 
 // Version returns the version of the file. It is known once Next was called.
 func (r *Reader) Version() int { return r.version }
 
 // Offset returns how many bytes of the input have been consumed.
-func (r *Reader) Offset() int64 { return r.s.offset() }
+func (r *Reader) Offset() int64 {
+	if r.compressed != nil {
+		return r.compressed.n
+	}
+	return r.s.offset()
+}
 
 // What returns the name of what was last read, for error reports.
 func (r *Reader) What() string { return r.s.what }

@@ -60,19 +60,32 @@ const dictionaryAux = "skein-dictionary"
 
 type dbSize struct{ keys, expiring int }
 
+// NeededVersion returns the oldest version of Redis's format that holds the data of st. Without the global lock it may be a moment old.
+func NeededVersion(st *store.Store) int {
+	version := DefaultVersion
+	for i := range st.MaxDBs() {
+		db := st.DB(i)
+		if db.Empty() {
+			continue
+		}
+		if db.HashesWithTTL() > 0 {
+			version = max(version, TypeHashTTL.MinVersion())
+		}
+		version = max(version, db.RDBVersion())
+	}
+	return version
+}
+
 // NewCollector returns a Collector that knows the present sizes of st's databases. The
 // caller holds the global lock.
 func NewCollector(st *store.Store, opts RecordOptions) *Collector {
-	c := &Collector{pins: st.Pins(), opts: opts, db: -1, announced: make([]bool, st.MaxDBs()), sizes: make([]dbSize, st.MaxDBs()), version: DefaultVersion}
+	c := &Collector{pins: st.Pins(), opts: opts, db: -1, announced: make([]bool, st.MaxDBs()), sizes: make([]dbSize, st.MaxDBs()), version: NeededVersion(st)}
 	c.plain = opts
 	c.plain.Compress = false
 	for i := range c.sizes {
-		if st.DB(i).HashesWithTTL() > 0 {
-			if c.version = max(c.version, TypeHashTTL.MinVersion()); opts.Valkey {
-				c.version = ValkeyVersion
-			}
+		if st.DB(i).HashesWithTTL() > 0 && opts.Valkey {
+			c.version = ValkeyVersion
 		}
-		c.version = max(c.version, st.DB(i).RDBVersion())
 		c.sizes[i].keys, c.sizes[i].expiring = st.DB(i).Len(true)
 		c.strings = append(c.strings, st.DB(i).Compressor())
 	}

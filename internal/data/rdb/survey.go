@@ -45,9 +45,6 @@ func Survey(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error)
 				}
 				return s, valueRefused(v, r.Key())
 			}
-			if err := screen(r, st.Types); err != nil {
-				return s, err
-			}
 		}
 		if n%betweenKeys == 0 && o.Between != nil {
 			if err := o.Between(&LoadStats{Bytes: r.Offset()}); err != nil {

@@ -1,6 +1,6 @@
 // Package rdb reads and writes the RDB format: snapshot files, the stream of a full
-// synchronisation, and DUMP payloads. It knows the value types of Redis up to 8.10
-// and of Valkey up to 9.1. It opens no files or
+// synchronisation, and DUMP payloads. It knows the value types of Redis up to 8.12
+// and of Valkey up to 9.1, except Roaring bitmaps. It opens no files or
 // sockets: the caller passes an io.Reader or an io.Writer, usually of package disk or
 // netio.
 //
@@ -21,7 +21,11 @@
 // made by redis-server 7.0.
 package rdb
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/skeindb/skein/internal/data/store"
+)
 
 // Versions of the format. MaxVersion is the highest of Redis that is read. DefaultVersion
 // is written unless a value needs a higher one; with the types that TypeOf chooses,
@@ -37,8 +41,10 @@ const (
 	ValkeyVersion  = 80 // Valkey 9; in a DUMP payload only the version tells the two formats apart
 	// MaxValkeyVersion is that of Valkey 9.2. It is only read, and adds nothing but the path hash.
 	MaxValkeyVersion = 81
-	// MaxWrittenVersion is the lowest version of Redis that can hold every value of Skein.
-	MaxWrittenVersion = 14
+	// ArrayVersion holds every value of Redis 8.8.
+	ArrayVersion = 14
+	// NoEvictVersion, that of Redis 8.12, adds keys that are never evicted and sets whose members expire.
+	NoEvictVersion = store.NoEvictRDBVersion
 )
 
 // valkeyFrom is the lowest version of Valkey's own format.
@@ -82,6 +88,10 @@ const (
 	typeTemplateListpackByID Type = 30
 	typeTemplateStrings      Type = 31
 	typeTemplateStringsByID  Type = 32
+
+	// Sets whose members expire need version 17. Both begin with the earliest time, as TypeHashTTL does.
+	TypeSetListpackEx Type = 34 // a listpack of member and time; only read
+	TypeSetTTL        Type = 35
 
 	// TypeHashValkey is Valkey's hash with fields that expire. Its byte in files is 22,
 	// which elsewhere means TypeHashTTLAbs: see source.typeOf and Type.Byte. No file uses
@@ -176,20 +186,29 @@ var types = [...]typeInfo{
 	TypeHashListpackEx:  {"hash-listpack-ttl", KindHash, formBlob, packListpack},
 	TypeStream4:         {"stream4", KindStream, formStream, packNone},
 	TypeStream5:         {"stream5", KindStream, formStream, packNone},
+	TypeSetListpackEx:   {"set-listpack-ttl", KindSet, formBlob, packListpack},
+	TypeSetTTL:          {"set-ttl", KindSet, formPlain, packNone},
 	TypeHashValkey:      {"hash-ttl-valkey", KindHash, formPlain, packNone},
 }
 
 // info returns the row of a type; an unknown type has kind KindNone.
 func (t Type) info() typeInfo {
-	if int(t) < len(types) {
-		return types[t]
-	} else if t.templated() {
+	if t.templated() {
 		return typeInfo{"hash-template", KindHash, formTemplate, packNone}
+	} else if int(t) < len(types) {
+		return types[t]
 	}
 	return typeInfo{}
 }
 
 func (t Type) templated() bool { return t >= typeTemplateListpack && t <= typeTemplateStringsByID }
+
+// beginsWithTime reports whether the body begins with the earliest time of its elements.
+func (t Type) beginsWithTime() bool {
+	return t == TypeHashTTL || t == TypeHashListpackEx || t.isTimedSet()
+}
+
+func (t Type) isTimedSet() bool { return t == TypeSetListpackEx || t == TypeSetTTL }
 
 // Kind returns what a value of this type is, or KindNone if it cannot be read.
 func (t Type) Kind() Kind { return t.info().kind }
@@ -223,6 +242,7 @@ func (k Kind) String() string {
 
 // Opcodes: bytes that may appear instead of a value type.
 const (
+	opNoEvict      = 0xf1      // 241 only from version 17 of Redis on; before the key's metadata and type
 	opHashTemplate = 0xf2      // 242 only from version 15 of Redis on: see template.go
 	opSlotImport   = 0xf3      // 243 str(job) len(ranges) and for each len(first) len(last); only Valkey
 	opKeyMeta      = 0xf3      // 243 in Redis's format: see keymeta.go

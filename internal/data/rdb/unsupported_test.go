@@ -18,10 +18,6 @@ func TestVersion17IsReadOrRefusedByKey(t *testing.T) {
 	}{
 		{17, "\x00", nil},
 		{17, "\x21", errRoaring},
-		{17, "\x22", errSetTTL},
-		{17, "\x23", errSetTTL},
-		{17, "\xf1\x00", ErrBlessed},
-		{17, "\xf1\xf3\x01meta\x00\x00", ErrBlessed},
 		{17, "\x24", ErrCorrupt},
 		{15, "\x21", ErrCorrupt},
 	} {

@@ -35,7 +35,7 @@ func TestValkeyHeaders(t *testing.T) {
 		{"with a hash of its own", "VALKEY080", hash, false, nil},
 		{"Valkey 9.2", "VALKEY081", hash, false, nil},
 		{"with a path hash", "VALKEY081", key(23, 0), false, errPathHash},
-		{"compressed as a whole", "VCS\x01\x01\x00\x01\x04\x22", nil, true, errCompressed},
+		{"compressed in an unknown way", "VCS\x01\x03\x00\x01\x04\x22", nil, true, ErrVersion},
 		{"a later Valkey", "VALKEY082", key(0, 1, 'v'), false, ErrVersion},
 		{"a later Valkey, which is allowed", "VALKEY082", key(0, 1, 'v'), true, nil},
 		{"a number of Redis under Valkey's name", "VALKEY012", key(0, 1, 'v'), true, ErrVersion},

@@ -55,7 +55,7 @@ type Elem struct {
 	Str        []byte  // element, member or field
 	Value      []byte  // of a hash
 	Score      float64 // of a sorted set; not NaN
-	ExpireAtMs int64   // of a hash field; 0 means never
+	ExpireAtMs int64   // of a hash field or a set member; 0 means never
 }
 
 func (v *Value) open(s *source, t Type) {
@@ -90,7 +90,7 @@ func (v *Value) begin() {
 	v.begun = true
 	s := v.s
 	s.what = v.info.name
-	if v.typ == TypeHashTTL || v.typ == TypeHashListpackEx {
+	if v.typ.beginsWithTime() {
 		v.baseTTL = int64(s.u64())
 		if s.err == nil && (v.baseTTL < 0 || v.baseTTL > maxFieldTTLMs) {
 			s.corrupt("field expiry %d", v.baseTTL)
@@ -150,7 +150,7 @@ func (v *Value) group() int {
 	switch {
 	case v.typ == TypeHashListpackTTL || v.typ == TypeHashListpackEx:
 		return 3
-	case v.info.kind == KindHash || v.info.kind == KindZSet:
+	case v.info.kind == KindHash, v.info.kind == KindZSet, v.typ == TypeSetListpackEx:
 		return 2
 	}
 	return 1
@@ -160,7 +160,7 @@ func (v *Value) group() int {
 // like a list with a single packed node. It returns false if the value is not in that
 // form. After a success the value counts as read. Call it before Next and Node.
 func (v *Value) Listpack() (ds.LP, bool) {
-	if v.begun || v.info.pack != packListpack || v.group() == 3 {
+	if v.begun || v.info.pack != packListpack || v.typ.HasElementTTLs() {
 		return nil, false
 	}
 	v.begin()
@@ -286,20 +286,11 @@ func (v *Value) plain(e *Elem) {
 		} else {
 			e.Score = s.textDouble()
 		}
+	case TypeSetTTL:
+		e.ExpireAtMs = v.elementTime()
+		e.Str = s.str()
 	case TypeHashTTL, TypeHashTTLAbs:
-		t := s.length()
-		switch {
-		case t == 0:
-		case t > maxFieldTTLMs+1:
-			s.corrupt("field expiry %d", t)
-		case v.typ == TypeHashTTL:
-			e.ExpireAtMs = v.baseTTL + int64(t) - 1
-		default:
-			e.ExpireAtMs = int64(t)
-		}
-		if e.ExpireAtMs > maxFieldTTLMs {
-			s.corrupt("field expiry %d", e.ExpireAtMs)
-		}
+		e.ExpireAtMs = v.elementTime()
 		fallthrough
 	case TypeHash:
 		e.Str = v.keep(s.str())
@@ -318,6 +309,23 @@ func (v *Value) plain(e *Elem) {
 			e.ExpireAtMs = min(max(at, 1), maxFieldTTLMs)
 		}
 	}
+}
+
+// elementTime reads what AppendElementTime has written, or the absolute time of TypeHashTTLAbs.
+func (v *Value) elementTime() (at int64) {
+	switch t := v.s.length(); {
+	case t == 0:
+	case t > maxFieldTTLMs+1:
+		v.s.corrupt("field expiry %d", t)
+	case v.typ == TypeHashTTLAbs:
+		at = int64(t)
+	default:
+		at = v.baseTTL + int64(t) - 1
+	}
+	if at > maxFieldTTLMs {
+		v.s.corrupt("field expiry %d", at)
+	}
+	return at
 }
 
 // ValkeyNever is the time of a field that does not expire, in TypeHashValkey.
@@ -360,11 +368,16 @@ func (v *Value) unpack(e *Elem) bool {
 			x, _ = v.packed()
 			v.fieldTTL(&x, e)
 		}
+	case KindSet:
+		if v.typ == TypeSetListpackEx {
+			x, _ = v.packed()
+			v.fieldTTL(&x, e)
+		}
 	}
 	return true
 }
 
-// fieldTTL reads the third of a triplet. Fields with a time come first, in the
+// fieldTTL reads the time of a packed field or member. Fields with a time come first, in the
 // order of their times.
 func (v *Value) fieldTTL(x *ds.Elem, e *Elem) {
 	t, ok := x.AsInt()
@@ -409,7 +422,7 @@ func (v *Value) skip() {
 	}
 	v.done = true
 	if !v.begun && v.info.form == formBlob {
-		if v.typ == TypeHashListpackEx {
+		if v.typ.beginsWithTime() {
 			s.u64()
 		}
 		s.skipString()
@@ -459,6 +472,9 @@ func (v *Value) skipPlain() {
 	case TypeZSetText:
 		s.skipString()
 		s.textDouble()
+	case TypeSetTTL:
+		s.length()
+		s.skipString()
 	case TypeHashTTL, TypeHashTTLAbs:
 		s.length()
 		fallthrough

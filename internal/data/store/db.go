@@ -21,7 +21,8 @@ type DB struct {
 	pin          atomic.Int32                    // Pin minus NoPin
 	gathered     atomic.Bool                     // it had keys when it got its pin
 	_            [64]byte                        // every command reads the fields above, and many write those below
-	withFieldTTL atomic.Int64                    // hashes with fields that expire
+	withFieldTTL atomic.Int64                    // hashes and sets with elements that expire
+	noEvict      atomic.Int64                    // see noevict.go
 	byRDBVersion [maxRDBVersion + 1]atomic.Int64 // keys by LayoutInfo.RDBVersion, unless that is 0
 	inUse        atomic.Int32                    // slots that hold keys
 	occupied     [Slots / 64]atomic.Uint64       // a bit for each slot that holds keys; read without locks
@@ -109,7 +110,7 @@ func (db *DB) DeleteIn(o *Obj, background bool) {
 }
 
 // MoveTo renames the record that o is on, or moves it to another database. Layout,
-// value, expiry and access field go along; memory that the value owns stays
+// value, expiry, mark and access field go along; memory that the value owns stays
 // where it is. The new key must not exist, and the caller holds the locks of both slots.
 // o is on no key afterwards, to is on the new one.
 func (db *DB) MoveTo(o *Obj, dst *DB, slot uint16, hash uint64, key []byte, to *Obj) {
@@ -126,6 +127,7 @@ func (db *DB) MoveTo(o *Obj, dst *DB, slot uint16, hash uint64, key []byte, to *
 		to.setApart(ref, o.valLen())
 	}
 	to.setAccess(o.Access())
+	to.SetNoEvict(o.NoEvict())
 	to.NoteFieldTime()
 	o.Unindex()
 	to.Index()
@@ -149,6 +151,7 @@ func (db *DB) drop(o *Obj) {
 		}
 	}
 	db.countLayout(o.Layout(), -1)
+	o.countNoEvict(-1)
 	a := db.st.arena(o.slot) // the index has no part in a reading of the value
 	s.dict.Remove(a, o.hash, o.ref, keyHash)
 	a.Free(a.Shard, o.ref, mem.Records)
@@ -232,7 +235,7 @@ func (db *DB) Expiring() (n int) {
 	return n
 }
 
-// HashesWithTTL returns the number of hashes with fields that expire, without locks.
+// HashesWithTTL returns the number of hashes and sets with elements that expire, without locks.
 func (db *DB) HashesWithTTL() int { return int(db.withFieldTTL.Load()) }
 
 // countLayout adds n to the counts that the database keeps of some layouts.
@@ -254,11 +257,14 @@ func (db *DB) countSpecial(id LayoutID, n int64) {
 // maxRDBVersion bounds LayoutInfo.RDBVersion.
 const maxRDBVersion = 19
 
-// RDBVersion returns the highest LayoutInfo.RDBVersion of the database's keys.
+// RDBVersion returns the highest LayoutInfo.RDBVersion of the database's keys, or the one that their marks need.
 func (db *DB) RDBVersion() int {
 	v := maxRDBVersion
 	for v > 0 && db.byRDBVersion[v].Load() == 0 {
 		v--
+	}
+	if db.NoEvictKeys() > 0 {
+		return max(v, NoEvictRDBVersion)
 	}
 	return v
 }
@@ -294,6 +300,7 @@ func (db *DB) Clear(async bool) int {
 		s.nextExpire.Store(0)
 	}
 	db.withFieldTTL.Store(0)
+	db.noEvict.Store(0)
 	db.upcoming.Store(nil)
 	db.lastTTL.Store(nil)
 	db.tags.clear(db.st.arena(0))
@@ -339,6 +346,7 @@ func (db *DB) ClearSlot(slot uint16, before func(o *Obj)) int {
 			}
 			db.beforeWrite(&o)
 			db.countLayout(o.Layout(), -1)
+			o.countNoEvict(-1)
 			o.release(true)
 			o.freeCompressed()
 			o.freeApart()

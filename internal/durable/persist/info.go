@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/data/rdb"
 )
 
 // Collect implements stats.Source.
@@ -31,6 +32,7 @@ func (s *Saver) Collect(set *stats.Set) {
 	set.Gauge("rdb_last_bgsave_status", stats.State(s.failures == 0, "ok", "err"), "Whether the last background save succeeded.")
 	set.Gauge("rdb_last_bgsave_time_sec", stats.Seconds(s.lastTook/time.Second), "Duration of the last background save.")
 	set.Gauge("rdb_current_bgsave_time_sec", stats.Seconds(current), "Duration of the running background save, or -1 if none is running.")
+	set.Gauge("rdb_version_needed", stats.Int(rdb.NeededVersion(s.e.Store)), "The oldest version of the RDB format that holds the present data.")
 	set.Counter("rdb_saves", stats.Int(s.tries), "Saves of the data set.")
 	set.Gauge("rdb_saves_consecutive_failures", stats.Int(s.failures), "Background saves that have failed since the last successful save.")
 	set.Gauge("rdb_last_load_keys_expired", stats.Int(l.Expired), "Expired keys in the last file loaded.")

@@ -157,6 +157,10 @@ func (l *Limiter) NewEvictor(awaitShrinking func(short func() bool)) *evict.Evic
 				set.Order, set.Own = evict.Nothing, nil
 			}
 		}
+		set.Grace = set.Limit / 4 // as in Redis, but not beyond the container's room
+		if room > 0 {
+			set.Grace = min(set.Grace, room-set.Limit)
+		}
 		if l.heap.Crowded() {
 			set.Budget = 0 // or writers use up the spare before the keys have gone
 		}

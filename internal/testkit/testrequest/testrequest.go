@@ -70,10 +70,10 @@ func (k *Kit) Queue(q *txn.Queue, line string) {
 }
 
 // Exec returns the request of a transaction.
-func (k *Kit) Exec(q *txn.Queue, watcher *watch.Watcher) *request.Request {
-	r := k.Command("EXEC")
+func (k *Kit) Exec(q *txn.Queue, watcher *watch.Watcher, conditions ...string) *request.Request {
+	r := k.Command("EXEC " + strings.Join(conditions, " "))
 	q.Borrow(new(*txn.Memory))
-	q.Plan(r.Ctx, k.Store, true, watcher)
+	q.Plan(r.Ctx, r.Ctx.Argv, 0, k.Store, true, watcher)
 	q.Describe(r)
 	return r
 }

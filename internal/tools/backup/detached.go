@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -89,7 +90,11 @@ func (r *recorder) copyReplica(ctx context.Context, place archive.Place, addr st
 
 // dumpAll writes the functions and keys of a server as an RDB. It fails if they change meanwhile.
 func dumpAll(c *client.Conn, before map[string]string, snap *archive.Snapshot, dst io.Writer) error {
-	d := &dumper{c: c, version: rdb.MaxWrittenVersion}
+	d := &dumper{c: c, version: rdb.ArrayVersion}
+	if needsNewestFormat(before) {
+		d.version = rdb.NoEvictVersion
+	}
+	d.marked = d.version == rdb.NoEvictVersion && before["blessed_keys"] != "0"
 	if snap.Dialect == archive.Valkey {
 		d.version = rdb.ValkeyVersion
 	}
@@ -131,12 +136,21 @@ func dumpAll(c *client.Conn, before map[string]string, snap *archive.Snapshot, d
 	return d.w.Close()
 }
 
+// needsNewestFormat reports whether a server with these fields of INFO may have data that rdb.ArrayVersion cannot hold.
+func needsNewestFormat(info map[string]string) bool {
+	if needed, says := info["rdb_version_needed"]; says {
+		return needed == strconv.Itoa(rdb.NoEvictVersion)
+	}
+	return compat.RDBVersionOf(info) >= rdb.NoEvictVersion
+}
+
 type dumper struct {
 	c       *client.Conn
 	w       *rdb.Writer
 	version int
 	modern  bool  // Redis 7 or later, which has functions and PEXPIRETIME
 	written int64 // keys of the present database
+	marked  bool  // BLESS may protect some keys
 }
 
 func (d *dumper) database(db int) error {
@@ -163,6 +177,9 @@ func (d *dumper) keys(names []resp.Reply) error {
 	var buf []byte
 	for _, name := range names {
 		buf = resp.AppendCommandStrings(resp.AppendCommandStrings(buf, askTTL, name.Text()), "DUMP", name.Text())
+		if d.marked {
+			buf = resp.AppendCommandStrings(buf, "BLESS", "GET", name.Text())
+		}
 	}
 	if _, err := d.c.Write(buf); err != nil {
 		return err
@@ -171,12 +188,19 @@ func (d *dumper) keys(names []resp.Reply) error {
 		d.c.SetLimit(client.ReplyTime)
 		ttl, ttlErr := d.c.Next()
 		dump, dumpErr := d.c.Next()
+		var marks resp.Reply
+		if d.marked && dumpErr == nil {
+			marks, dumpErr = d.c.Next()
+		}
 		if err := cmp.Or(ttlErr, dumpErr, ttl.Err(), dump.Err()); err != nil {
 			return fmt.Errorf("key %.100q: %w", name.Str, err)
 		} else if dump.Null { // it has expired
 			continue
 		}
-		k := rdb.Key{Name: name.Str, IdleSec: rdb.NoIdle, Freq: rdb.NoFreq}
+		if err := marks.Err(); err != nil && !client.Is(err, client.NoSuchKey, client.UnknownCommand) {
+			return fmt.Errorf("key %.100q: %w", name.Str, err)
+		}
+		k := rdb.Key{Name: name.Str, IdleSec: rdb.NoIdle, Freq: rdb.NoFreq, NoEvict: len(marks.Elems) > 0}
 		if ttl.Int >= 0 {
 			k.ExpireAtMs = base + ttl.Int
 		}

@@ -165,11 +165,30 @@ func TestContinuousBackupIsCheckedWithoutItsKey(t *testing.T) {
 func TestShiftedTTLsOfKeysAndFieldsMoveTogether(t *testing.T) {
 	t.Parallel()
 	const at = "4000000000000"
-	dir, target := backupOf(t, "SET a 1 PXAT "+at, "HSETEX h PXAT "+at+" FIELDS 1 f v", "PEXPIREAT h "+at), skeintest.Server(t)
+	dir, target := backupOf(t, "SET a 1 PXAT "+at, "HSETEX h PXAT "+at+" FIELDS 1 f v", "PEXPIREAT h "+at, "SADDEX s PXAT "+at+" MEMBERS 1 m"), skeintest.Server(t)
 	time.Sleep(2 * time.Millisecond) // the least shift
 	must(t, restorer.Command(nil), "--yes", "--shift-ttl", dir, target.Addr())
 	shifted := do(t, target, "PEXPIRETIME a")
-	if hash := replies(t, target, "PEXPIRETIME h", "HPEXPIRETIME h FIELDS 1 f"); shifted <= at || strings.Count(hash, shifted) != 2 {
-		t.Errorf("the string expires at %s, the hash and its field at %s", shifted, hash)
+	if hash := replies(t, target, "PEXPIRETIME h", "HPEXPIRETIME h FIELDS 1 f", "SPEXPIRETIME s MEMBERS 1 m"); shifted <= at || strings.Count(hash, shifted) != 3 {
+		t.Errorf("the string expires at %s, the hash, its field and the member at %s", shifted, hash)
 	}
+}
+
+// The marks come from the snapshot, with and without later changes of their keys, and from the log.
+func TestRestoreBringsBackMarksAndRoles(t *testing.T) {
+	t.Parallel()
+	source, dir := skeintest.Server(t), t.TempDir()
+	do(t, source, "MSET same 1 changed 1 later 1 released 1", "BLESS SET same NO-EVICT", "BLESS SET changed NO-EVICT", "BLESS SET released NO-EVICT",
+		"ACL SETROLE reader +get ~*", "ACL SETUSER ann on nopass role=reader")
+	await, stop := follow(t, source.Addr(), dir, "--users")
+	await()
+	do(t, source, "INCR changed", "BLESS SET later NO-EVICT", "BLESS CLEAR released NO-EVICT")
+	await()
+	stop()
+
+	state := func(n *skeintest.Node) string {
+		return replies(t, n, "BLESS GET same", "BLESS GET changed", "BLESS GET later", "BLESS GET released", "ACL GETROLE reader")
+	}
+	target, _ := restored(t, "--users", dir)
+	wantText(t, state(target), state(source))
 }

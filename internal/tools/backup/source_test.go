@@ -31,9 +31,11 @@ func archiveOn(t *testing.T, s archive.Storage) *archive.Archive {
 func TestCopyOfADetachedReplicaIsComplete(t *testing.T) {
 	t.Parallel()
 	primary, dir := skeintest.Server(t), t.TempDir()
-	do(t, primary, "SET a 1", "FT.CREATE index SCHEMA f TAG", "SELECT 1", "SET b 1")
+	do(t, primary, "SET a 1", "BLESS SET a NO-EVICT", "SADDEX s EXAT 4000000000 MEMBERS 1 m", "FT.CREATE index SCHEMA f TAG", "SELECT 1", "SET b 1")
 	loadLibrary(t, primary, "saved")
-	state := func(n *skeintest.Node) string { return replies(t, n, "GET a", "FT._LIST", "FUNCTION LIST") }
+	state := func(n *skeintest.Node) string {
+		return replies(t, n, "GET a", "BLESS GET a", "SEXPIRETIME s MEMBERS 1 m", "FT._LIST", "FUNCTION LIST")
+	}
 	want, replica := state(primary), replicaOf(t, primary)
 	primary.Kill()
 	eventually(t, "the link to break", func() bool { return strings.Contains(do(t, replica, "INFO"), "link_status:down") })

@@ -33,6 +33,7 @@ type Key struct {
 	Type       rdb.Type
 	Body       []byte
 	Unsharded  bool // Slot is that of the whole database
+	NoEvict    bool // BLESS protects it
 }
 
 // Part is a set of keys that can be read independently of others.
@@ -179,7 +180,7 @@ func (p *Part) readSnapshot(ctx context.Context, functions bool, use func(*Key) 
 				}
 			case event == rdb.EventKey:
 				in := r.Key()
-				k = Key{Name: in.Name, Slot: r.Pins().Slot(in.DB, in.Name), DB: in.DB, ExpireAtMs: in.ExpireAtMs, Type: r.Value().Type()}
+				k = Key{Name: in.Name, Slot: r.Pins().Slot(in.DB, in.Name), DB: in.DB, ExpireAtMs: in.ExpireAtMs, Type: r.Value().Type(), NoEvict: in.NoEvict}
 				_, k.Unsharded = r.Pins()[in.DB]
 				if k.Body, err = r.Body(); err == nil {
 					err = use(&k)

@@ -299,6 +299,9 @@ func (r *replay) run(ctx context.Context, count func(*Key) error) error {
 		}
 		payload = rdb.AppendPayload(payload[:0], k.Type, k.Body)
 		cmd = resp.AppendCommand(cmd[:0], []byte("RESTORE"), k.Name, strconv.AppendInt(nil, k.ExpireAtMs, 10), payload, []byte("ABSTTL"))
+		if k.NoEvict {
+			cmd = resp.AppendCommand(cmd, rdb.NoEvictCommand(k.Name)...)
+		}
 		return r.add(groupOf(k.Name), k.DB, cmd, groupChunk)
 	})
 	if err != nil {
@@ -408,7 +411,7 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 	for db := range st.DBs() {
 		st.DB(db).EachKey(func(o *store.Obj) bool {
 			k = Key{Name: o.Key(), Slot: o.Slot(), DB: db, ExpireAtMs: o.ExpireAt(), Type: rdb.TypeOf(o, format),
-				Body: rdb.AppendBody(k.Body[:0], o, format), Unsharded: st.DB(db).Pin() != store.NoPin}
+				Body: rdb.AppendBody(k.Body[:0], o, format), Unsharded: st.DB(db).Pin() != store.NoPin, NoEvict: o.NoEvict()}
 			if err = count(&k); err == nil && !r.p.once && r.p.wants(&k) {
 				r.results.tail = appendKey(r.results.tail, &k)
 				err = r.spool.spill(&r.results, chunk)
@@ -422,9 +425,9 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 	return ctx.Err()
 }
 
-// appendKey appends five numbers of eight bytes, then the name and the body.
+// appendKey appends six numbers of eight bytes, then the name and the body.
 func appendKey(dst []byte, k *Key) []byte {
-	for _, n := range [...]int64{int64(k.DB), k.ExpireAtMs, int64(k.Type), int64(len(k.Name)), int64(len(k.Body))} {
+	for _, n := range [...]int64{int64(k.DB), k.ExpireAtMs, int64(k.Type), int64(len(k.Name)), int64(len(k.Body)), command.BoolInt(k.NoEvict)} {
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(n))
 	}
 	return append(append(dst, k.Name...), k.Body...)
@@ -444,9 +447,9 @@ func (r *replay) each(ctx context.Context, use func(*Key) error) error {
 	return r.spool.read(&r.results, func(p []byte) error {
 		for len(p) > 0 {
 			n := func(i int) int { return int(binary.LittleEndian.Uint64(p[8*i:])) }
-			name, end := p[40:40+n(3)], 40+n(3)+n(4)
+			name, end := p[48:48+n(3)], 48+n(3)+n(4)
 			_, unsharded := r.p.Pins[n(0)]
-			if err := use(&Key{name, r.p.Pins.Slot(n(0), name), n(0), int64(n(1)), rdb.Type(n(2)), p[40+n(3) : end], unsharded}); err != nil {
+			if err := use(&Key{name, r.p.Pins.Slot(n(0), name), n(0), int64(n(1)), rdb.Type(n(2)), p[48+n(3) : end], unsharded, n(5) != 0}); err != nil {
 				return err
 			}
 			p = p[end:]

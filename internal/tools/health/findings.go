@@ -60,6 +60,7 @@ func (e *examination) run() []Finding {
 	e.definitions()
 	e.clocks()
 	e.releases()
+	e.formats()
 	outage = slices.ContainsFunc(e.found, func(f Finding) bool { return f.severity >= notServed })
 	for _, n := range p.Nodes {
 		if n.Replica {

@@ -38,3 +38,25 @@ func (e *examination) releases() {
 		}
 	}
 }
+
+// formats reports the replicas that cannot hold the data of their primaries.
+func (e *examination) formats() {
+	features := map[int64]string{
+		12: "hash fields that expire",
+		13: "streams with idempotent producers",
+		14: "arrays, or streams that use XNACK",
+		17: "set members that expire, keys that BLESS protects, or count-min sketches with a CELL_SIZE",
+	}
+	for _, n := range e.p.Nodes {
+		i := slices.IndexFunc(e.p.Nodes, func(other *Node) bool { return other.ID == n.Primary })
+		if !n.Replica || !n.Up || i < 0 {
+			continue
+		}
+		primary := e.p.Nodes[i]
+		needed, reads := number(primary.info["rdb_version_needed"]), int64(compat.RDBVersionOf(n.info))
+		if reads != 0 && reads < needed {
+			e.add(atRisk, n, fmt.Sprintf("%s runs %s, which cannot hold all data of primary %s: that has %s", n.title(), n.Kind, primary.Addr, features[needed]),
+				"Upgrade the replica, or remove that data. Until then, the replica cannot sync.", "")
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -123,11 +124,64 @@ func (r *round) copyGroup(ctx context.Context, from *link, to *writer, group []k
 	if err := errors.Join(err, failed); err != nil {
 		return err
 	}
-	return to.run(ctx, group[0].db, writes, func(i int, v resp.Reply) {
-		if err := v.Err(); err != nil {
-			r.refuse(group[i], err)
-			return
+
+	marks, err := r.markCommands(from, group)
+	if err != nil {
+		return err
+	}
+	var commands [][]string
+	var of []key
+	for i, k := range group { // each mark follows its value at once, since the key could be evicted in between
+		commands, of = append(commands, writes[i]), append(of, k)
+		if marks != nil && writes[i][0] != "UNLINK" {
+			commands, of = append(commands, marks[i]), append(of, k)
 		}
-		r.copied.Add(1)
+	}
+	return to.run(ctx, group[0].db, commands, func(i int, v resp.Reply) {
+		isMark := i > 0 && of[i] == of[i-1]
+		switch err := v.Err(); {
+		case isMark && client.Is(err, client.NoSuchKey): // it has expired
+		case err != nil:
+			r.refuse(of[i], err)
+		case !isMark:
+			r.copied.Add(1)
+		}
 	})
+}
+
+// markCommands returns for each key the command that gives it the origin's protection from eviction.
+// DUMP leaves that out, and RESTORE keeps the one that the key had. It returns nil if no key needs one.
+func (r *round) markCommands(from *link, group []key) (commands [][]string, err error) {
+	marked := make([]bool, len(group))
+	if r.from.blesses {
+		ask := make([][]string, len(group))
+		for i, k := range group {
+			ask[i] = []string{"BLESS", "GET", k.name}
+		}
+		var failed error
+		err := from.run(group[0].db, ask, func(i int, v resp.Reply) {
+			marked[i] = len(v.Elems) > 0
+			if err := v.Err(); err != nil && !client.Is(err, client.NoSuchKey, client.UnknownCommand) { // hosted services lack it
+				failed = fmt.Errorf("%s: BLESS GET: %w", from.RemoteAddr(), err)
+			}
+		})
+		if err := errors.Join(err, failed); err != nil {
+			return nil, err
+		}
+	}
+
+	if slices.Contains(marked, true) {
+		r.marks.Store(true)
+	}
+	if !r.marks.Load() {
+		return nil, nil
+	}
+	for i, k := range group {
+		action := "CLEAR"
+		if marked[i] {
+			action = "SET"
+		}
+		commands = append(commands, []string{"BLESS", action, k.name, "NO-EVICT"})
+	}
+	return commands, nil
 }

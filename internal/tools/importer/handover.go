@@ -82,9 +82,6 @@ func (r *round) finish() error {
 	complete := func() error {
 		err := r.last()
 		if err == nil {
-			err = r.from.checkBlessed(r.ctx)
-		}
-		if err == nil {
 			err = r.checkTarget()
 		}
 		if err == nil {

@@ -140,7 +140,9 @@ func (t *target) foreignWrites(ctx context.Context) (names []string, err error) 
 		ask := []string{"COMMAND", "INFO"}
 		for field := range stats {
 			name, ok := strings.CutPrefix(field, "cmdstat_")
-			if ok && name != "restore" && name != "unlink" && !strings.HasPrefix(name, "function|") && !strings.HasPrefix(name, "flush") {
+			container, _, _ := strings.Cut(name, "|")
+			ours := slices.Contains([]string{"restore", "unlink", "bless", "function"}, container) || strings.HasPrefix(name, "flush")
+			if ok && !ours {
 				ask = append(ask, name)
 			}
 		}

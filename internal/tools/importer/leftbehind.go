@@ -86,6 +86,9 @@ func parseUsers(v resp.Reply) map[string]string {
 		if words := strings.Fields(line.Text()); len(words) > 2 {
 			rules := slices.DeleteFunc(words[2:], func(word string) bool { return slices.Contains(varying, word) })
 			slices.Sort(rules)
+			if words[0] == "role" {
+				words[1] = config.RolePrefix + words[1]
+			}
 			users[words[1]] = strings.Join(rules, " ")
 		}
 	}

@@ -2,11 +2,7 @@ package importer
 
 import (
 	"context"
-	"fmt"
 	"strings"
-
-	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/data/rdb"
 )
 
 // This file finds features that the origin uses and the target lacks, where no RESTORE would fail on them.
@@ -44,46 +40,4 @@ func (t *target) commands(ctx context.Context) (map[string]bool, error) {
 		names[strings.ToLower(e.Text())] = true
 	}
 	return names, err
-}
-
-// checkBlessed fails if BLESS protects a key from eviction. DUMP leaves that out, so the copy would lose it silently.
-func (o *origin) checkBlessed(ctx context.Context) error {
-	if !o.blesses {
-		return nil
-	}
-	for _, s := range o.shards {
-		if err := s.checkBlessed(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *shard) checkBlessed(ctx context.Context) error {
-	l, err := s.o.open(ctx, s.addr)
-	if err != nil {
-		return err
-	}
-	defer l.Close()
-	sizes, err := databases(l)
-	if err != nil {
-		return err
-	}
-
-	request := func(cursor string) []string { return []string{"BLESS", "SCAN", cursor, "NO-EVICT"} }
-	for db := range sizes {
-		err := scanWith(l, db, request, func(names []string) error {
-			if len(names) == 0 {
-				return nil
-			}
-			return final{fmt.Errorf("the key %q of %s cannot be copied: %w", names[0], s.addr, rdb.ErrBlessed)}
-		})
-		if client.Is(err, client.UnknownCommand) { // hosted services lack it
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

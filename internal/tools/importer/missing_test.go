@@ -1,11 +1,7 @@
 package importer
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"io"
-	"net"
 	"strings"
 	"testing"
 
@@ -23,72 +19,32 @@ func TestCommandThatTheTargetLacksIsNamedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, name := range []string{"SET", "SPEXPIREAT", "JSON.SET", "spexpireat"} {
+	for _, name := range []string{"SET", "PHSET", "JSON.SET", "phset"} {
 		if err := s.feed.(*replicationFeed).mark([]string{name, "k", "1"}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if strings.Count(out.output, "Warning") != 1 || !strings.Contains(out.output, `"SPEXPIREAT"`) {
-		t.Errorf("want one warning, about SPEXPIREAT:\n%s", out.output)
+	if strings.Count(out.output, "Warning") != 1 || !strings.Contains(out.output, `"PHSET"`) {
+		t.Errorf("want one warning, about PHSET:\n%s", out.output)
 	}
 }
 
-// redis812 returns an origin with keys in database 0, whose second page of BLESS SCAN is lastPage.
-func redis812(lastPage string) *origin {
-	serve := func(conn net.Conn) {
-		for r := resp.NewReader(conn); ; {
-			v, err := r.Next()
-			switch {
-			case err != nil:
-				return
-			case v.Elems[0].Text() != "BLESS":
-				io.WriteString(conn, "$10\r\ndb0:keys=1\r\n")
-			case v.Elems[2].Text() == "0":
-				io.WriteString(conn, "*2\r\n+7\r\n*0\r\n")
-			default:
-				io.WriteString(conn, lastPage)
-			}
-		}
-	}
-	o := &origin{place: place{dial: func(context.Context, string) (net.Conn, error) {
-		near, far := net.Pipe()
-		go serve(far)
-		return near, nil
-	}}}
-	o.knows(map[string]string{"redis_version": "8.12.0"})
-	o.shards = []*shard{newShard(o, "origin")}
-	return o
-}
-
-func TestBlessedKeyIsRefusedByName(t *testing.T) {
-	for reply, want := range map[string]string{
-		"*2\r\n+0\r\n*0\r\n":               "<nil>",
-		"*2\r\n+0\r\n*1\r\n+lock\r\n":      `"lock" of origin cannot be copied: BLESS`,
-		"-ERR unknown command 'BLESS'\r\n": "<nil>",
-		"-NOPERM no permissions\r\n":       "NOPERM",
-	} {
-		wantText(t, fmt.Sprint(redis812(reply).checkBlessed(t.Context())), want)
-	}
-}
-
-func TestBlessedKeysAreLookedForAtTheStartAndTheHandOver(t *testing.T) {
+func TestProtectionFromEvictionIsCopiedAndEnded(t *testing.T) {
 	t.Parallel()
 	origin, target := servers(t)
-	do(t, origin, "SET k 1")
-	from := intercept(origin, func(request string) error {
-		if strings.Contains(request, "BLESS") {
-			return errors.New("asked for blessed keys")
-		}
-		return nil
-	})
+	for _, line := range []string{"MSET kept 1 plain 1 released 1", "BLESS SET kept NO-EVICT"} {
+		do(t, origin, line)
+	}
+	for _, line := range []string{"SET released 0", "BLESS SET released NO-EVICT"} {
+		do(t, target, line)
+	}
 
-	r := newRound(t, from, placeOf(target), func(r *round) { r.from.blesses = true })
-	if r.run(t.Context(), false) == nil || !r.from.blesses {
-		t.Error("the hand-over does not depend on BLESS SCAN")
+	r := newRound(t, placeOf(origin), placeOf(target), func(r *round) { r.t.yes = true })
+	if err := errors.Join(r.preflight(t.Context()), r.run(t.Context(), true)); err != nil {
+		t.Fatal(err)
 	}
-	if r.preflight(t.Context()) == nil {
-		t.Error("the start does not depend on BLESS SCAN")
-	}
+	wantText(t, do(t, target, "INFO stats"), "blessed_keys:1\r")
+	wantText(t, do(t, target, "BLESS CLEAR kept NO-EVICT"), "1")
 }
 
 func TestSketchesAreComparedWithoutTheirCellSize(t *testing.T) {

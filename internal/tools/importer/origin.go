@@ -11,8 +11,10 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/data/rdb"
 )
 
 // origin is what is moved in: one primary, or those of a cluster.
@@ -87,13 +89,10 @@ func (o *origin) knows(info map[string]string) {
 		kind, version = "Skein", info["skein_version"]
 	}
 	o.what = kind + " " + version
-	major, rest, _ := strings.Cut(info["redis_version"], ".")
+	major, _, _ := strings.Cut(info["redis_version"], ".")
 	n, _ := strconv.Atoi(major)
 	o.tracks, o.expires, o.functions = n >= 6, n >= 7, n >= 7
-
-	minorText, _, _ := strings.Cut(rest, ".")
-	minor, _ := strconv.Atoi(minorText)
-	o.blesses = kind == "Redis" && (n > 8 || (n == 8 && minor >= 12))
+	o.blesses = compat.RDBVersionOf(info) >= rdb.NoEvictVersion
 }
 
 // watched asks a sentinel for the address of a primary.

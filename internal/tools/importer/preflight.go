@@ -17,16 +17,16 @@ import (
 func (r *round) preflight(ctx context.Context) error {
 	targets := map[string]string{} // addresses by run_id
 	for _, addr := range r.to.primaries() {
-		info, err := r.to.info(ctx, addr, "server")
+		info, err := r.to.info(ctx, addr, "default")
 		if err != nil {
 			return err
+		}
+		if cmp.Or(info["blessed_keys"], "0") != "0" {
+			r.marks.Store(true)
 		}
 		targets[info["run_id"]] = addr
 	}
 	if err := r.from.checkOpenSlots(ctx); err != nil {
-		return err
-	}
-	if err := r.from.checkBlessed(ctx); err != nil {
 		return err
 	}
 	to := r.to.writer()

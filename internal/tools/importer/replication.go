@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -94,7 +95,7 @@ func (f *replicationFeed) mark(args []string) error {
 		return nil
 	case "move", "copy", "swapdb": // they reach other databases
 	default: // our own writes must not count as changes
-		if f.elsewhere || f.s.onlyExpires.Load() && (name == "del" || name == "unlink" || name == "hdel") {
+		if f.elsewhere || f.s.onlyExpires.Load() && slices.Contains([]string{"del", "unlink", "hdel", "srem"}, name) {
 			return nil
 		}
 	}

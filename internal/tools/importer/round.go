@@ -33,6 +33,7 @@ type round struct {
 	exactIndexes bool                   // see readIndexes
 	defined      *transfer.Plan         // the last result of define
 	expiring     atomic.Bool            // a key with a TTL was copied
+	marks        atomic.Bool            // the target may have a key that BLESS protects
 	incarnations map[string]incarnation // of the target's primaries when the round began
 	copied       atomic.Int64
 	sweeping     sync.Mutex // held by sweepFlushed, so that the hand-over waits for a sweep under way

@@ -14,19 +14,19 @@ import (
 const maxPayload = 256 << 20
 
 // adapt returns a key as the target is to get it, and whether it can be sent whole, in one command. It shifts the TTLs of
-// a hash's fields. Redis and Valkey cannot read each other's format of those; Skein reads both.
+// fields and members. Redis and Valkey cannot read each other's format of such a hash; Skein reads both.
 func (t *target) adapt(k *dataset.Key, shiftMs int64) (_ *dataset.Key, whole bool, err error) {
 	whole = k.Type == rdb.TypeString || len(k.Body) <= maxPayload
 	if !t.onlySkein && k.Type != rdb.TypeString {
 		k = t.withBacklens(k)
 	}
-	if !k.Type.HasFieldTTLs() {
+	if !k.Type.HasElementTTLs() {
 		return k, whole, nil
 	}
 
 	fromValkey := k.Type == rdb.TypeHashValkey
 	toValkey := fromValkey
-	if info := t.Primaries[t.Owners[t.slotOf(k)]].Info; info["skein_version"] == "" {
+	if info := t.Primaries[t.Owners[t.slotOf(k)]].Info; info["skein_version"] == "" && k.Type.Kind() == rdb.KindHash {
 		toValkey = info["valkey_version"] != ""
 	}
 	if shiftMs == 0 && toValkey == fromValkey {

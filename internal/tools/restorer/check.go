@@ -37,6 +37,8 @@ type needs struct {
 	parts   map[partDB]partSize
 
 	fieldTTLs  bool               // are set with commands
+	memberTTLs bool               // likewise, of a set
+	noEvict    bool               // BLESS protects a key
 	crossRules map[int]crossRules // by database
 	drafts     map[dbKey]bool     // the names under which any run may build values that are too large for one command
 	unreadable error              // of a value that cannot be adapted
@@ -129,12 +131,14 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 			n.crossRules[k.DB] = crossRules{n.crossRules[k.DB].count + 1, fmt.Sprintf("from %.100q to %.100q", k.Name, name)}
 		}
 	}
+	n.noEvict = n.noEvict || k.NoEvict
 	k = adapted
 	if err != nil {
 		n.unreadable = err
 		return
 	} else if !whole {
-		n.fieldTTLs = n.fieldTTLs || k.Type.HasFieldTTLs()
+		n.fieldTTLs = n.fieldTTLs || (k.Type.HasElementTTLs() && k.Type.Kind() == rdb.KindHash)
+		n.memberTTLs = n.memberTTLs || (k.Type.HasElementTTLs() && k.Type.Kind() == rdb.KindSet)
 		return
 	}
 	size, f := len(k.Body)+payloadOverhead, format{Type: k.Type}
@@ -222,6 +226,12 @@ func (r *restore) check() error {
 		commands = append(commands, []string{"FLUSHALL"}, []string{"FUNCTION", "FLUSH"})
 	} else if r.Replace {
 		commands = append(commands, []string{"SELECT", "0"}, []string{"SCAN", "0"})
+	}
+	if n.noEvict {
+		commands = append(commands, []string{"BLESS", "SET", markerKey, "NO-EVICT"})
+	}
+	if n.memberTTLs {
+		commands = append(commands, []string{"SADD", markerKey, ""}, []string{"SPEXPIREAT", markerKey, "0", "MEMBERS", "1", ""})
 	}
 	if n.fieldTTLs {
 		commands = append(commands, []string{"HSET", markerKey, "", ""}, []string{"HPEXPIREAT", markerKey, "0", "FIELDS", "1", ""})

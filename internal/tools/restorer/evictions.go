@@ -92,7 +92,7 @@ func (r *restore) countMissing(ctx context.Context, src *dataset.Source, dbs map
 				return nil
 			}
 			c := keywriter.Command{DB: k.DB, Slot: hashslot.Slot(k.Name)}
-			if k.Type.HasFieldTTLs() {
+			if k.Type.HasElementTTLs() {
 				c.Tag = fieldsExpire
 			} else if k.ExpireAtMs != 0 {
 				c.Tag = w.shifted(k.ExpireAtMs)

@@ -91,7 +91,7 @@ func (d *draft) discard() {
 // noteDrafts records the draft names of an adapted key, if this run or an earlier one with a lower limit builds it in pieces.
 func (n *needs) noteDrafts(k *dataset.Key, whole bool) {
 	const margin = 2 // the size depends a little on the shift of the TTLs
-	if !whole || (k.Type.HasFieldTTLs() && len(k.Name)+len(k.Body) > leastBulkLimit/margin) {
+	if !whole || (k.Type.HasElementTTLs() && len(k.Name)+len(k.Body) > leastBulkLimit/margin) {
 		partial, complete := draftNames(k.Name)
 		n.drafts[dbKey{k.DB, partial}], n.drafts[dbKey{k.DB, complete}] = true, true
 	}
@@ -208,7 +208,7 @@ func (d *draft) fill(name, expiry string) error {
 	expiring, length := false, lengthCheck{}
 	send := func(fieldTTLs bool) error {
 		return new(archive.Splitter).Commands(commands.Bytes(), func(argv [][]byte, _ []byte) error {
-			if archive.Is(argv[0], "hpexpireat") != fieldTTLs {
+			if setsTTL := archive.Is(argv[0], "hpexpireat") || archive.Is(argv[0], "spexpireat"); setsTTL != fieldTTLs {
 				return nil
 			}
 			reply, err := d.run(resp.AppendCommand(nil, argv...))

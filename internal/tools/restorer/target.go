@@ -149,13 +149,20 @@ func (r *restore) finish(ctx context.Context, users []byte) error {
 	}
 	setUsers := func(own bool) error {
 		for line := range strings.Lines(string(users)) {
-			words := strings.Fields(line) // user NAME RULE...
-			if len(words) < 3 || own != (words[1] == cmp.Or(t.Login.User, "default")) {
+			words := strings.Fields(line) // user NAME RULE..., after the lines of the roles
+			if len(words) < 3 {
+				continue
+			}
+			set, ours := []string{"ACL", "SETUSER", words[1], "reset"}, words[1] == cmp.Or(t.Login.User, "default")
+			if words[0] == "role" {
+				set, ours = []string{"ACL", "SETROLE", words[1], "clearselectors", "resetkeys", "resetchannels", "alldbs", "-@all"}, false
+			}
+			if own != ours {
 				continue
 			}
 			for i, c := range conns {
-				if _, err := c.Ask(client.ReplyTime, slices.Concat([]string{"ACL", "SETUSER", words[1], "reset"}, words[2:])...); err != nil {
-					return fmt.Errorf("%s: user %s: %w", t.Nodes[i], words[1], err)
+				if _, err := c.Ask(client.ReplyTime, slices.Concat(set, words[2:])...); err != nil {
+					return fmt.Errorf("%s: %s %s: %w", t.Nodes[i], words[0], words[1], err)
 				}
 			}
 		}

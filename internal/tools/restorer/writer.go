@@ -36,6 +36,8 @@ type writer struct {
 const (
 	// wholeKey is the tag of a command that restores a key by itself.
 	wholeKey = 1
+	// markOfKey is that of the BLESS SET which may follow.
+	markOfKey = 2
 	// How long a cluster may refuse a key because it is changing.
 	steadyTime = 30 * time.Second
 )
@@ -53,7 +55,33 @@ var (
 
 func (w *writer) shifted(ms int64) int64 { return ms + min(w.shiftMs, math.MaxInt64-ms) }
 
+// put restores a key.
 func (w *writer) put(k *dataset.Key) error {
+	if !k.NoEvict {
+		return w.putValue(k)
+	}
+
+	// Whether the target keeps a key of its own, which must stay as it is, shows only in the reply.
+	awaitKept := func() (n int64, err error) {
+		if w.kept != nil {
+			err = w.finish()
+		}
+		return w.kept[k.DB], err
+	}
+	before, err := awaitKept()
+	if err == nil {
+		err = w.putValue(k)
+	}
+	if err != nil {
+		return err
+	}
+	if after, err := awaitKept(); err != nil || after > before {
+		return err
+	}
+	return w.send(keywriter.Command{DB: k.DB, Slot: hashslot.Slot(k.Name), Tag: markOfKey}, rdb.NoEvictCommand(k.Name)...)
+}
+
+func (w *writer) putValue(k *dataset.Key) error {
 	c := keywriter.Command{DB: k.DB, Slot: hashslot.Slot(k.Name), Tag: wholeKey}
 	var digits [20]byte
 	expiry := append(digits[:0], '0')
@@ -120,8 +148,12 @@ func (w *writer) judge(addr string, c *keywriter.Command, v resp.Reply) error {
 	case err == nil:
 	case w.kept != nil && client.HasCode(err, "BUSYKEY"):
 		w.kept[c.DB]++
+	case c.Tag == markOfKey && client.Is(err, client.NoSuchKey): // it has expired, or was evicted at once, which checkKeys finds
 	default:
 		argv, _, _ := (&resp.Parser{MaxBulk: -1}).Next(c.Bytes, nil)
+		if c.Tag == markOfKey {
+			return fmt.Errorf("%s cannot protect the key %.100q from eviction: %w", addr, argv[2], err)
+		}
 		return fmt.Errorf("%s refuses the key %.100q: %w", addr, argv[1], err)
 	}
 

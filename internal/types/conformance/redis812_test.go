@@ -2,7 +2,8 @@ package conformance
 
 import (
 	"errors"
-	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/replclient"
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
@@ -32,9 +34,9 @@ const currentCommands = `ZADD s 1 a 2 b 2 7 3.5 d 4 e 5 f 6 g inf h => 8
 	ZMOVE s t MIN COUNT 0 => ERR count should be greater than 0
 	ZMOVE s t BYSCORE 1 => ERR syntax error
 	BZMOVE s t BYSCORE 1 2 => ERR syntax error
-	ZMOVEMEMBER s t MEMBERS 2 e => ERR syntax error
-	ZMOVEMEMBER s t MEMBERS -1 e => ERR num-members should be greater than 0
-	ZMOVEMEMBER s t NX XX MEMBERS 1 e => ERR syntax error
+	ZMOVEMEMBER s t MEMBERS 2 e => ERR The 
+	ZMOVEMEMBER s t MEMBERS -1 e => ERR Number of members must be a positive integer
+	ZMOVEMEMBER s t NX XX MEMBERS 1 e => ERR XX and NX options
 	ZMOVEMEMBER s t NX NX NX => ERR syntax error
 	SET k 5 => OK
 	ZMOVE s k MIN => WRONGTYPE Operation against a key holding the wrong kind of value
@@ -43,6 +45,18 @@ const currentCommands = `ZADD s 1 a 2 b 2 7 3.5 d 4 e 5 f 6 g inf h => 8
 	ZMOVEMEMBER s t MEMBERS 1 e XX => [[e 4]]
 	ZRANGE t 0 -1 XX => [a 7 b d e f g h]
 	EXPIRETIME t => 9000000000
+	SET bits a => OK
+	BITRANGEINTARRAY bits 0 -1 LIMIT 1 => [1 2 7]
+	BITRANGEINTARRAY bits 1 -1 BIT ZEROS LIMIT 2 => [3 4]
+	CMS.INITBYDIM sketch 100 2 => OK
+	CMS.INCRBY sketch a 4294967295 b 2 a 1 b -1 b -2 => [4294967295 2 CMS: INCRBY overflow 1 CMS: INCRBY underflow]
+	CMS.INFO sketch => [width 100 depth 2 count 4294967296]
+	CMS.INITBYPROB narrow 0.1 0.1 CELL_SIZE 3 => CMS: CELL_SIZE must be 1, 2, 4 or 8
+	CMS.INITBYDIM narrow 100 2 CELL_SIZE 1 => OK
+	CMS.INCRBY narrow a 256 a 255 => [CMS: INCRBY overflow 255]
+	CMS.INFO narrow => [width 100 depth 2 count 255 cell_size 1]
+	CMS.MERGE narrow 1 sketch => CMS: cell size is not equal
+	CMS.MERGE narrow 1 narrow WEIGHTS 2 => CMS: MERGE overflow
 	SADD set a => 1
 	SISMEMBER set b XX => 0
 	SISMEMBER none a XX => -1
@@ -166,21 +180,33 @@ func TestSketchesOfRedis812(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := run.do("DUMP", "mine").Text()
-	for size, cells := range map[uint64]string{1: "\x03\xc8", 2: "\x03\x00\xc8\x00", 4: wide} {
+	for size, cells := range map[uint64]string{1: "\x03\xc8", 2: "\x03\x00\xc8\x00", 4: wide, 8: wide[:4] + "\x00\x00\x00\x00" + wide[4:] + "\x00\x00\x00\x00"} {
 		body := sketchBody(1, cells, 2, 1, 203, size)
 		err := errors.Join(restore(body), survey(body))
-		if got := run.do("DUMP", "mine").Text(); err != nil || got != want {
-			t.Errorf("CELL_SIZE %d: %q, %v, want %q", size, got, err, want)
-		}
-	}
-
-	tooWide := sketchBody(1, wide, 1, 1, 203, 8)
-	for _, err := range []error{restore(tooWide), survey(tooWide)} {
-		if text := fmt.Sprint(err); !strings.Contains(text, "CELL_SIZE 8") || !strings.Contains(text, "mine") {
-			t.Errorf("got %v, want a refusal that names the cell size and the key", err)
+		got := run.do("DUMP", "mine").Text()
+		if oldest := size == 4; err != nil || (oldest && got != want) || (!oldest && !strings.Contains(got, body)) {
+			t.Errorf("CELL_SIZE %d: %q, %v", size, got, err)
 		}
 	}
 	if restore(sketchBody(1, "\x03", 2, 1, 3, 2)) == nil {
 		t.Error("a sketch with too few counters is accepted")
 	}
+}
+
+// Earlier releases let a counter stop at its highest count, and have logged the command as it was.
+func TestOverflowInAnOlderLogStillSaturates(t *testing.T) {
+	n, run := start(t, skeintest.Settings{"appendonly": "yes"})
+	dir := run.do("CONFIG", "GET", "dir").Elems[1].Text()
+	n.Kill()
+	var log []byte
+	for _, line := range []string{"CMS.INITBYDIM k 10 1", "CMS.INCRBY k a 4000000000", "CMS.INCRBY k a 4000000000"} {
+		log = resp.AppendCommandStrings(log, strings.Fields(line)...)
+	}
+	err := errors.Join(os.RemoveAll(filepath.Join(dir, "appendonlydir")), os.WriteFile(filepath.Join(dir, "appendonly.aof"), log, 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	n.Restart()
+	talk(t, n).want(t, "[4294967295]", "CMS.QUERY k a")
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/skeindb/skein/internal/base/libm"
 	"github.com/skeindb/skein/internal/command"
@@ -24,7 +25,7 @@ const typeName = "CMSk-TYPE"
 // The encodings in files and payloads.
 const (
 	encodingPlain    = 0 // width, depth, total, counters of 4 bytes
-	encodingCellSize = 1 // Redis 8.12, only read: the size of a counter follows the total
+	encodingCellSize = 1 // Redis 8.12: the size of a counter follows the total
 )
 
 // Type implements command.DataType.
@@ -32,7 +33,18 @@ type Type struct{}
 
 // Info implements store.Type.
 func (Type) Info() store.TypeInfo {
-	return prob.Info(TypeID, typeName, module.Layout[mem.Ref, Type]{}, encodingPlain, encodingCellSize)
+	info := prob.Info(TypeID, typeName, module.Layout[mem.Ref, Type]{}, encodingPlain, encodingCellSize)
+	info.Layouts = append(info.Layouts, sizedLayout{})
+	return info
+}
+
+// sizedLayout is that of a sketch whose counters do not have defaultCellBytes, so that only newer servers can hold it.
+type sizedLayout struct{ module.Layout[mem.Ref, Type] }
+
+const sized = store.LayoutID(TypeID*store.LayoutsPerType) + 1
+
+func (sizedLayout) Info() store.LayoutInfo {
+	return store.LayoutInfo{ID: sized, Encoding: "raw", OwnsMemory: true, RDBVersion: rdb.NoEvictVersion}
 }
 
 var family = prob.NewFamily("cms")
@@ -43,9 +55,9 @@ func (Type) Commands() []*command.Spec {
 	merging := spec("cms.merge", -4, prob.Write, merge, "destination numkeys source... [WEIGHTS weight...]", "Sets a count-min sketch to the weighted sum of others.")
 	merging.Keys = append(merging.Keys, command.KeyCount(2, command.RO|command.Access))
 	return []*command.Spec{
-		spec("cms.initbydim", 4, prob.Grow|prob.Fast, initByDim, "key width:integer depth:integer", "Creates a count-min sketch of a given size."),
-		spec("cms.initbyprob", 4, prob.Grow|prob.Fast, initByProb, "key error:double probability:double", "Creates a count-min sketch of a given accuracy."),
-		prob.Revealing(spec("cms.incrby", -4, prob.Grow, incrby, "key {items: item increment}...", "Increases the counts of items in a count-min sketch.")),
+		spec("cms.initbydim", -4, prob.Grow|prob.Fast, initByDim, "key width:integer depth:integer [CELL_SIZE bytes:integer]", "Creates a count-min sketch of a given size."),
+		spec("cms.initbyprob", -4, prob.Grow|prob.Fast, initByProb, "key error:double probability:double [CELL_SIZE bytes:integer]", "Creates a count-min sketch of a given accuracy."),
+		prob.Revealing(spec("cms.incrby", -4, prob.Grow, incrby, "key {items: item increment}...", "Increases or decreases the counts of items in a count-min sketch.")),
 		spec("cms.query", -3, prob.Read, query, "key item...", "Estimates the counts of items in a count-min sketch."),
 		spec("cms.info", 2, prob.Read|prob.Fast, info, "key", "Returns the size and the total count of a count-min sketch."),
 		merging,
@@ -60,17 +72,59 @@ const (
 // sketch is the inline value. Its only block has the counters, row by row.
 type sketch struct {
 	module.Blocks[mem.Ref]
-	width, depth, total uint64
+	width, depth, total, cellBytes uint64
 }
 
-func validShape(width, depth uint64) bool {
-	return width > 0 && depth > 0 && width <= prob.MaxBytes/4/depth
+const defaultCellBytes = 4
+
+func validCellBytes(n uint64) bool { return n == 1 || n == 2 || n == 4 || n == 8 }
+
+func validShape(width, depth, cellBytes uint64) bool {
+	return width > 0 && depth > 0 && width <= prob.MaxBytes/cellBytes/depth
 }
 
-func (s *sketch) size() int { return int(4 * s.width * s.depth) }
+func (s *sketch) size() int { return int(s.cellBytes * s.width * s.depth) }
 
-func (s *sketch) counters(a ds.Arena) []uint32 {
-	return module.AsSlice[uint32](a.At(s.All(a)[0], s.size()))
+func (s *sketch) counters(a ds.Arena) counters {
+	return counters{a.At(s.All(a)[0], s.size()), int(s.cellBytes)}
+}
+
+// counters are unsigned and little endian.
+type counters struct {
+	b    []byte
+	size int // of each
+}
+
+func (c counters) len() int { return len(c.b) / c.size }
+
+// most returns the highest count.
+func (c counters) most() int64 {
+	return int64(min(uint64(math.MaxUint64)>>(64-8*c.size), math.MaxInt64))
+}
+
+func (c counters) get(i int) int64 {
+	switch c.size {
+	case 4:
+		return int64(binary.LittleEndian.Uint32(c.b[4*i:]))
+	case 2:
+		return int64(binary.LittleEndian.Uint16(c.b[2*i:]))
+	case 1:
+		return int64(c.b[i])
+	}
+	return int64(min(binary.LittleEndian.Uint64(c.b[8*i:]), math.MaxInt64))
+}
+
+func (c counters) set(i int, n int64) {
+	switch c.size {
+	case 4:
+		binary.LittleEndian.PutUint32(c.b[4*i:], uint32(n))
+	case 2:
+		binary.LittleEndian.PutUint16(c.b[2*i:], uint16(n))
+	case 1:
+		c.b[i] = byte(n)
+	default:
+		binary.LittleEndian.PutUint64(c.b[8*i:], uint64(n))
+	}
 }
 
 func (s *sketch) cell(item []byte, row uint64) int {
@@ -104,18 +158,45 @@ func initByProb(c *command.Ctx) {
 	}
 }
 
+// readCellBytes reads the option of the commands that create a sketch. It returns 0 after an error reply.
+func readCellBytes(c *command.Ctx) uint64 {
+	const badSize = "CMS: CELL_SIZE must be 1, 2, 4 or 8"
+	if len(c.Argv) == 4 {
+		return defaultCellBytes
+	}
+	var n int64
+	named := prob.Arity(c, len(c.Argv) == 6) && prob.Check(c, command.Word(c.Arg(4), "cell_size"), "CMS: unknown argument")
+	if !named || !prob.Int(c, 5, &n, badSize) || !prob.Check(c, validCellBytes(uint64(n)), badSize) {
+		return 0
+	}
+	return uint64(n)
+}
+
 func create(c *command.Ctx, width, depth uint64) {
-	size, o := int64(4*width*depth), c.Obj(0)
-	if !prob.Check(c, validShape(width, depth), "CMS: Insufficient memory to create the key") || !c.ClaimSized(size) {
+	cellBytes := readCellBytes(c)
+	size, o := int64(cellBytes*width*depth), c.Obj(0)
+	if cellBytes == 0 || !prob.Check(c, validShape(width, depth, cellBytes), "CMS: Insufficient memory to create the key") || !c.ClaimSized(size) {
 		return
 	}
+
 	s := prob.Create[sketch](c, o, TypeID)
-	s.width, s.depth = width, depth
+	s.width, s.depth, s.cellBytes = width, depth, cellBytes
 	s.Append(o.Arena(), s.AllocZero(o.Arena(), s.size()))
+	if cellBytes != defaultCellBytes {
+		o.SetLayout(sized)
+	}
 	c.Unclaim(size)
 	prob.Done(c)
 }
 
+const (
+	errOverflow  = "CMS: INCRBY overflow"
+	errUnderflow = "CMS: INCRBY underflow"
+)
+
+// incrby skips an item that would take a counter or the total out of range, and logs only the others. Servers before
+// Redis 8.12 and Skein 0.11.0 let counters of 4 bytes stop at their highest count instead, so that is what a log or a
+// primary means by such an item.
 func incrby(c *command.Ctx) {
 	o := c.Obj(0)
 	if !prob.Arity(c, len(c.Argv)%2 == 0) {
@@ -127,29 +208,75 @@ func incrby(c *command.Ctx) {
 	}
 	var n int64
 	for i := 3; i < len(c.Argv); i += 2 {
-		if !prob.Int(c, i, &n, "CMS: Cannot parse number") || !prob.Check(c, n >= 0, "CMS: Number cannot be negative") {
+		if !prob.Int(c, i, &n, "CMS: Cannot parse number") || !prob.Check(c, n != math.MinInt64, "CMS: invalid increment") {
 			return
 		}
 	}
+
 	a, rd := o.Arena(), module.ReaderOf(o)
 	counters, ref := s.counters(a), s.All(a)[0]
+	saturates := c.Expire == command.ExpireIgnore && s.cellBytes == defaultCellBytes
+	var room [16]int
+	var applied [][]byte // nil until an item is skipped
 	c.Array(len(c.Argv)/2 - 1)
 	for i := 2; i < len(c.Argv); i += 2 {
 		n, _ = command.ParseInt(c.Arg(i + 1))
-		least := uint32(math.MaxUint32)
-		for row := range s.depth {
-			at := s.cell(c.Arg(i), row)
-			rd.Changing(a, ref, 4*at, 4)
-			counters[at] = uint32(min(uint64(counters[at])+uint64(n), math.MaxUint32))
-			least = min(least, counters[at])
+		cells := s.cells(room[:0], c.Arg(i))
+		if text := s.outOfRange(counters, cells, n); text != "" && (n < 0 || !saturates) {
+			c.Writer.Error(text)
+			if applied == nil {
+				applied = slices.Clone(c.Argv[:i])
+			}
+			continue
 		}
-		if s.total += uint64(n); least == math.MaxUint32 {
-			c.Writer.Error("CMS: INCRBY overflow")
-		} else {
-			c.Int(int64(least))
+
+		least := counters.most()
+		for _, at := range cells {
+			rd.Changing(a, ref, counters.size*at, counters.size)
+			count := counters.get(at)
+			count += min(n, counters.most()-count)
+			counters.set(at, count)
+			least = min(least, count)
+		}
+		s.total += uint64(n)
+		c.Int(least)
+		if applied != nil {
+			applied = append(applied, c.Argv[i:i+2]...)
 		}
 	}
-	c.Changed(1, "")
+
+	switch {
+	case applied == nil:
+		c.Changed(1, "")
+	case len(applied) > 2:
+		c.Changed(1, "")
+		c.Propagate(applied...)
+	}
+}
+
+// cells appends the places of an item's counters.
+func (s *sketch) cells(dst []int, item []byte) []int {
+	for row := range s.depth {
+		dst = append(dst, s.cell(item, row))
+	}
+	return dst
+}
+
+// outOfRange returns the error for adding n to some counters and to the total, or "".
+func (s *sketch) outOfRange(counters counters, cells []int, n int64) string {
+	fits := func(count, most int64) bool { return n <= most-count && n >= -count }
+	ok := fits(int64(min(s.total, math.MaxInt64)), math.MaxInt64)
+	for _, at := range cells {
+		ok = ok && fits(counters.get(at), counters.most())
+	}
+
+	switch {
+	case ok:
+		return ""
+	case n < 0:
+		return errUnderflow
+	}
+	return errOverflow
 }
 
 func query(c *command.Ctx) {
@@ -160,20 +287,25 @@ func query(c *command.Ctx) {
 	counters := s.counters(c.Obj(0).Arena())
 	c.Array(len(c.Argv) - 2)
 	for _, item := range c.Argv[2:] {
-		least := uint32(math.MaxUint32)
+		least := counters.most()
 		for row := range s.depth {
-			least = min(least, counters[s.cell(item, row)])
+			least = min(least, counters.get(s.cell(item, row)))
 		}
-		c.Int(int64(least))
+		c.Int(least)
 	}
 }
 
 func info(c *command.Ctx) {
 	if s := open(c, 1, c.Obj(0)); s != nil {
-		c.Map(3)
+		// Clients of older servers fail on a field that they do not know.
+		showsSize := s.cellBytes != defaultCellBytes
+		c.Map(3 + int(command.BoolInt(showsSize)))
 		prob.Field(c, "width", int64(s.width))
 		prob.Field(c, "depth", int64(s.depth))
 		prob.Field(c, "count", int64(s.total))
+		if showsSize {
+			prob.Field(c, "cell_size", int64(s.cellBytes))
+		}
 	}
 }
 
@@ -190,7 +322,7 @@ func merge(c *command.Ctx) {
 		return
 	}
 	type source struct {
-		counters      []uint32
+		counters      counters
 		total, weight int64
 	}
 	sources := make([]source, n)
@@ -201,6 +333,9 @@ func merge(c *command.Ctx) {
 		}
 		from := open(c, 3+i, c.Obj(1))
 		if from == nil || !prob.CheckData(c, from.width == s.width && from.depth == s.depth, "CMS: width/depth is not equal") {
+			return
+		}
+		if !prob.CheckData(c, from.cellBytes == s.cellBytes, "CMS: cell size is not equal") {
 			return
 		}
 		sources[i] = source{from.counters(c.Obj(1).Arena()), int64(from.total), weight}
@@ -216,18 +351,18 @@ func merge(c *command.Ctx) {
 		fits = fits && sum >= 0 && sum <= most
 		return sum
 	}
-	counter := func(at int) int64 { return sum(math.MaxUint32, func(s *source) int64 { return int64(s.counters[at]) }) }
 	a, total := o.Arena(), sum(math.MaxInt64, func(s *source) int64 { return s.total })
 	counters := s.counters(a)
-	for at := range counters {
+	counter := func(at int) int64 { return sum(counters.most(), func(s *source) int64 { return s.counters.get(at) }) }
+	for at := range counters.len() {
 		counter(at)
 	}
 	if !prob.CheckData(c, fits, "CMS: MERGE overflow") {
 		return
 	}
 	module.ReaderOf(o).Changing(a, s.All(a)[0], 0, s.size())
-	for at := range counters {
-		counters[at] = uint32(counter(at))
+	for at := range counters.len() {
+		counters.set(at, counter(at))
 	}
 	s.total = uint64(total)
 	prob.Done(c)
@@ -236,67 +371,40 @@ func merge(c *command.Ctx) {
 // Write implements module.Format.
 func (Type) Write(w *module.Writer, v []byte) {
 	s := module.As[sketch](v)
-	w.ID(typeName, encodingPlain)
-	w.Uint(s.width, s.depth, s.total)
+	if s.cellBytes == defaultCellBytes {
+		w.ID(typeName, encodingPlain)
+		w.Uint(s.width, s.depth, s.total)
+	} else {
+		w.ID(typeName, encodingCellSize)
+		w.Uint(s.width, s.depth, s.total, s.cellBytes)
+	}
 	w.Block(s.All(w.Arena)[0], s.size())
 }
 
-// readShape reads the items before the counters, and returns the size of a counter in the file.
-func (s *sketch) readShape(v *rdb.Value) (cellBytes uint64) {
-	s.width, s.depth, s.total = v.ItemUint(), v.ItemUint(), v.ItemUint()
-	cellBytes = 4
+// read reads the shape into s, and returns the counters.
+func (s *sketch) read(v *rdb.Value) (cells []byte) {
+	s.width, s.depth, s.total, s.cellBytes = v.ItemUint(), v.ItemUint(), v.ItemUint(), defaultCellBytes
 	if v.ModuleEncoding() == encodingCellSize {
-		cellBytes = v.ItemUint()
+		s.cellBytes = v.ItemUint()
 	}
 
-	switch cellBytes {
-	case 1, 2, 4:
-	case 8:
-		v.Refuse("count-min sketches with CELL_SIZE 8 are not supported. On the source server, rebuild the sketch with CELL_SIZE 4 or delete it")
-	default:
-		v.Corrupt("count-min sketch with counters of %d bytes", cellBytes)
-	}
-	return cellBytes
-}
-
-// read reads the shape into s, and returns the counters as the file has them.
-func (s *sketch) read(v *rdb.Value) (cells []byte, cellBytes uint64) {
-	cellBytes = s.readShape(v)
 	cells = v.ItemString()
-	if !validShape(s.width, s.depth) || uint64(len(cells)) != s.width*s.depth*cellBytes {
-		v.Corrupt("count-min sketch of %d by %d in %d bytes", s.width, s.depth, len(cells))
+	if !validCellBytes(s.cellBytes) || !validShape(s.width, s.depth, s.cellBytes) || len(cells) != s.size() {
+		v.Corrupt("count-min sketch of %d by %d counters of %d bytes in %d bytes", s.width, s.depth, s.cellBytes, len(cells))
 	}
-	return cells, cellBytes
+	return cells
 }
 
-// Decode implements rdb.Codec. It widens smaller counters to 4 bytes.
+// Decode implements rdb.Codec.
 func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
-	s, a := module.Begin[sketch](b, TypeID), b.Arena()
-	cells, cellBytes := s.read(v)
-	if cellBytes == 4 {
-		s.Append(a, s.Load(b, v, cells))
-		return nil
-	}
-
-	b.Grown(v, s.size())
-	fits := b.Claim(v, s.size())
-	if !fits {
-		return v.Err()
-	}
-	s.Append(a, s.AllocZero(a, s.size()))
-	counters := s.counters(a)
-	for i := range counters {
-		if cellBytes == 1 {
-			counters[i] = uint32(cells[i])
-		} else {
-			counters[i] = uint32(binary.LittleEndian.Uint16(cells[2*i:]))
-		}
+	s := module.Begin[sketch](b, TypeID)
+	cells := s.read(v)
+	s.Append(b.Arena(), s.Load(b, v, cells))
+	if s.cellBytes != defaultCellBytes {
+		b.Set(sized, b.Inline())
 	}
 	return nil
 }
-
-// Screen implements rdb.Screener.
-func (Type) Screen(v *rdb.Value) { new(sketch).readShape(v) }
 
 // Check implements rdb.Codec.
 func (Type) Check(v *rdb.Value) { new(sketch).read(v) }

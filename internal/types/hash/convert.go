@@ -5,8 +5,8 @@ import (
 
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/expiring/ttlpack"
 	"github.com/skeindb/skein/internal/types/hash/row"
-	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
 // Changes of layout. They keep the store's sum of savings exact: Obj.Reset takes the old value out of it.

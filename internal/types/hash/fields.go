@@ -4,6 +4,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/expiring/ttlpack"
 )
 
 // Each visits the fields of the hash that o is on, except those that have expired for c.
@@ -20,7 +21,7 @@ func NextExpiry(o *store.Obj, nowMs int64) (atMs int64, alive bool) {
 		}
 	}
 	if isTriplets(o.Layout()) {
-		eachTriplet(o.Bytes(), visit)
+		ttlpack.Each(o.Bytes(), visit)
 	} else {
 		ttlTable(o).Each(func(field, value []byte, at int64) bool {
 			visit(field, value, at)

@@ -88,14 +88,17 @@ func importSet(c *command.Ctx) {
 	for _, f := range set.Fields {
 		pairs = append(pairs, f.Name, values[f.Position])
 	}
+	noEvict := o.Exists() && o.NoEvict()
 	if o.Exists() {
 		c.Delete(o)
 		c.Propagate(c.DelName(), c.Arg(2))
 	}
 	createWith(c, 2, o, pairs)
+	o.SetNoEvict(noEvict)
 	c.Changed(2, "hset")
 	c.NameFields(pairs, 2)
 	c.PropagateWith(pairs, []byte("HSET"), c.Arg(2))
+	c.PropagateNoEvict(o)
 	c.OK()
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/expiring/ttlpack"
 	"github.com/skeindb/skein/internal/types/hash/row"
-	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
 // The layouts that Redis does not have (choose.go). To clients and in files they look like a listpack or a table.

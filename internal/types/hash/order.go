@@ -4,6 +4,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/expiring"
 )
 
 // Repacking sorts a hash that looks like a table. Programs pair the replies of HKEYS and HVALS, so those commands and
@@ -31,7 +32,7 @@ func eachAsRepacked(c *command.Ctx, o *store.Obj, visit func(field, value ds.Ele
 	timed := o.Layout() == hashtableTTL
 	if timed {
 		ttlTable(o).Each(func(field, value []byte, at int64) bool {
-			if !hidden(c, at) {
+			if !expiring.Hidden(c, at) {
 				l.add(ds.Elem{Str: field}, ds.Elem{Str: value}, uint64(at-1)) // as in ttlpack.Sort
 			}
 			return true

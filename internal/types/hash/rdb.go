@@ -2,7 +2,6 @@ package hash
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
@@ -10,8 +9,8 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/expiring/ttlpack"
 	"github.com/skeindb/skein/internal/types/hash/row"
-	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
 // Decode implements rdb.Codec.
@@ -32,7 +31,7 @@ func (Type) Rewrite(w *rdb.CommandWriter, key []byte, v *rdb.Value) {
 			continue
 		}
 		w.Put([]byte("HMSET"), key, e.Str, e.Value)
-		w.Put(expireCommand(key, &e)...)
+		w.Put(timedFields.Command(key, e.Str, e.ExpireAtMs)...)
 	}
 }
 
@@ -43,13 +42,9 @@ func (Type) PropagateRestore(c *command.Ctx, key []byte, v *rdb.Value) {
 	for e := (rdb.Elem{}); v.Next(&e); {
 		c.Propagate([]byte("HSET"), key, e.Str, e.Value)
 		if e.ExpireAtMs != 0 {
-			c.Propagate(expireCommand(key, &e)...)
+			c.Propagate(timedFields.Command(key, e.Str, e.ExpireAtMs)...)
 		}
 	}
-}
-
-func expireCommand(key []byte, e *rdb.Elem) [][]byte {
-	return [][]byte{[]byte("HPEXPIREAT"), key, strconv.AppendInt(nil, e.ExpireAtMs, 10), []byte("FIELDS"), []byte("1"), e.Str}
 }
 
 func decode(b *rdb.Builder, v *rdb.Value) error {
@@ -182,7 +177,7 @@ func decodeTimed(b *rdb.Builder, v *rdb.Value) error {
 				return nil // v has the error
 			}
 			t = ds.InitTTLTable(b.Arena(), b.Header(hashtableTTL, ds.TTLTableHeader))
-			eachTriplet(b.Packed.B, func(field, value []byte, at int64) { distinct = t.Set(field, value, at) && distinct })
+			ttlpack.Each(b.Packed.B, func(field, value []byte, at int64) { distinct = t.Set(field, value, at) && distinct })
 		}
 		if b.Layout() == listpackTTL {
 			ttlpack.Append(&b.Packed, e.Str, e.Value, e.ExpireAtMs)

@@ -4,8 +4,8 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/fieldnames"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/expiring/ttlpack"
 	"github.com/skeindb/skein/internal/types/hash/row"
-	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
 // Commands leave a hash with its own names, or in a table, where a change would cost them time. These methods later give

@@ -6,8 +6,9 @@ import (
 	"github.com/skeindb/skein/internal/data/fieldnames"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/expiring"
+	"github.com/skeindb/skein/internal/types/expiring/ttlpack"
 	"github.com/skeindb/skein/internal/types/hash/row"
-	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
 // Setting and deleting fields in every layout. pairs is field, value, field, value ... Fields and values must
@@ -193,7 +194,7 @@ func hashSetTimed(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (
 		hashTimed(o)
 	}
 	lives := true
-	if c.Env.Valkey && hidden(c, o.FieldTime()) {
+	if c.Env.Valkey && expiring.Hidden(c, o.FieldTime()) {
 		_, lives = Get(c, o, field)
 	}
 	added = setOwn(c, o, field, value, at)

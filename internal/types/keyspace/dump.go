@@ -165,6 +165,7 @@ func restore(c *command.Ctx) {
 	// The lookup above removed the key if it had expired, so if o is on one now, that is
 	// really replaced.
 	replaced, old := o.Exists(), command.NoType
+	noEvict := replaced && o.NoEvict()
 	if replaced {
 		old = o.Type()
 		c.Delete(o)
@@ -181,6 +182,7 @@ func restore(c *command.Ctx) {
 	c.Appeared(c.DB, key.Slot, c.Arg(1))
 	build.Create(c.DB, key.Slot, key.Hash, c.Arg(1), at, c.Second(), o)
 	o.SetAccessFacts(c.Second(), opt.idleSec, int(opt.freq))
+	o.SetNoEvict(noEvict)
 	c.Changed(1, "restore")
 	if asking {
 		c.Env.Copies.Note(c.DB.Index(), key, origin)
@@ -192,6 +194,7 @@ func restore(c *command.Ctx) {
 	portable := !c.LogOn || (rdb.Portable(c.Arg(3)) && !value.HadBorderline())
 	if p := propagatorOf(c, o, value); p != nil && !portable {
 		propagateAsCommands(c, p, at)
+		c.PropagateNoEvict(o)
 	} else if payload, same := commonPayload(c, o, portable); at != ttl || !same || opt.ticket != 0 {
 		argv := append(make([][]byte, 0, len(argv)+1), argv...)
 		argv[2], argv[3] = strconv.AppendInt(nil, at, 10), payload

@@ -198,6 +198,9 @@ func sort(c *command.Ctx) {
 		c.Mismatch(command.ErrWrongType)
 		return
 	}
+	if opt.storeArg != 0 && !c.ReapAllFields(o) { // replicas sort the members that they have
+		return
+	}
 	if o.Exists() && o.Type() == set.TypeID && opt.noSort && (opt.storeArg != 0 || c.Scripted) {
 		// Replicas and scripts must not depend on the arbitrary order of a set, so sort it.
 		opt.noSort, opt.alpha, opt.by = false, true, nil
@@ -214,7 +217,7 @@ func sort(c *command.Ctx) {
 		}
 		// Elements that are not sorted come in their own order, or in reverse.
 		backward := opt.noSort && opt.desc && o.Type() != set.TypeID
-		eachElement(o, backward, func(e []byte) { items = append(items, sortItem{elem: e}) })
+		eachElement(c, o, backward, func(e []byte) { items = append(items, sortItem{elem: e}) })
 	}
 	if !opt.noSort {
 		if opt.alpha && opt.by != nil && o.Exists() && o.Type() == set.TypeID {
@@ -328,7 +331,7 @@ func sortNumber(b []byte) (float64, bool) {
 // eachElement calls visit for the elements of a list, set or sorted set. The slices are
 // views, or Go memory, and valid until the key is changed. backward has no effect on sets,
 // which have no order.
-func eachElement(o *store.Obj, backward bool, visit func(e []byte)) {
+func eachElement(c *command.Ctx, o *store.Obj, backward bool, visit func(e []byte)) {
 	var digits []byte // a block that the texts of integers share
 	elem := func(e ds.Elem) {
 		if e.IsInt && cap(digits) < len("-9223372036854775808") {
@@ -346,7 +349,7 @@ func eachElement(o *store.Obj, backward bool, visit func(e []byte)) {
 	case zset.TypeID:
 		zset.EachMember(o, backward, elem)
 	default:
-		set.Each(o, func(e ds.Elem) bool {
+		set.EachAlive(c, o, func(e ds.Elem) bool {
 			elem(e)
 			return true
 		})
@@ -465,8 +468,9 @@ func propagateStored(c *command.Ctx, arg int) {
 		return
 	}
 	var elems [][]byte
-	eachElement(o, false, func(e []byte) { elems = append(elems, bytes.Clone(e)) })
+	eachElement(c, o, false, func(e []byte) { elems = append(elems, bytes.Clone(e)) })
 	for some := range slices.Chunk(elems, 1024) {
 		c.PropagateWith(some, []byte("RPUSH"), c.Arg(arg))
 	}
+	c.PropagateNoEvict(o)
 }

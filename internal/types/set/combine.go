@@ -44,7 +44,7 @@ func setOpSpecs() []*command.Spec {
 		{Name: "sunionstore", Group: setGroup, Since: "1.0.0", Arity: -3, Complexity: all,
 			Summary: "Stores the union of sets.", Syntax: "destination key...",
 			Flags: command.Write | command.DenyOOM, Keys: stored(command.OW | command.Update),
-			Run: sunionstore},
+			Run: func(c *command.Ctx) { setOp(c, unionOp, true) }},
 		{Name: "sdiff", Group: setGroup, Since: "1.0.0", Arity: -2, Complexity: diff,
 			Summary: "Returns the members of the first set that none of the others has.", Syntax: "key...",
 			Flags: command.ReadOnly, Keys: read(), Tips: anyOrder, Run: func(c *command.Ctx) { setOp(c, diffOp, false) }},
@@ -65,7 +65,12 @@ const (
 )
 
 // visit visits each member of the result once, until yield returns false.
-func (op setOperation) visit(sets []store.Obj, yield func(e ds.Elem) bool) {
+func (op setOperation) visit(c *command.Ctx, sets []store.Obj, yield func(e ds.Elem) bool) {
+	if anyTimed(sets) {
+		op.visitTimed(c, sets, func(e ds.Elem, _ int64) bool { return yield(e) })
+		return
+	}
+
 	switch op {
 	case interOp:
 		interSets(sets, yield)
@@ -74,6 +79,11 @@ func (op setOperation) visit(sets []store.Obj, yield func(e ds.Elem) bool) {
 	case diffOp:
 		diffSets(sets, yield)
 	}
+}
+
+// needsTable reports whether visit keeps a table of the result.
+func (op setOperation) needsTable(sets []store.Obj) bool {
+	return op == unionOp && (len(sets) > uniteFew || anyTimed(sets))
 }
 
 // resultBytes bounds the memory of a table with the members of the result.
@@ -85,6 +95,9 @@ func (op setOperation) resultBytes(sets []store.Obj) int64 {
 		} else {
 			n += tableBytes(&sets[i])
 		}
+	}
+	if anyTimed(sets) {
+		return 3 * n // any member may get a time, and a place in their tree
 	}
 	return n
 }
@@ -110,7 +123,12 @@ func findSets(c *command.Ctx, from, n int) ([]store.Obj, bool) {
 	}
 	sets = sets[:n]
 	for i := range sets {
-		if !findSet(c, from+i, &sets[i]) {
+		c.Find(from+i, &sets[i])
+		if !c.Typed(&sets[i], TypeID) {
+			return nil, false
+		}
+		// Only a write reaps. It leaves nothing for a second argument with the same key, which would move the record.
+		if isTimed(&sets[i]) && c.Spec.Flags&command.Write != 0 && !c.ReapAllFields(&sets[i]) {
 			return nil, false
 		}
 	}
@@ -128,21 +146,28 @@ func setOp(c *command.Ctx, op setOperation, stores bool) {
 	if !ok {
 		return
 	}
-	if stores || op == unionOp && len(sets) > uniteFew {
+	if stores || op.needsTable(sets) {
 		need := op.resultBytes(sets)
 		if !c.Claim(need) {
 			return
 		}
 		defer c.Unclaim(need)
 	}
-	if stores {
+	switch {
+	case stores && anyTimed(sets):
+		op.storeTimed(c, sets)
+		return
+	case stores && op == unionOp:
+		storeUnion(c, sets)
+		return
+	case stores:
 		var r setResult
-		op.visit(sets, r.gather(sets))
+		op.visit(c, sets, r.gather(sets))
 		r.store(c, 1)
 		return
 	}
 	start, n := c.Defer(), 0
-	op.visit(sets, func(e ds.Elem) bool {
+	op.visit(c, sets, func(e ds.Elem) bool {
 		collection.ReplyElem(c, e)
 		n++
 		return true
@@ -255,17 +280,8 @@ func unite(sets []store.Obj, all ds.Table, visit func(e ds.Elem, text []byte)) {
 	}
 }
 
-// sunionstore uses the result itself to find members that it already has.
-func sunionstore(c *command.Ctx) {
-	sets, ok := findSets(c, 2, len(c.Argv)-2)
-	if !ok {
-		return
-	}
-	need := unionOp.resultBytes(sets)
-	if !c.Claim(need) {
-		return
-	}
-	defer c.Unclaim(need)
+// storeUnion uses the result itself to find members that it already has.
+func storeUnion(c *command.Ctx, sets []store.Obj) {
 	var r setResult
 	sets = slices.DeleteFunc(sets, func(o store.Obj) bool { return !o.Exists() })
 	if len(sets) <= uniteFew && !slices.ContainsFunc(sets, func(o store.Obj) bool { return o.Layout() == hashtable }) {
@@ -312,7 +328,7 @@ func (op setOperation) count(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	if op == unionOp && len(sets) > uniteFew {
+	if op.needsTable(sets) {
 		need := op.resultBytes(sets)
 		if !c.Claim(need) {
 			return
@@ -320,7 +336,7 @@ func (op setOperation) count(c *command.Ctx) {
 		defer c.Unclaim(need)
 	}
 	n := int64(0)
-	op.visit(sets, func(ds.Elem) bool {
+	op.visit(c, sets, func(ds.Elem) bool {
 		n++
 		return n != limit
 	})
@@ -409,17 +425,13 @@ func (r *setResult) store(c *command.Ctx, i int) {
 			c.Delete(o)
 			c.Changed(i, "del")
 		}
+		if r.header != nil {
+			r.table.Free()
+		}
 		c.Int(0)
 		return
 	}
-	put := func(e store.LayoutID, v []byte) {
-		if exists {
-			c.Overwriting(i, o, TypeID)
-			copy(o.ResetExpire(e, len(v), 0), v)
-		} else {
-			copy(c.Create(i, o, e, len(v)), v)
-		}
-	}
+	put := func(e store.LayoutID, v []byte) { replace(c, i, o, e, v) }
 	var tmp [20]byte
 	l := c.Limits()
 	var b ds.SliceBuf
@@ -455,4 +467,14 @@ func (r *setResult) store(c *command.Ctx, i int) {
 	}
 	c.Changed(i, c.Spec.Name)
 	c.Int(int64(r.n))
+}
+
+// replace gives the key in argument i, which need not exist, a new inline value and no expiry.
+func replace(c *command.Ctx, i int, o *store.Obj, id store.LayoutID, v []byte) {
+	if !o.Exists() {
+		copy(c.Create(i, o, id, len(v)), v)
+		return
+	}
+	c.Overwriting(i, o, TypeID)
+	copy(o.ResetExpire(id, len(v), 0), v)
 }

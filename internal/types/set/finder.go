@@ -5,7 +5,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// Finder looks for many members in one set, which exists and
+// Finder looks for many members in one set, which exists, has no members that expire, and
 // does not change meanwhile.
 type Finder struct {
 	o     *store.Obj

@@ -11,6 +11,8 @@ const (
 	intset = store.LayoutID(TypeID*store.LayoutsPerType) + iota
 	listpack
 	hashtable
+	listpackTTL // the layouts with times come last
+	hashtableTTL
 )
 
 // intsetLayout is a small set of integers: a ds.Intset.

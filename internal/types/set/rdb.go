@@ -5,10 +5,14 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/expiring/ttlpack"
 )
 
 // Decode implements rdb.Codec.
 func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
+	if v.Type().HasElementTTLs() {
+		return decodeTimed(b, v)
+	}
 	return decode(b, v)
 }
 
@@ -21,6 +25,9 @@ func (Type) Check(v *rdb.Value) {
 func (Type) Rewrite(w *rdb.CommandWriter, key []byte, v *rdb.Value) {
 	for e := (rdb.Elem{}); v.Next(&e); {
 		w.Add("SADD", key, e.Str)
+		if e.ExpireAtMs != 0 {
+			w.Put(timedMembers.Command(key, e.Str, e.ExpireAtMs)...)
+		}
 	}
 }
 
@@ -117,4 +124,47 @@ func unpack(b *rdb.Builder) {
 	for it := ds.LP(b.Packed.B).Iter(); it.Next(); {
 		t.Add(it.Elem().Text(text[:]))
 	}
+}
+
+// decodeTimed is decode for the formats with members that expire.
+func decodeTimed(b *rdb.Builder, v *rdb.Value) error {
+	l := &b.Limits
+	b.Set(listpackTTL, nil)
+	ds.LPInit(&b.Packed) // in the order of the input, until the end
+	var t ds.TTLTable
+	n, distinct := 0, true
+	for e := (rdb.Elem{}); distinct && b.Next(v, &e); n++ {
+		packs := n < l.SetEntries && len(e.Str) <= l.SetValue && collection.Fits(b.Packed.B, &e)
+		if b.Layout() == listpackTTL && !packs {
+			if !b.Claim(v, len(b.Packed.B)+n*rdb.ElementBytes) {
+				return nil // v has the error
+			}
+			t = ds.InitTTLTable(b.Arena(), b.Header(hashtableTTL, ds.TTLTableHeader))
+			ttlpack.Each(b.Packed.B, func(m, _ []byte, at int64) { distinct = t.Set(m, nil, at) && distinct })
+		}
+		if b.Layout() == listpackTTL {
+			ttlpack.Append(&b.Packed, e.Str, nil, e.ExpireAtMs)
+		} else {
+			distinct = t.Set(e.Str, nil, e.ExpireAtMs) && distinct
+		}
+	}
+
+	switch {
+	case n == 0:
+		return rdb.ErrEmpty
+	case b.Layout() == listpackTTL:
+		ttlpack.Sort(b.Packed.B)
+		distinct = b.Distinct(b.Packed.B, n, 3)
+		if ttlpack.FirstTime(b.Packed.B) == 0 {
+			b.Set(listpack, withoutTimes(b.Packed.B))
+		} else {
+			b.Set(listpackTTL, b.Packed.B)
+		}
+	case t.Expiring() == 0:
+		b.Set(hashtable, b.Inline()[:ds.TableHeader])
+	}
+	if !distinct {
+		v.Corrupt("a member twice")
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-// Package set is the set type.
+// Package set is the set type, whose members can expire.
 package set
 
 import (
@@ -18,7 +18,7 @@ type Type struct{}
 // Info implements store.Type.
 func (Type) Info() store.TypeInfo {
 	return store.TypeInfo{ID: TypeID, Name: "set", DigestID: 2, SizeLabel: "sets_items", RDBTypes: rdb.Formats(rdb.KindSet),
-		Layouts: []store.Layout{intsetLayout{}, listpackLayout{}, tableLayout{}}}
+		Layouts: []store.Layout{intsetLayout{}, listpackLayout{}, tableLayout{}, listpackTTLLayout{}, tableTTLLayout{}}}
 }
 
 // Commands implements command.DataType.

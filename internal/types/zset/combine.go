@@ -152,6 +152,10 @@ func zsetOp(c *command.Ctx, op zop, stored bool) {
 			c.Mismatch(command.ErrWrongType)
 			return
 		}
+		if s.o.Exists() && s.o.FieldsExpire() {
+			c.Mismatch("ERR operation not supported on a set with member expirations")
+			return
+		}
 	}
 
 	aggregate, scores, limit := zaggregate(zsum), false, int64(0)

@@ -131,10 +131,10 @@ func zmovemember(c *command.Ctx) {
 	a := c.ArgsFrom(3)
 	for a.More() {
 		switch {
-		case condition != zaddXX && a.Is("nx"):
-			condition = zaddNX
-		case condition != zaddNX && a.Is("xx"):
-			condition = zaddXX
+		case condition&zaddNX == 0 && a.Is("nx"):
+			condition |= zaddNX
+		case condition&zaddXX == 0 && a.Is("xx"):
+			condition |= zaddXX
 		case members == nil && a.Is("members"):
 			members = countedMembers(c, a)
 		default:
@@ -142,7 +142,10 @@ func zmovemember(c *command.Ctx) {
 		}
 	}
 	if members == nil {
-		a.Syntax()
+		a.Fail("ERR Mandatory argument MEMBERS is missing")
+	}
+	if condition == zaddNX|zaddXX {
+		a.Fail("ERR XX and NX options at the same time are not compatible")
 	}
 
 	src, dst := c.Obj(0), c.Obj(1)
@@ -157,9 +160,9 @@ func zmovemember(c *command.Ctx) {
 
 // countedMembers reads a number and that many members. It returns nil if the number is wrong.
 func countedMembers(c *command.Ctx, a *command.Args) [][]byte {
-	n := positive(a, "ERR num-members should be greater than 0")
+	n := positive(a, "ERR Number of members must be a positive integer")
 	if n < 1 || n > int64(a.Left()) {
-		a.Syntax()
+		a.Fail("ERR The `num-members` parameter must match the number of arguments")
 		return nil
 	}
 

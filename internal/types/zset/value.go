@@ -311,6 +311,9 @@ func (r *zsetResult) storeAsZadds(c *command.Ctx, i int, event string) {
 	for _, zadd := range effects {
 		c.Propagate(zadd...)
 	}
+	if o := c.Obj(0); c.Peek(i, o) {
+		c.PropagateNoEvict(o)
+	}
 }
 
 // zaddBatch is how many members are propagated with one ZADD.

@@ -2,9 +2,11 @@ package bykey
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/data/rdb"
 )
 
 // transfer is one conversation with a target:
@@ -22,6 +25,7 @@ import (
 //	-> SELECT db                      unless the connection is on it already
 //	-> RESTORE key ttl payload [REPLACE]   for each key
 //	<- a line for each
+//	-> ASKING, BLESS SET key NO-EVICT ...  for each restored key that has the mark
 //	-> WAIT n slice, ROLE             if the target has replicas, until they have
 //	                                  what was restored
 //	-> ASKING, DEL key ...            if they stall (replicas.go)
@@ -35,6 +39,7 @@ type transfer struct {
 	name    []byte   // the command: RESTORE or RESTORE-ASKING
 	args    []int    // positions of the keys in body, in order
 	keys    [][]byte // their names
+	marked  []int    // the indexes in args of those that must not be evicted
 	body    []byte   // the RESTORE commands
 	others  []other
 	scratch []byte
@@ -245,6 +250,10 @@ func (t *transfer) talk(c *conn) (answered bool, errText string, err error) {
 	if c.db = t.r.db; t.errText != "" {
 		c.db = unknownDB
 	}
+	if err := t.mark(c); err != nil {
+		t.accepted = nil
+		return true, errRead, err
+	}
 	if m := t.m; m.opt.Replicas != nil && m.opt.Cluster && !t.r.copy && len(t.accepted) > 0 {
 		if err := t.confirm(c); err != nil {
 			t.accepted = nil
@@ -257,6 +266,42 @@ func (t *transfer) talk(c *conn) (answered bool, errText string, err error) {
 		}
 	}
 	return true, "", nil
+}
+
+// mark protects the accepted keys from eviction that are protected here, since a payload lacks that. If the target refuses,
+// the key stays here too. A standalone target may lack BLESS: it then gets the key as it would from Redis.
+func (t *transfer) mark(c *conn) error {
+	var request []byte
+	var sent []int
+	for _, i := range t.marked {
+		if _, accepted := slices.BinarySearch(t.accepted, t.args[i]); accepted {
+			request = resp.AppendCommand(resp.AppendCommandStrings(request, "ASKING"), rdb.NoEvictCommand(t.keys[i])...)
+			sent = append(sent, t.args[i])
+		}
+	}
+	if len(sent) == 0 {
+		return nil
+	}
+
+	c.SetDeadline(time.Now().Add(t.r.timeout))
+	if _, err := c.Write(request); err != nil {
+		return err
+	}
+	for _, arg := range sent {
+		c.SetDeadline(time.Now().Add(t.r.timeout))
+		_, errAsking := c.Next() // a standalone server refuses it
+		reply, err := c.Next()
+		if err := cmp.Or(errAsking, err); err != nil {
+			return err
+		}
+		refusal := reply.Err()
+		lacksBless := client.Is(refusal, client.UnknownCommand) && !t.m.opt.Cluster
+		if refusal != nil && !lacksBless {
+			t.accepted = slices.DeleteFunc(t.accepted, func(other int) bool { return other == arg })
+			t.unsure, t.errText = true, cmp.Or(t.errText, errTarget+refusal.Error())
+		}
+	}
+	return nil
 }
 
 // leadsToOther reports whether c leads to the other node of the move. A server that does not say is taken for that node.

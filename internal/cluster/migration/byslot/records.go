@@ -53,6 +53,9 @@ func (r *records) Record(db int, o *store.Obj) {
 	} else {
 		r.addRestore(o, now)
 	}
+	if o.NoEvict() {
+		r.buf = resp.AppendCommand(r.buf, rdb.NoEvictCommand(o.Key())...)
+	}
 	if cap(r.payload) > keepBuffer {
 		r.payload = nil
 	}

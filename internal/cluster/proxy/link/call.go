@@ -196,7 +196,7 @@ func (c *Call) Result() Reply {
 	if len(c.Before) > 0 && c.state == Answered && c.reply.Failed() && !c.queued.Failed() { // the client was told that all commands were queued
 		for line := range bytes.Lines(c.queued) {
 			if Reply(line).Failed() {
-				return resp.AppendError(nil, "EXECABORT Transaction discarded because of: "+string(Reply(line).Text()))
+				return resp.AppendError(nil, command.ErrDiscarded+string(Reply(line).Text()))
 			}
 		}
 	}

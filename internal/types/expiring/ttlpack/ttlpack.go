@@ -1,4 +1,4 @@
-// Package ttlpack is the encoding of small hashes whose fields expire.
+// Package ttlpack is the encoding of small hashes whose fields expire, and of such sets, whose values are empty.
 //
 // A small hash with fields that expire is a listpack of field, value, time, field, value,
 // time ... ordered by time, with the fields that do not expire (time 0) last. RDB type 25
@@ -141,4 +141,16 @@ func DropTimes(b ds.Buf) {
 		from = p.After(time)
 	}
 	ds.LPFixHeader(b.Splice(to, p.End()-to, 0), -n)
+}
+
+// Each visits the fields in their order. The slices are valid during the call.
+func Each(p ds.LP, visit func(field, value []byte, at int64)) {
+	var field, value [20]byte
+	for it := p.Iter(); it.Next(); {
+		f := it.Elem()
+		it.Next()
+		v := it.Elem()
+		it.Next()
+		visit(f.Text(field[:]), v.Text(value[:]), it.Elem().Int)
+	}
 }
