@@ -46,7 +46,7 @@ func TestInternalConnection(t *testing.T) {
 type fakePeers string
 
 func (fakePeers) LogInNode(c *command.Ctx, _ []byte) { c.Error("ERR not supported") }
-func (fakePeers) LoggedOut(*clients.Client) bool { return false }
+func (fakePeers) LoggedOut(*clients.Client) bool     { return false }
 
 func (p fakePeers) LogInInternal(c *command.Ctx, secret []byte) {
 	if string(secret) != string(p) {

@@ -18,7 +18,7 @@ const (
 // wait is a client in WAIT or WAITAOF. It is woken when enough replicas have
 // acknowledged; its answer is the number at that moment.
 type wait struct {
-	s engine.Waiter
+	s       engine.Waiter
 	parking engine.Parking
 	await   chan struct{}  // for Await, which listens here instead of a session; bound 1
 	target  changelog.Mark // after the client's last write
