@@ -101,7 +101,9 @@ groups:
           description: Too few replicas were in sync.
           runbook: docs/guides/alerts.md#writesrefused
       - alert: MemoryNearlyUsed
-        expr: redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9
+        expr: >-
+          redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9
+          unless on (job, instance) (redis_maxdisk_bytes > 0 and redis_disk_nothing_to_move == 0)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -109,13 +111,31 @@ groups:
           description: Raise maxmemory, delete keys or add a shard.
           runbook: docs/guides/alerts.md#memorynearlyused
       - alert: ContainerMemoryNearlyUsed
-        expr: redis_memory_used_bytes / (redis_skein_container_room_bytes > 0) > 0.9 unless on (job, instance) redis_instance_info{maxmemory_policy=~"allkeys-.*"}
+        expr: >-
+          redis_memory_used_bytes / (redis_skein_container_room_bytes > 0) > 0.9 unless on (job, instance) redis_instance_info{maxmemory_policy=~"allkeys-.*"}
+          unless on (job, instance) (redis_maxdisk_bytes > 0 and redis_disk_nothing_to_move == 0)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has used more than 90% of the memory that its container allows for data"
           description: Raise the container's memory limit, delete keys or add a shard.
           runbook: docs/guides/alerts.md#containermemorynearlyused
+      - alert: MaxDiskNearlyUsed
+        expr: redis_disk_used_bytes / (redis_disk_capacity_bytes > 0) > 0.9 unless on (job, instance) redis_instance_info{maxmemory_policy=~"allkeys-.*"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has used more than 90% of the room that maxdisk has for values"
+          description: Raise maxdisk, delete keys or add a shard.
+          runbook: docs/guides/alerts.md#maxdisknearlyused
+      - alert: MaxDiskWritesFail
+        expr: redis_disk_write_failing == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the file of maxdisk"
+          description: The node evicts keys or refuses writes when its memory is full. Free space on that disk, or check it.
+          runbook: docs/guides/alerts.md#maxdiskwritesfail
       - alert: ReplicaDataDoesNotFit
         expr: >-
           (redis_memory_used_bytes - redis_mem_not_counted_for_eviction_bytes > 1.05 * (redis_memory_max_bytes > 0) + 2^20

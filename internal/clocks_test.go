@@ -25,7 +25,7 @@ const wallReadings = `
 	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.feed.transfer.write repl.feed.peer.sendRest
 	when keys expire: migration.bykey.Settler.withKey migration.bykey.Settler.carryOut search.*.Catalog.now expire.Expirer.expireAll expire.Expirer.expireLocalKey expire.Expirer.Awaited expire.Expirer.Help expire.Expirer.Reclaim engine.Engine.collectKeyspace
 	when keys of a file expire: aside.Keeper.allExpired aside.Keeper.surveyRDB aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.follow.Replica.loadOptions
-	when keys were used: evict.Evictor.makeRoom recompress.Repacker.shrink snapshot.Dataset.Begin migration.byslot.Mover.newExporter
+	when keys were used: evict.Evictor.makeRoom recompress.Repacker.shrink spill.hand.visit snapshot.Dataset.Begin migration.byslot.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.relock engine.Session.Replay engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.feed.Replicas.Confirm repl.Repl.publish
 	a deadline that is over: progress.Conn.check netio.longAgo migration.byslot.exporter.connect

@@ -28,6 +28,10 @@ storage:
   size: 4Gi
   class: ""
 
+# With config.maxdisk, the values of idle keys move to a temporary file on that volume. This is another
+# volume for that file, such as {emptyDir: {}} for the local SSD of the machine.
+maxdiskVolume: {}
+
 # A release with only two data nodes gets a witness: a third pod that votes and holds no data.
 witness:
   resources:

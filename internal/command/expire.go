@@ -98,7 +98,7 @@ func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 	if at := o.FieldTime(); at == 0 || at > c.Now {
 		return
 	}
-	slot, db, compressed := o.Slot(), o.DB(), o.IsCompressed()
+	slot, db, compressed, onDisk := o.Slot(), o.DB(), o.IsCompressed(), o.OnDisk()
 	if compressed && db.Store().Heap.Exhausted() {
 		return // no room to expand it: reads pass over its expired fields, and a write has expanded it already
 	}
@@ -117,7 +117,11 @@ func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 			c.NEffects++
 		}
 	})
-	if compressed && !empty {
+	switch {
+	case empty:
+	case onDisk:
+		o.Overflow()
+	case compressed:
 		o.CompressAgain()
 	}
 	if n == 0 {

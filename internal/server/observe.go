@@ -54,7 +54,7 @@ func (s *Server) membership() (m observe.Membership, inCluster bool) {
 
 // registerStats tells the observer which parts have statistics. All parts must exist by now.
 func (s *Server) registerStats() {
-	s.observer.Register(s.net, s.tls, s.memory, s.defrag, s.strings, s.repacker, s.saver, s.aof, s.aside, s.repl, &s.functions, s.migrator, s.cluster, s.search, s.shutdown)
+	s.observer.Register(s.net, s.tls, s.memory, s.defrag, s.strings, s.repacker, s.spiller, s.saver, s.aof, s.aside, s.repl, &s.functions, s.migrator, s.cluster, s.search, s.shutdown)
 	if s.mover != nil {
 		s.observer.Register(s.mover, s.unsharded)
 	}

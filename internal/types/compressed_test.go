@@ -39,3 +39,5 @@ func TestWriteToManyCompressedKeysNeedsRoomForThem(t *testing.T) {
 		t.Errorf("DEL replies %v", got)
 	}
 }
+
+func TestWithEveryRecordCompressedOnDisk(t *testing.T) { TestWithEveryRecordCompressed(t) }

@@ -71,6 +71,9 @@ func newHarness(t testing.TB) *harness {
 		w.st.CompressAll()
 		command.CompressAll(w.table)
 	}
+	if strings.HasPrefix(t.Name(), "TestWithEveryRecordCompressedOnDisk") {
+		w.setMaxDisk(1 << 40)
+	}
 	w.limits = *command.DefaultLimits()
 	w.c = command.Ctx{Writer: &resp.Writer{}, Env: &command.Env{Table: w.table}, LogOn: true, Now: 1_700_000_000_000}
 	w.c.Env.SetLimits(&w.limits)

@@ -9,8 +9,11 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/tunables"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/data/valuefile"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/testkit/testrecord"
 	"github.com/skeindb/skein/internal/testkit/testseed"
@@ -40,14 +43,32 @@ func (w *harness) drawSettings(rnd *rand.Rand, without testsettings.Trait) {
 	w.st.SetCompression(c.StringCompression.Get())
 	w.st.SetIdleAfter(c.CompressIdleAfter.Get())
 	w.st.SetRoomToExpand(int64(rnd.IntN(2))<<30, int64(rnd.IntN(2))<<30)
+	w.setMaxDisk(c.MaxDisk.Get())
+	w.st.SetDiskLevels(store.DiskLevels{Load: int64(rnd.IntN(2)) << 30, Return: int64(rnd.IntN(2)) << 30, Write: int64(rnd.IntN(2)) << 30})
 }
 
-// compressKeys stands in for the background walk: it takes the keys of the last command for idle.
+func (w *harness) setMaxDisk(size int64) {
+	if w.st.Disk() == nil {
+		file, err := valuefile.New(valuefile.Options{Disk: new(disktest.Scratch), Lost: func(*valuefile.LostError) {}, Failing: func(error) {}})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		w.st.UseDisk(file, valuefile.MinSize)
+	}
+	if err := w.st.Disk().SetSize(size); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// compressKeys stands in for the background walks: it takes the keys of the last command for idle.
 func (w *harness) compressKeys() {
 	c := &w.c
 	for _, k := range c.Keys {
 		if o := c.Obj(0); c.DB.Find(k.Slot, k.Hash, c.Argv[k.Arg], o) {
 			o.CompressIdle()
+			if w.st.Disk() != nil && w.st.Heap.Used()%3 != 0 && o.MovableBytes() > 0 {
+				o.MoveToDisk()
+			}
 		}
 	}
 }

@@ -207,6 +207,21 @@ var nodeFailures = []failure{
 		s := r.record(lasting)[labelsOf(n)]
 		r.edit(s, "redis_skein_container_room_bytes", s["redis_memory_used_bytes"])
 	}},
+	{"memory that maxdisk cannot relieve", nil, names("MemoryNearlyUsed"), func(r *recording) {
+		n := r.standalone("--maxdisk", "64mb")
+		fillMemory(r, n)
+		r.record(lasting, shows("redis_disk_nothing_to_move", "1", n))
+	}},
+	{"a nearly full maxdisk", nil, names("MaxDiskNearlyUsed"), func(r *recording) {
+		n := r.standalone("--maxdisk", "64mb", "--maxmemory", "1gb")
+		s := r.record(lasting)[labelsOf(n)]
+		r.edit(s, "redis_memory_used_bytes", s["redis_memory_max_bytes"])
+		r.edit(s, "redis_disk_used_bytes", s["redis_disk_capacity_bytes"])
+	}},
+	{"a file of maxdisk that cannot be written", nil, names("MaxDiskWritesFail"), func(r *recording) {
+		n := r.standalone("--maxdisk", "64mb")
+		r.edit(r.record(lasting)[labelsOf(n)], "redis_disk_write_failing", "1")
+	}},
 	{"a replica with too little memory", nil, names("ReplicaDataDoesNotFit"), func(r *recording) {
 		primary, replica := r.pair()
 		replica.Must("CONFIG", "SET", "maxmemory", "1mb")

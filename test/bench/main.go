@@ -65,6 +65,7 @@ var diagnostics = []benchmark{
 	{"running", "full caches, expiry and the defragmenter", running},
 	{"compression", "what string-compression saves and costs", compression},
 	{"idle", "what compress-idle-after saves and costs", idle},
+	{"disk", "a node that holds ten times its memory with maxdisk, beside Kvrocks", onDisk},
 	{"records", "CPU time of hashes with shared field names", records},
 	{"scaling", "requests a second by the number of cores that the server has", scaling},
 	{"locks", "for how long commands hold locks that all cores share", locks},

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -178,6 +179,27 @@ func (p processFS) awaitSync(path string) {
 		time.Sleep(left)
 	}
 	p.proc.Wait()
+}
+
+// slowestRead bounds the delay of a read from the file of maxdisk, because the checks expect a node with a slow disk to serve reads.
+const slowestRead = 2 * time.Millisecond
+
+// openScratch makes the file of maxdisk, which is as slow and as faulty as the machine's other files. Reads never fail, because
+// that would end the process of the test.
+func (p processFS) openScratch(string) (disk.Scratch, error) {
+	file := new(disktest.Scratch)
+	file.Before(func(op string) error {
+		if op == "read" {
+			time.Sleep(min(p.delay, slowestRead))
+			return nil
+		}
+		p.awaitSync("values")
+		if fail := diskFailures[p.failure]; fail != nil {
+			return cmp.Or(fail("write", "values"), fail("sync", "values"))
+		}
+		return nil
+	})
+	return file, nil
 }
 
 func (p processFS) Rename(from, to string) error                 { return p.fs().Rename(from, to) }

@@ -177,8 +177,9 @@ func (r *run) start(n *node) {
 	n.load()
 	env := server.Env{
 		Clock: p.clock, FS: processFS{n.disk, p.net}, BootID: "boot-" + strconv.Itoa(n.boots), Guest: true, Work: p.sleepInWrite,
-		Opened: func(addr string) net.Listener { return p.net.Listen(netip.MustParseAddrPort(addr).Port()) },
-		Dial:   func(ctx context.Context, _ *net.Dialer, addr string) (net.Conn, error) { return p.net.Dial(ctx, addr) },
+		Scratch: processFS{n.disk, p.net}.openScratch,
+		Opened:  func(addr string) net.Listener { return p.net.Listen(netip.MustParseAddrPort(addr).Port()) },
+		Dial:    func(ctx context.Context, _ *net.Dialer, addr string) (net.Conn, error) { return p.net.Dial(ctx, addr) },
 	}
 	go func() {
 		s, err := server.NewIn(env, cfg, slog.New(&logHandler{r: r, n: n, p: p}))

@@ -29,8 +29,8 @@ func (s *Schedule) tune(nodes []string) {
 		end = max(end, s.Steps[len(s.Steps)-1].At)
 	}
 
-	// The generator chooses the durability itself, and the nodes have no sockets for io_uring.
-	omitted := []string{"io-uring"}
+	// The generator chooses the durability itself, and the nodes have no sockets for io_uring. Its steps slow the disks.
+	omitted := []string{"io-uring", "debug-disk-delay"}
 	if slices.ContainsFunc(s.Config, func(c Setting) bool { return c.Name == "masteruser" }) {
 		omitted = append(omitted, "dual-channel-replication-enabled") // as in Valkey it needs SYNC, which that user lacks
 	}

@@ -37,14 +37,17 @@ var roomy = testsettings.Set{
 // allCompressed keeps every record compressed, and makes a node crash if it changes an expanded copy.
 var allCompressed = testsettings.Set{{Name: "debug-compress-all", Value: "yes"}}
 
-// inRounds runs a test with the roomy settings, again with every record compressed, and then *rounds times with drawn
+// allOnDisk is allCompressed with every value in the file of maxdisk.
+var allOnDisk = allCompressed.With(testsettings.Set{{Name: "maxdisk", Value: "1024gb"}})
+
+// inRounds runs a test with the roomy settings, with every record compressed, with every value on the disk, and then *rounds times with drawn
 // settings, or under -short quick times.
 func inRounds(t *testing.T, quick int, test func(r *round)) {
 	seed, drawn := testseed.Get(t), *rounds
 	if testing.Short() {
 		drawn = quick
 	}
-	for i := range 2 + drawn {
+	for i := range 3 + drawn {
 		t.Run(fmt.Sprint("round ", i), func(t *testing.T) {
 			r := &round{t: t, rnd: rand.New(rand.NewPCG(seed, uint64(i)))}
 			r.values = allValues(r.rnd)
@@ -52,7 +55,9 @@ func inRounds(t *testing.T, quick int, test func(r *round)) {
 			case 0:
 				r.fixed = roomy.With(testsettings.Set{{Name: "debug-compress-all", Value: "no"}})
 			case 1:
-				r.fixed = allCompressed
+				r.fixed = allCompressed.With(testsettings.Set{{Name: "maxdisk", Value: "0"}})
+			case 2:
+				r.fixed = allOnDisk
 			}
 			test(r)
 		})

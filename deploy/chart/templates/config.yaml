@@ -7,6 +7,9 @@ metadata:
 data:
   skein.conf: |
     dir /data
+    {{- if .Values.maxdiskVolume }}
+    maxdisk-dir /values
+    {{- end }}
     # The network policy and the password say who may connect.
     protected-mode no
     cluster-enabled yes

@@ -193,6 +193,9 @@ spec:
             {{- toYaml ($own.resources | default .Values.resources) | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
+            {{- if .Values.maxdiskVolume }}
+            - {name: values, mountPath: /values}
+            {{- end }}
             - {name: tmp, mountPath: /tmp}
             - {name: config, mountPath: /etc/skein, readOnly: true}
             {{- if .Values.tls.secret }}
@@ -200,6 +203,10 @@ spec:
             {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}} # for skein restore and skein inspect
+        {{- with .Values.maxdiskVolume }}
+        - name: values
+          {{- toYaml . | nindent 10 }}
+        {{- end }}
         - name: config
           configMap: {name: {{ include "skein.name" . }}}
         {{- if .Values.tls.secret }}

@@ -7,7 +7,7 @@
 // lose, and fails when told to.
 //
 // Read fs.go, replace.go, lock_unix.go, keep_unix.go (a locked file that can be replaced on a
-// full disk), wait.go. An FS may be used by any goroutine, a
+// full disk), wait.go, scratch.go (a file that need not survive). An FS may be used by any goroutine, a
 // File by one at a time, except that Sync may run beside its other methods.
 package disk
 

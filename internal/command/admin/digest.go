@@ -22,12 +22,11 @@ func (a *admin) digest(c *command.Ctx) {
 			continue
 		}
 		all.MixUint32(uint32(i))
-		db.EachKey(func(o *store.Obj) bool {
+		db.EachValue(func(o *store.Obj) {
 			var d store.Digest
 			d.Mix(o.Key())
 			d.Value(o)
 			all.Add(d[:])
-			return true
 		})
 	}
 	c.Simple(hex.EncodeToString(all[:]))

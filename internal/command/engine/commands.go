@@ -32,7 +32,7 @@ func Specs() []*command.Spec {
 			Summary: "Discards a transaction.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.NotQueued | command.DelimitsMulti, Run: discardRun},
 		{Name: "watch", Group: command.Transactions, Since: "2.2.0", Arity: -2, Proxy: command.Watches, Complexity: "O(1) for each key",
 			Summary: "Watches keys, so that the next transaction fails if one of them changes.", Syntax: "key...",
-			Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.NotQueued | command.NoMultiInValkey, Keys: command.KeyRange(1, -1, 1, command.RO), Run: watchRun},
+			Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.NotQueued | command.NoMultiInValkey | command.IgnoresValues, Keys: command.KeyRange(1, -1, 1, command.RO), Run: watchRun},
 		{Name: "unwatch", Group: command.Transactions, Since: "2.2.0", Arity: 1, Proxy: command.Unwatches, Complexity: "O(1)",
 			Summary: "Forgets the watched keys.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy, Run: unwatchRun},
 		{Name: "monitor", Group: command.Server, Since: "1.0.0", Arity: 1, Proxy: command.Monitors, Complexity: "O(1)",

@@ -1,6 +1,10 @@
 package engine
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/skeindb/skein/internal/data/valuefile"
+)
 
 // A panic in a command ends the process. The command may have changed half of a value. Neither
 // replicas nor the append-only file have that change, so restarting from them is safe. The command's
@@ -23,6 +27,9 @@ func (s *Session) reportPanic() {
 	value := recover()
 	if value == nil {
 		return
+	}
+	if lost, ok := value.(*valuefile.LostError); ok { // the file has reported it, and it is no bug
+		value = &commandPanic{command: "that reads from the disk", value: lost}
 	}
 	p, logged := value.(*commandPanic)
 	if !logged {

@@ -22,6 +22,9 @@ type planned struct {
 	has  bool
 	n    uint8 // the number of keys, if they are counted
 
+	inMemory bool // touch has seen that the value of its only key is not on the disk
+	stalls   bool // readAhead has found that it would wait for a slow disk
+
 	from, to uint16 // where its other keys are in plans.further, if touch has put them there
 }
 
@@ -110,7 +113,7 @@ func (s *Session) called(argv [][]byte) *command.Spec {
 // client used another: in the log of effects, in MONITOR, and for the handler.
 func (p *planned) plan(t *command.Table, spec *command.Spec) {
 	p.spec = spec
-	p.has, p.n, p.from, p.to = false, 0, 0, 0
+	p.has, p.n, p.inMemory, p.stalls, p.from, p.to = false, 0, false, false, 0, 0
 	if spec == nil {
 		return
 	}

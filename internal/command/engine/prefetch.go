@@ -35,6 +35,9 @@ func (b *plans) touch(db *store.DB, cmds int) {
 	}
 	if n > 1 {
 		db.TouchAhead(b.touches[:n])
+		if db.Store().HasValuesOnDisk() {
+			b.noteInMemory(db, of[:n])
+		}
 	}
 	if members > 1 {
 		db.TouchMembers(b.touches[:n], func(i int) []byte { return b.batch[of[i]].member() })

@@ -51,8 +51,7 @@ func (w Waiter) ChargeWrites() time.Duration {
 // declineSlowed keeps a write that Engine.Brake would delay off a shared link, where its wait would hold up readers. The
 // other node sends it again on a private link. It reports whether it has declined the planned command.
 func (s *Session) declineSlowed(spec *command.Spec) bool {
-	d := s.dispatch.Load()
-	if d == nil || !d.Diverts || !d.Retried || !d.Trying || len(s.ctx.Keys) == 0 || spec.Flags&command.Blocking != 0 {
+	if !s.mayDivert() || len(s.ctx.Keys) == 0 || spec.Flags&command.Blocking != 0 {
 		return false
 	}
 
@@ -65,6 +64,12 @@ func (s *Session) declineSlowed(spec *command.Spec) bool {
 	s.declineWith(outage.CodeSlow.With("").Text)
 	s.meter.Skip()
 	return true
+}
+
+// mayDivert reports whether the running commands have come over a shared link, and can be declined with outage.CodeSlow.
+func (s *Session) mayDivert() bool {
+	d := s.dispatch.Load()
+	return d != nil && d.Diverts && d.Retried && d.Trying
 }
 
 // helpWithExpiry lets a batch that has set TTLs help with expiry. The caller holds no locks.

@@ -45,7 +45,7 @@ func TestEachKindOfWaitIsCountedUnderItsCause(t *testing.T) {
 		runs  int64
 	}{
 		engine.ForLocks: {waits.Lock, 0}, engine.ForTurn: {waits.Lock, 0}, engine.UnderLocks: {waits.Lock, 0},
-		engine.ForMemory: {waits.Memory, 0}, engine.ForFileWrite: {waits.AOF, 0}, engine.ForFsync: {waits.AOF, 0},
+		engine.ForMemory: {waits.Memory, 0}, engine.ForDisk: {waits.Disk, 0}, engine.ForFileWrite: {waits.AOF, 0}, engine.ForFsync: {waits.AOF, 0},
 		engine.ForReplicas: {waits.Replica, 0}, engine.ForThrottle: {waits.Throttle, 0}, engine.ForPause: {waits.Pause, 0},
 		engine.ForNode: {waits.Node, 0}, engine.ForOutside: {waits.None, 0}, engine.AsWork: {waits.None, 1}, engine.AsWorkUnderLocks: {waits.None, 1},
 	}

@@ -27,7 +27,7 @@ func keySizes(s *stats.Set, st *store.Store, memory bool, giveUp func() bool) {
 			cursor, ok = st.DB(i).ScanUnless(cursor, 1000, s.GlobalLock, giveUp, func(o *store.Obj) {
 				counts[o.Type()][bits.Len(uint(o.Len()))]++
 				if memory {
-					sizes[o.Type()][bits.Len(uint(o.MemSampled(usageSamples)))]++
+					sizes[o.Type()][bits.Len(uint(o.SizeSampled(usageSamples)))]++
 				}
 			})
 			if !ok {

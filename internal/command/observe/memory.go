@@ -42,7 +42,7 @@ func memoryUsage(c *command.Ctx) {
 		c.Null()
 		return
 	}
-	c.Int(int64(o.MemSampled(samples)))
+	c.Int(int64(o.SizeSampled(samples)))
 }
 
 func (ob *Observer) memoryStats(c *command.Ctx) {

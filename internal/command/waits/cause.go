@@ -20,6 +20,7 @@ const (
 	Memory                // eviction, defragmentation, or a snapshot's buffer
 	Pause                 // CLIENT PAUSE, a failover, a slot move or an outage
 	Node                  // another node's reply
+	Disk                  // the file of maxdisk
 
 	// CPU is the cause of a Delay, but of no counted wait: a node that does not run cannot tell who waits for it.
 	CPU
@@ -30,7 +31,7 @@ const (
 // Causes is the number of causes whose waits are counted.
 const Causes = CPU
 
-var names = [...]string{"lock", "aof", "replica", "throttle", "memory", "pause", "node", "cpu", "none"}
+var names = [...]string{"lock", "aof", "replica", "throttle", "memory", "pause", "node", "disk", "cpu", "none"}
 
 // String returns the name that INFO and /metrics use.
 func (c Cause) String() string { return names[c] }
@@ -50,6 +51,7 @@ const (
 	Eviction        = "eviction"
 	Defragmentation = "defragmentation"
 	Snapshot        = "snapshot"
+	DiskWrites      = "writes" // to the file of maxdisk, as opposed to reads
 	ClientPause     = "client_pause"
 	Failover        = "failover"
 	Shutdown        = "shutdown"

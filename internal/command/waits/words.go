@@ -59,6 +59,8 @@ func (d Delay) explainCause() Words {
 		return Words{"replica " + by + ", which cannot keep up with the writes", "Check its processor and its link. If they are fine, spread the writes over more shards.", ""}
 	case Memory:
 		return explainMemory(by)
+	case Disk:
+		return explainDisk(by)
 	case Pause:
 		return explainPause(by)
 	}
@@ -130,6 +132,13 @@ func explainMemory(by string) Words {
 		return Words{"a snapshot whose buffer has used up the free memory", "Check the disk or the replica that takes the snapshot, or raise the container's memory limit.", ""}
 	}
 	return Words{"the eviction of keys", "Raise maxmemory or add a shard. If keys are big, set lazyfree-lazy-eviction yes. To see the figures", "INFO memory"}
+}
+
+func explainDisk(by string) Words {
+	if by == DiskWrites {
+		return Words{"its disk to take values that memory has no room for", "Move maxdisk-dir to a faster disk, or spread the writes over more shards. To see the figures", "INFO memory"}
+	}
+	return Words{"its disk to read values that are not in memory", "Give the node more memory, or move maxdisk-dir to a faster disk. To see the figures", "INFO memory"}
 }
 
 // pauses explains the culprits of pauses.

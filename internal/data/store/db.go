@@ -172,7 +172,8 @@ func (db *DB) Write(o *Obj) {
 	}
 }
 
-// WriteKey is Write for a change of only the key's name or expiry. A compressed record stays so.
+// WriteKey is Write for a change of only the key's name or expiry. A compressed record stays so. The value of one
+// on the disk may also be replaced with Reset or ResetExpire.
 func (db *DB) WriteKey(o *Obj) { db.beforeWrite(o) }
 
 // WriteDependsOn declares that a write command has read the record which o is on. A snapshot

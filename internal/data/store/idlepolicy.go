@@ -132,7 +132,7 @@ func (o *Obj) EarnsExpansion(second uint32) bool {
 
 // ExpandIfRoom expands a compressed record if RoomToExpand allows it.
 func (o *Obj) ExpandIfRoom() {
-	if o.IsCompressed() && o.takeRoom(&o.db.st.idle.room) {
+	if o.IsCompressed() && !o.OnDisk() && o.takeRoom(&o.db.st.idle.room) {
 		o.TryExpand()
 	}
 }

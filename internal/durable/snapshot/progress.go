@@ -19,6 +19,8 @@ type Progress struct {
 	// Pace, if set before the first load, is called without locks between the keys of an RDB, and after the last one.
 	// It may wait for some seconds.
 	Pace func(last bool)
+	// Announce, if set likewise, is told how much memory the data has taken where an RDB was written, once that is known.
+	Announce func(usedBytes int64)
 
 	ctx context.Context
 	e   *engine.Engine
@@ -72,6 +74,9 @@ func (p *Progress) Track(total int64) rdb.Progress {
 		defer p.mu.Unlock()
 		p.loaded = loaded
 		if st != nil {
+			if p.usedMem == 0 && st.Info.UsedMemory > 0 && p.Announce != nil {
+				p.Announce(st.Info.UsedMemory)
+			}
 			p.usedMem = st.Info.UsedMemory
 			if at := st.Info.Repl; at != nil && at.Offset >= 0 && p.lastChange.ID == "" {
 				p.lastChange = changelog.Point{ID: at.ID, Offset: max(at.Offset-at.Quiet, 0)}

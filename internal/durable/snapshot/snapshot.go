@@ -91,7 +91,7 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 		return err
 	}
 	defer release()
-	info := &rdb.Info{ServerVersion: e.Env.RedisVersion(), CreatedSec: time.Now().Unix(), UsedMemory: e.Store.Heap.Used(), AOFBase: o.AOFBase}
+	info := &rdb.Info{ServerVersion: e.Env.RedisVersion(), CreatedSec: time.Now().Unix(), UsedMemory: e.Store.DataBytes(), AOFBase: o.AOFBase}
 	var col *rdb.Collector
 	var snap *store.Snapshot
 	if o.BeforeCut != nil {

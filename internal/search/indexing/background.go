@@ -109,7 +109,15 @@ func (d *deletions) cleanupDue(docs int, need bool) bool {
 	return now.Sub(d.last) >= recheck || now.Sub(d.first) > longestDelay
 }
 
+// lockAndStep takes a step of a scan, or reads the values that it needs from the disk.
 func (cat *Catalog) lockAndStep(x *Index, s *scan, stopped func() bool) bool {
+	gathered := false
+	defer func() { // without the lock
+		if gathered {
+			s.ahead.Read()
+		}
+	}()
+
 	slot, _ := store.SplitCursor(s.cursor.Load())
 	if !cat.e.Store.LockUnless(slot, stopped) {
 		return false
@@ -118,8 +126,18 @@ func (cat *Catalog) lockAndStep(x *Index, s *scan, stopped func() bool) bool {
 	if now, _ := store.SplitCursor(s.cursor.Load()); now != slot || s.done.Load() || x.closed.Load() {
 		return false
 	}
-	cat.step(s)
+	_, pos := store.SplitCursor(s.cursor.Load())
+	gathered = s.ahead.Gather(s.db, slot, pos, cat.covers)
+	if !gathered {
+		cat.step(s)
+	}
 	return true
+}
+
+// covers reports whether some index may want a key.
+func (cat *Catalog) covers(o *store.Obj) bool {
+	var few [4]*Index
+	return len(cat.state.Load().covering(few[:0], o.DB(), o.Key())) > 0
 }
 
 // replace puts x in the place of old, with the second index that newSecond makes, if any. It does nothing if st is out of date.

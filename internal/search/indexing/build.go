@@ -22,6 +22,8 @@ type scan struct {
 	scanned atomic.Int64
 	total   int
 	done    atomic.Bool
+
+	ahead store.Lookahead // belongs to Catalog.Run
 }
 
 const smallIndex, largerBy = 1000, 32

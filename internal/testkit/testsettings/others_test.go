@@ -7,7 +7,7 @@ var others = map[string]string{
 		maxclients protected-mode proto-max-bulk-len client-query-buffer-limit client-output-buffer-limit maxmemory-clients tls-port
 		tls-cert-file tls-key-file tls-key-file-pass tls-client-cert-file tls-client-key-file tls-client-key-file-pass
 		tls-ca-cert-file tls-ca-cert-dir tls-protocols tls-ciphers tls-auth-clients tls-auth-clients-user tls-replication tls-cluster
-		tls-session-caching tls-auto-reload-interval dialect redis-version dir databases daemonize supervised pidfile set-proc-title
+		tls-session-caching tls-auto-reload-interval dialect redis-version dir maxdisk-dir databases daemonize supervised pidfile set-proc-title
 		proc-title-template server_cpulist oom-score-adj oom-score-adj-values shutdown-timeout shutdown-on-sigint shutdown-on-sigterm
 		availability-zone import-mode requirepass aclfile acllog-max-len acl-pubsub-default enable-debug-command
 		enable-protected-configs cluster-announce-ip cluster-announce-port cluster-announce-tls-port cluster-announce-bus-port

@@ -19,7 +19,7 @@ func shrinks(from, to *health.Node) bool { return !from.Compresses() && to.Compr
 func meanGrowth(p *health.Picture, m Move) float64 {
 	from, to := p.ByID(m.From), p.ByID(m.To)
 	growth := from.HashGrowth(to) + from.Expansion(to)
-	return 1 + float64(growth)/float64(max(from.CountedMemory(), 1))
+	return 1 + float64(growth)/float64(max(from.DataSize(), 1))
 }
 
 // stringUsage describes the strings and hashes of one database of a node.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 // Intake is a node that is to receive keys, by a slot move, a restore or an import.
@@ -16,6 +17,7 @@ type Intake struct {
 	Node         *health.Node
 	Limit        int64 // 0: none
 	Added, Freed int64 // bytes
+	Unmovable    int64 // the part of Added that is known to be unable to move to a disk
 	// Keys are those from which the node may evict, as far as its policies allow, by database.
 	Keys   map[int]Size
 	Policy func(db int) config.EvictionPolicy
@@ -41,7 +43,15 @@ func NewIntake(n *health.Node) Intake {
 }
 
 // Excess returns by how many bytes the node would exceed its limit. It is negative if there is room.
-func (in *Intake) Excess() int64 { return in.Node.CountedMemory() - in.Freed + in.Added - in.Limit }
+func (in *Intake) Excess() int64 {
+	n := in.Node
+	excess := n.DataSize() - in.Freed + in.Added - in.Limit - n.DiskRoom()
+	if !n.UsesDisk() {
+		return excess
+	}
+	kept := 1 - float64(in.Freed)/float64(max(n.DataSize(), in.Freed, 1))
+	return max(excess, int64(kept*float64(n.Unmovable()))+in.Unmovable-in.Limit)
+}
 
 // Shortage returns the excess, and what the node can evict.
 func (in *Intake) Shortage() Shortage {
@@ -82,7 +92,7 @@ func (in *Intake) Guess(goes func(db int) bool) {
 	for _, n := range keys {
 		total += n
 	}
-	perKey := float64(in.Node.CountedMemory()) / float64(max(total, 1))
+	perKey := float64(in.Node.DataSize()) / float64(max(total, 1))
 	for db, n := range keys {
 		if goes(db) {
 			in.Freed += int64(perKey * float64(n))
@@ -104,6 +114,15 @@ func LimitName(n *health.Node) string {
 		return "container's memory limit for data"
 	}
 	return "maxmemory"
+}
+
+// DescribeLimit names a node's memory limit, and its maxdisk, with their sizes.
+func DescribeLimit(n *health.Node, limit int64) string {
+	text := LimitName(n) + " of " + terminal.Size(limit)
+	if n.UsesDisk() {
+		text += " (for keys and large collections) or its maxdisk of " + terminal.Size(n.MaxDisk())
+	}
+	return text
 }
 
 // NameDatabases lists databases with their eviction policies.

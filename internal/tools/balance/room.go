@@ -26,16 +26,18 @@ func (s Shortage) String() string {
 	if s.lacks != "" {
 		added += " (uncompressed, because it does not have " + s.lacks + " on)"
 	}
-	return fmt.Sprintf("%s uses %s and would receive about %s, which exceeds its %s of %s",
-		s.Node.Addr, terminal.Size(s.Node.CountedMemory()), added, LimitName(s.Node), terminal.Size(s.Node.MemoryLimit()))
+	return fmt.Sprintf("%s uses %s and would receive about %s, which exceeds its %s",
+		s.Node.Addr, terminal.Size(s.Node.DataSize()), added, DescribeLimit(s.Node, s.Node.MemoryLimit()))
 }
 
 // overfilled returns the targets that have no room for moves of the given sizes.
 func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all []Shortage) {
-	added, lacks := map[string]int64{}, map[string]string{}
+	added, unmovable, lacks := map[string]int64{}, map[string]int64{}, map[string]string{}
 	for _, m := range moves {
-		added[m.To] += int64(size(m))
-		if from, to := p.ByID(m.From), p.ByID(m.To); expands(from, to) {
+		from, to, bytes := p.ByID(m.From), p.ByID(m.To), size(m)
+		added[m.To] += int64(bytes)
+		unmovable[m.To] += int64(bytes * float64(from.Unmovable()) / float64(max(from.DataSize(), 1)))
+		if expands(from, to) {
 			lacks[m.To] = "string-compression"
 		} else if expandsIdle(from, to) {
 			lacks[m.To] = "compress-idle-after"
@@ -43,7 +45,7 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all [
 	}
 	for _, n := range p.Nodes {
 		in := NewIntake(n)
-		in.Added = added[n.ID]
+		in.Added, in.Unmovable = added[n.ID], unmovable[n.ID]
 		if in.Added > 0 && in.Limit > 0 && in.Excess() > 0 {
 			s := in.Shortage()
 			s.lacks = lacks[n.ID]
@@ -55,7 +57,7 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all [
 
 // SurelyFits reports whether the targets have room even for all that their sources hold.
 func SurelyFits(p *health.Picture, moves []Move) bool {
-	return len(overfilled(p, moves, func(m Move) float64 { return float64(p.ByID(m.From).CountedMemory()) * meanGrowth(p, m) })) == 0
+	return len(overfilled(p, moves, func(m Move) float64 { return float64(p.ByID(m.From).DataSize()) * meanGrowth(p, m) })) == 0
 }
 
 // CheckRoom returns an error if the moves would take a node past its memory limit, where it would evict

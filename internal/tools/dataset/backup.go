@@ -179,9 +179,9 @@ func RevisionOf(info map[string]string) uint8 {
 func MemoryOf(info map[string]string) (m archive.Memory) {
 	if m.Used = client.Number(info, "used_memory"); info["skein_version"] != "" {
 		m.Used += client.Number(info, "string_compression_saved_bytes") + client.Number(info, "hash_packing_saved_bytes") +
-			client.Number(info, "idle_compression_saved_bytes")
+			client.Number(info, "idle_compression_saved_bytes") + client.Number(info, "disk_used_bytes")
 		m.Indexes = client.Number(info, "search_used_memory_indexes")
-		m.Data = max(client.Number(info, "used_memory_dataset")-m.Indexes, 0)
+		m.Data = max(client.Number(info, "used_memory_dataset")+client.Number(info, "disk_used_bytes")-m.Indexes, 0)
 		m.Saved = max(client.Number(info, "string_compression_saved_bytes")-client.Number(info, "string_compression_dictionary_bytes"), 0)
 	}
 	return m

@@ -33,7 +33,7 @@ type Analysis struct {
 	Largest  []Key    `json:"largest"`
 	Warnings []string `json:"warnings"`
 	Measured int64    `json:"measured"`       // keys whose size was read, sampled or not
-	Used     int64    `json:"used,omitempty"` // used_memory of the primaries, with their other databases, indexes and buffers
+	Used     int64    `json:"used,omitempty"` // used_memory of the primaries, with their other databases, indexes, buffers and values on disk
 
 	Saved       int64  `json:"saved,omitempty"`       // by compression on the primaries, in all databases
 	Saving      *int64 `json:"saving,omitempty"`      // by string-compression, estimated for this database on the primaries that have it switched off
@@ -83,7 +83,7 @@ func (u *User) Analyze(ctx context.Context, q AnalysisQuery, report func(Analysi
 	}
 	if primaries := l.primaries(); !slices.ContainsFunc(primaries, func(n *health.Node) bool { return !n.Up }) {
 		for _, n := range primaries {
-			a.Used += n.Memory
+			a.Used += n.Memory + n.OnDisk
 			a.Saved += n.Saved
 		}
 	}

@@ -73,6 +73,7 @@ func (e *examination) run() []Finding {
 		if n.Up {
 			e.resources(n)
 			e.switchedOff(n)
+			e.valuesOnDisk(n)
 			e.compressedInUse(n)
 		}
 	}
@@ -426,6 +427,8 @@ func (e *examination) resources(n *Node) {
 	}
 	switch room := number(n.info["mem_container_room"]); {
 	case refused("OOM"):
+	case n.UsesDisk() && n.info["disk_nothing_to_move"] != "1": // its memory is always nearly full
+		e.diskNearlyFull(n)
 	case room > 0 && (n.MaxMemory == 0 || n.MaxMemory > room):
 		if n.Memory > room/10*9 && nothingToEvict(n.info) {
 			e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of the memory that its container allows for data, and cannot evict keys", n.title(), 100*n.Memory/room),

@@ -22,7 +22,7 @@ const (
 // seriesNames are the values that a point has for the cluster and for each shard, in order. From "run" on, they split
 // the mean latency into the run time and the waits for each waits.Cause.
 var seriesNames = [...]string{"ops", "p50", "p99", "memory", "maxMemory", "hitRate", "evictions", "clients", "lag",
-	"run", "wait-lock", "wait-aof", "wait-replica", "wait-throttle", "wait-memory", "wait-pause", "wait-node"}
+	"run", "wait-lock", "wait-aof", "wait-replica", "wait-throttle", "wait-memory", "wait-pause", "wait-node", "wait-disk"}
 
 // nodeValues is the number of values that a point has for each node: those of a Point.
 const nodeValues = 3

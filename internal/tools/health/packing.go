@@ -26,7 +26,7 @@ func (n *Node) HashGrowth(other *Node) int64 {
 
 // room reports a replica on which the data does not fit, once, and with the cause if that is known.
 func (e *examination) room(replica *Node) {
-	if !e.packing(replica) {
+	if !e.lacksDisk(replica) && !e.packing(replica) {
 		e.tooLargeToPromote(replica)
 	}
 }

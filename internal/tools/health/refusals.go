@@ -114,7 +114,11 @@ func (s *source) noteMemory() {
 	if s.info["mem_oom"] != "1" && !(overLimit && nothingToEvict(s.info)) {
 		return
 	}
-	switch room := number(s.info["mem_container_room"]); {
+	switch room, size := number(s.info["mem_container_room"]), number(s.info["maxdisk"]); {
+	case s.info["disk_write_failing"] == "1":
+		s.refuseWrites("OOM", "its memory is full, and it cannot write the file of maxdisk", failingDiskAdvice, "")
+	case size > 0 && number(s.info["disk_used_bytes"]) > number(s.info["disk_capacity_bytes"])/2 && s.info["disk_nothing_to_move"] != "1":
+		s.refuseWrites("OOM", "it has filled its memory and maxdisk, and cannot evict keys", moreDiskAdvice, moreDisk(size))
 	case room > 0 && (limit == 0 || limit > room):
 		s.refuseWrites("OOM", "it has reached the memory limit of its container and cannot evict keys",
 			"Delete keys, add a shard, or raise the container's memory limit.", "")

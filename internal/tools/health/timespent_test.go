@@ -30,7 +30,7 @@ func TestLatencyIncludesTheWaitsOfItsInterval(t *testing.T) {
 	two.add(now.since(old))
 	two.add(now.since(old))
 	got := fmt.Sprintf("p50 %.0f, p99 %.0f, means %.0f", two.quantile(0.5), two.quantile(0.99), two.appendMeans(nil))
-	if want := "p50 3, p99 249037, means [3 0 0 18000 0 0 0 0]"; got != want {
+	if want := "p50 3, p99 249037, means [3 0 0 18000 0 0 0 0 0]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 

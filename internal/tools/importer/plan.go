@@ -146,7 +146,7 @@ func (r *round) weigh(ctx context.Context, s *shard, scale *keysize.Scale, from 
 // sample measures some of the n keys of a database, and estimates the others. It errs on the low side, so that
 // a few large keys do not make an import seem impossible.
 func sample(l *link, db int, n int64, scale *keysize.Scale, d *transfer.Database) error {
-	var sizes []int64
+	var sizes, unmovable []int64
 	var texts []sampledValue
 	read := 0
 	err := scan(l, db, func(names []string) error {
@@ -160,6 +160,7 @@ func sample(l *link, db int, n int64, scale *keysize.Scale, d *transfer.Database
 			size := int64(len(name) + len(v.Str))
 			if scale != nil {
 				_, size, _ = scale.Measure([]byte(name), v.Str, 0) // 0 if the key has gone
+				unmovable = append(unmovable, min(scale.Unmovable(), size))
 				if text, isString := scale.Compressible(); len(text) > 0 {
 					texts = append(texts, sampledValue{[]byte(name), slices.Clone(text), size, isString})
 				}
@@ -171,6 +172,7 @@ func sample(l *link, db int, n int64, scale *keysize.Scale, d *transfer.Database
 		}
 		return nil
 	})
+	d.UnmovableBytes += estimateSum(unmovable, n)
 	if !errors.Is(err, errEnough) {
 		addCompressible(d, texts, nil, 0)
 		return err
@@ -187,6 +189,19 @@ func sample(l *link, db int, n int64, scale *keysize.Scale, d *transfer.Database
 		d.Bytes[slot] += int64(perSlot)
 	}
 	return nil
+}
+
+// estimateSum returns the sum of n numbers from a sample, whose largest stand only for themselves.
+func estimateSum(sample []int64, n int64) (sum int64) {
+	slices.Sort(sample)
+	others := float64(max(n-int64(len(sample)), 0)) / float64(max(len(sample), 1))
+	for i, x := range sample {
+		sum += x
+		if i < len(sample)*98/100 {
+			sum += int64(others * float64(x))
+		}
+	}
+	return sum
 }
 
 type sampledValue struct {

@@ -21,8 +21,9 @@ type Scale struct {
 	values rdb.Payloads
 	obj    store.Obj
 
-	text     []byte // see Compressible
-	isString bool
+	text      []byte // see Compressible
+	isString  bool
+	unmovable int64
 }
 
 // NewScale returns a scale for a server with these settings. Those that Skein does not accept keep their defaults.
@@ -51,7 +52,7 @@ func (s *Scale) Close() {
 
 // Measure returns the type and the size of a key whose value is a payload of DUMP.
 func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, size int64, err error) {
-	s.text = s.text[:0]
+	s.text, s.unmovable = s.text[:0], 0
 	heldBefore := s.heap.Used()
 	v, err := s.values.Open(payload, s.store.Types)
 	if err == nil {
@@ -63,7 +64,7 @@ func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, si
 	db, outside := s.store.DB(0), s.heap.Used()-heldBefore
 	s.values.Create(db, 0, store.Hash(name), name, expireAtMs, 0, &s.obj)
 	defer db.DeleteIn(&s.obj, false)
-	s.isString = s.obj.Type() == store.String
+	s.isString, s.unmovable = s.obj.Type() == store.String, int64(s.obj.UnmovableBytes())
 	if (s.isString || s.obj.Compressible()) && compress.Eligible(s.obj.Bytes()) {
 		s.text = append(s.text, s.obj.Bytes()...)
 	}
@@ -88,6 +89,9 @@ func (s *Scale) measureBlock(newNameBytes int64) int64 {
 	}
 	return record + newNameBytes
 }
+
+// Unmovable returns how many bytes of the key that was measured last would stay in memory with maxdisk.
+func (s *Scale) Unmovable() int64 { return s.unmovable }
 
 // Compressible returns the value that was measured last, as it lies in memory, if a server may compress it. Otherwise the
 // result is empty. It is valid until the next Measure.

@@ -109,6 +109,7 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		n.payload = rdb.AppendPayload(n.payload[:0], k.Type, k.Body)
 		_, measured, _ := n.scale.Measure(k.Name, n.payload, k.ExpireAtMs) // the target judges a value that cannot be built
 		memory = cmp.Or(measured, memory)
+		d.UnmovableBytes += min(n.scale.Unmovable(), memory)
 		if text, isString := n.scale.Compressible(); len(text) > 0 {
 			d.AddCompressible(int(slot), k.Name, text, isString, memory, 1)
 			if isString {

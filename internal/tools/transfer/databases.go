@@ -18,10 +18,11 @@ type Database struct {
 	Unsharded bool
 	Keys      int64
 	// Bytes is the memory of the keys, by the slot of their names.
-	Bytes         map[int]int64
-	ExpiringBytes int64 // of those with a TTL
-	IndexBytes    int64 // as at the source
-	KnownSaving   int64 // what string-compression saved at the source, at least
+	Bytes          map[int]int64
+	ExpiringBytes  int64 // of those with a TTL
+	UnmovableBytes int64 // of those, what would stay in memory with maxdisk, at least
+	IndexBytes     int64 // as at the source
+	KnownSaving    int64 // what string-compression saved at the source, at least
 
 	strings, records compressible // records are those of all other types
 }

@@ -28,8 +28,9 @@ type room struct {
 func (r *room) add(db int, d *Database, bytes int64, saved savings) {
 	share := float64(bytes) / float64(max(d.keyBytes(), 1))
 	indexes := int64(share * float64(d.IndexBytes))
+	r.Unmovable += indexes + int64(share*float64(d.UnmovableBytes))
 	r.savings = r.savings.plus(saved)
-	if r.compression.Any() {
+	if r.compression.Any() && !r.Node.UsesDisk() { // values on a disk are not compressed
 		bytes = max(bytes-saved.with(r.compression), 0)
 		share = float64(bytes) / float64(max(d.keyBytes(), 1))
 	}
@@ -114,7 +115,7 @@ func (p *Plan) weigh(r *room) error {
 		return same
 	})
 	if err == nil && len(r.Keys) == 0 && r.Freed > 0 { // all keys go, and MEMORY USAGE only samples large ones
-		r.Freed = max(r.Freed, client.Number(p.t.InfoOf(r.Node.Addr), "used_memory_dataset"))
+		r.Freed = max(r.Freed, datasetSize(p.t.InfoOf(r.Node.Addr)))
 	}
 	if client.Refused(err) || errors.Is(err, balance.ErrRefused) {
 		note(&p.Warnings, "the room at %s is only guessed from its numbers of keys: %v", r.Node.Addr, err)
@@ -124,6 +125,10 @@ func (p *Plan) weigh(r *room) error {
 		return nil
 	}
 	return err
+}
+
+func datasetSize(info map[string]string) int64 {
+	return client.Number(info, "used_memory_dataset") + client.Number(info, "disk_used_bytes")
 }
 
 // judge decides about a primary that gets close to its limit.
@@ -139,10 +144,10 @@ func (p *Plan) judge(r *room) error {
 	}
 
 	facts := fmt.Sprintf("%s would get about %s of data", addr, terminal.Size(r.Added))
-	if kept := r.Node.CountedMemory() - r.Freed; kept > r.Limit/10 {
+	if kept := r.Node.DataSize() - r.Freed; kept > r.Limit/10 {
 		facts += " beside the " + terminal.Size(kept) + " that it keeps using"
 	}
-	limit := balance.LimitName(r.Node) + " of " + terminal.Size(r.Limit)
+	limit := balance.DescribeLimit(r.Node, r.Limit)
 	overruled := false
 	if excess > short.Evictable && p.o.AssumeRoom {
 		overruled = true

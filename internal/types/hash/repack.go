@@ -118,3 +118,37 @@ func markMap(o *store.Obj) {
 		hashTable(o).Mark()
 	}
 }
+
+var _ store.PackingLayout = tableLayout{}
+
+// PackedLen implements store.PackingLayout, for a table that is one only because of a few long values, such as an embedding.
+// It leaves out those that Repack handles, or that would be listed in another order as a block (order.go).
+func (tableLayout) PackedLen(a ds.Arena, v []byte) (size int) {
+	t := ds.OpenTable(a, v)
+	if t.Len() > maxPackedFields || t.Marked() {
+		return 0
+	}
+
+	recordNames := true
+	for field, value := range t.Each {
+		size += ds.LPSizeAtMost(field) + ds.LPSizeAtMost(value)
+		recordNames = recordNames && isRecordName(field)
+	}
+	const slack = 2 * maxPackedFields * (10 + 20) // of LPSizeAtMost, and of numbers, which a block does not keep as text
+	if fits, _ := tableFitsBlock(t, maxRepackedMapEntry); fits || (recordNames && size <= maxPackedBytes+slack) {
+		return 0
+	}
+	return ds.LPEmptySize + size
+}
+
+// Pack implements store.PackingLayout. The block may exceed maxPackedBytes; a write that adds to it makes it a table again.
+func (l tableLayout) Pack(o *store.Obj) {
+	t := hashTable(o)
+	n, block := t.Len(), ds.SliceBuf{B: make([]byte, 0, l.PackedLen(o.Arena(), o.Bytes()))}
+	ds.LPInit(&block)
+	for field, value := range t.Each {
+		ds.LPAppendPair(&block, field, value)
+	}
+	copy(o.Reset(packed, len(block.B)), block.B)
+	addSaved(o, saving(packed, n, 0))
+}

@@ -2,6 +2,7 @@ package json
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/skeindb/skein/internal/command"
@@ -467,7 +468,7 @@ func (c *call) debug(number func(n node) int) {
 func debugMemory(c *call) {
 	c.debug(func(n node) int {
 		if n.depth == 0 {
-			return c.o.MemUsed()
+			return c.o.SizeSampled(math.MaxInt)
 		}
 		return c.d.end(n) - n.start
 	})

@@ -111,7 +111,7 @@ func tableBytes(set *store.Obj) int64 {
 	if set.Layout() == hashtable {
 		perMember = 16 // the old table during a resize
 	}
-	return int64(set.MemSampled(1) + setLen(set)*perMember)
+	return int64(set.SizeSampled(1) + setLen(set)*perMember)
 }
 
 // findSets finds the n sets in the arguments from position from on. A set without a key

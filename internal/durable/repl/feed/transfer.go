@@ -439,7 +439,7 @@ func (t *transfer) abandoned() bool {
 func (t *transfer) write(snap *store.Snapshot, c *rdb.Collector, at *rdb.ReplInfo, states string, s *local.Settings) error {
 	w := rdb.NewWriter(t, rdb.WriterOptions{Version: c.Version(), Compress: s.Compress, Checksum: s.Checksum})
 	info := rdb.Info{ServerVersion: t.r.e.Env.RedisVersion(), CreatedSec: t.r.clock.Now().Unix(), SlotStates: states, SlotTask: t.slotTask, Repl: at,
-		SlotDivisions: t.divisions, Origin: t.r.log.Origin(), Ancestors: t.r.log.Ancestors().String(), UsedMemory: t.r.e.Store.Heap.Used()}
+		SlotDivisions: t.divisions, Origin: t.r.log.Origin(), Ancestors: t.r.log.Ancestors().String(), UsedMemory: t.r.e.Store.DataBytes()}
 	if err := c.Write(snap, w, &info); err != nil {
 		return err
 	}

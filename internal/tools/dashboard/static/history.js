@@ -88,8 +88,8 @@ const percent = share => `${+(100 * share).toFixed(1)}%`;
 const historyCharts = [
   ['Operations per second', { ops: 'On primaries' }, number],
   ['Latency, with waits', { p50: 'p50', p99: 'p99' }, micros],
-  ['Mean latency by cause', { run: 'Running', 'wait-lock': 'Locks', 'wait-aof': 'Disk', 'wait-replica': 'Replicas', 'wait-throttle': 'Slowed writes',
-    'wait-memory': 'Memory', 'wait-pause': 'Pauses', 'wait-node': 'Other nodes' }, micros],
+  ['Mean latency by cause', { run: 'Running', 'wait-lock': 'Locks', 'wait-aof': 'Append-only file', 'wait-replica': 'Replicas', 'wait-throttle': 'Slowed writes',
+    'wait-memory': 'Memory', 'wait-pause': 'Pauses', 'wait-node': 'Other nodes', 'wait-disk': 'Values on disk' }, micros],
   ['Memory of primaries', { memory: 'Used', maxMemory: 'Limit' }, bytes],
   ['Hit rate', { hitRate: 'Found' }, percent, [0, 1]],
   ['Evictions per second', { evictions: 'Keys' }, number],

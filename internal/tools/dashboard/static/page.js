@@ -160,6 +160,7 @@ function row(n) {
     make('small', { textContent: n.up ? bytes(n.memory) + (n.maxMemory ? ` of ${bytes(n.maxMemory)}` : '') : '' }),
     make('small', { textContent: n.up ? count(n.clients, 'client') : '' }));
   if (n.up && n.compressionSaved) b.append(make('small', { className: 'saved', textContent: `Compression saves ${bytes(n.compressionSaved)}` }));
+  if (n.up && n.onDisk) b.append(make('small', { className: 'saved', textContent: `${bytes(n.onDisk)} of values on disk` }));
   b.dataset.addr = n.addr;
   b.setAttribute('aria-label', `${role(n).toLowerCase()} ${name(n.addr)}, ${what}`);
   b.onclick = () => look(n.addr);

@@ -1,0 +1,253 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"math"
+	mathrand "math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/test/bench/rig"
+)
+
+const (
+	diskValueBytes = 1000
+	diskHotKeys    = 1000
+)
+
+// kvrocksScript starts the program $0 with the port and the folder that the rig has meant for Skein.
+const kvrocksScript = `while [ "$1" != --port ]; do shift; done
+exec "$0" --port "$2" --bind 127.0.0.1 --dir "$6" --workers 16 --rocksdb.block_cache_size 96 --rocksdb.compression no \
+	--rocksdb.write_options.disable_wal yes --rocksdb.write_buffer_size 16 --rocksdb.max_write_buffer_number 3`
+
+// onDisk measures a node that holds ten times its memory with maxdisk.
+func onDisk(r *rig.Rig) {
+	limitMB := r.Flags.Int("limit", 320, "megabytes of the control group")
+	length := r.Flags.Duration("time", 3*time.Second, "the length of each load")
+	kvrocks := r.Flags.String("kvrocks", "kvrocks", "the program of Kvrocks")
+	only := r.Flags.String("only", "disk,slow,memory,kvrocks", "the servers: Skein with maxdisk, the same with 100 µs added to each read, Skein without a limit, Kvrocks")
+	files := r.Flags.Bool("files", true, "also measure a snapshot and a restart")
+	r.Parse("--limit=128", "--time=300ms", "--only=disk")
+	r.PinSelf()
+	runtime.GOMAXPROCS(1)
+
+	keys := *limitMB * 10_500
+	withDisk := r.Skein.With("--maxdisk", fmt.Sprint(*limitMB*20, "mb"))
+	for name := range strings.SplitSeq(*only, ",") {
+		p, known := map[string]rig.Program{"disk": withDisk, "slow": withDisk.With("--debug-disk-delay", "100"), "memory": r.Skein,
+			"kvrocks": r.Skein.Under("sh", "-c", kvrocksScript, *kvrocks)}[name]
+		if !known {
+			rig.Check(fmt.Errorf("--only: no server is called %q", name))
+		}
+
+		func() {
+			if name != "memory" {
+				group := memoryGroup(int64(*limitMB) << 20)
+				defer os.Remove(group)
+				p = p.Under("sh", "-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, group)
+			}
+			rig.Caption("Server %q with %v strings of 1,000 random bytes", name, keys)
+			rig.Header("Load", "Requests/s", "Median ms", "p99 ms", "Longest ms", "Server CPU µs")
+			d := diskRun{s: r.Start(p), keys: keys, length: *length}
+			defer func() { d.s.Remove() }()
+			d.loads(func() {
+				if *files && name != "kvrocks" {
+					d.saveAndRestart(r, p)
+				}
+			})
+			if name == "disk" || name == "slow" {
+				d.figures()
+			}
+		}()
+	}
+}
+
+// memoryGroup makes a control group below that of this process, and returns its folder.
+func memoryGroup(limit int64) (dir string) {
+	top, file := "", "memory.max"
+	for line := range strings.Lines(string(rig.Must(os.ReadFile("/proc/self/cgroup")))) {
+		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if f[1] == "memory" {
+			top, file = "/sys/fs/cgroup/memory"+f[2], "memory.limit_in_bytes"
+			break
+		}
+		if f[1] == "" {
+			top = "/sys/fs/cgroup" + f[2]
+		}
+	}
+
+	dir = rig.Must(os.MkdirTemp(top, "skein-bench-"))
+	if err := os.WriteFile(filepath.Join(dir, file), []byte(strconv.FormatInt(limit, 10)), 0o644); err != nil {
+		rig.Check(errors.Join(err, os.Remove(dir)))
+	}
+	return dir
+}
+
+// diskRun is the loads on one server.
+type diskRun struct {
+	s      *rig.Server
+	keys   int
+	length time.Duration
+}
+
+// diskLoad is some clients that each send pipelines of one depth.
+type diskLoad struct {
+	name           string
+	clients, depth int
+	next           func() (key int, write bool) // a negative key ends the client
+	perSecond      float64                      // of all clients; 0 for as fast as they can
+}
+
+func (d *diskRun) loads(files func()) {
+	hot := func() (int, bool) { return mathrand.IntN(diskHotKeys) * (d.keys / diskHotKeys), false }
+	cold := func() (int, bool) { return mathrand.IntN(d.keys), false }
+	coldSet := func() (int, bool) { return mathrand.IntN(d.keys), true }
+	zipf := func() (int, bool) {
+		const rest = 1 - 0.99
+		rank := math.Pow((math.Pow(float64(d.keys), rest)-1)*mathrand.Float64()+1, 1/rest)
+		return int(rank) * 1_000_003 % d.keys, mathrand.IntN(20) == 0
+	}
+
+	made := 0
+	d.run(time.Hour, diskLoad{name: "New keys, a pipeline of 500", clients: 1, depth: 500, next: func() (int, bool) {
+		if made == d.keys {
+			return -1, false
+		}
+		made++
+		return made - 1, true
+	}})
+	d.run(d.length/2, diskLoad{clients: 8, depth: 32, next: hot})
+	d.run(d.length, diskLoad{name: "Hot GET, 50 clients", clients: 50, depth: 1, next: hot})
+	d.run(d.length, diskLoad{name: "Hot GET, 8 pipelines of 32", clients: 8, depth: 32, next: hot})
+	d.run(d.length, diskLoad{name: "Cold GET, one client", clients: 1, depth: 1, next: cold})
+	most := d.run(d.length, diskLoad{name: "Cold GET, 50 clients", clients: 50, depth: 1, next: cold})
+	d.run(d.length, diskLoad{name: "Cold GET, 8 pipelines of 32", clients: 8, depth: 32, next: cold})
+	d.run(d.length, diskLoad{name: "Hot GET beside a third of the cold rate", clients: 1, depth: 1, next: hot, perSecond: 1000},
+		diskLoad{clients: 10, depth: 1, next: cold, perSecond: most / 3})
+	d.run(d.length, diskLoad{clients: 8, depth: 32, next: zipf})
+	d.run(d.length, diskLoad{name: "Zipf 0.99 with 5% SET, 50 clients", clients: 50, depth: 1, next: zipf})
+	files()
+	d.run(d.length, diskLoad{name: "Cold SET, 50 clients", clients: 50, depth: 1, next: coldSet})
+	d.run(d.length, diskLoad{name: "Cold SET, 8 pipelines of 32", clients: 8, depth: 32, next: coldSet})
+}
+
+// run runs loads side by side, prints the results of the first if that has a name, and returns its rate.
+func (d *diskRun) run(length time.Duration, loads ...diskLoad) (perSecond float64) {
+	var clients []*diskClient
+	for _, load := range loads {
+		for range load.clients {
+			clients = append(clients, &diskClient{load: load, conn: rig.Must(net.Dial("tcp", d.s.Addr()))})
+		}
+	}
+	began, cpu := time.Now(), d.s.CPUNanos()
+	rig.Together(clients, func(_ int, c *diskClient) { c.run(began, length) })
+	seconds, cpu := time.Since(began).Seconds(), d.s.CPUNanos()-cpu
+
+	var millis []float64
+	for _, c := range clients[:loads[0].clients] {
+		millis = append(millis, c.millis...)
+	}
+	slices.Sort(millis)
+	n := len(millis)
+	requests := float64(n * loads[0].depth)
+	if len(loads) > 1 {
+		cpu = 0
+	}
+	if loads[0].name != "" {
+		rig.Figures(loads[0].name, requests/seconds, millis[n/2], millis[n*99/100], millis[n-1], cpu/1000/requests)
+	}
+	return requests / seconds
+}
+
+type diskClient struct {
+	load   diskLoad
+	conn   net.Conn
+	millis []float64 // of each pipeline
+}
+
+// run checks that each value begins with its key.
+func (c *diskClient) run(began time.Time, length time.Duration) {
+	defer c.conn.Close()
+	noise := make([]byte, 64<<10)
+	rand.Read(noise)
+	in := bufio.NewReaderSize(c.conn, 64<<10)
+	var out []byte
+	var reads []int // where the key of each command is in out, or -1 for a write
+
+	for more := true; more && time.Since(began) < length; {
+		if c.load.perSecond > 0 {
+			due := float64(len(c.millis)*c.load.clients*c.load.depth) / c.load.perSecond
+			time.Sleep(time.Duration(due*float64(time.Second)) - time.Since(began))
+		}
+		for out, reads = out[:0], reads[:0]; len(reads) < c.load.depth; {
+			key, write := c.load.next()
+			if more = key >= 0; !more {
+				break
+			}
+			if !write {
+				out = append(out, "*2\r\n$3\r\nGET\r\n$16\r\n"...)
+				reads, out = append(reads, len(out)), append(appendDiskKey(out, key), "\r\n"...)
+				continue
+			}
+			out = append(appendDiskKey(append(out, "*3\r\n$3\r\nSET\r\n$16\r\n"...), key), "\r\n$1000\r\n"...)
+			out = append(appendDiskKey(out, key), noise[mathrand.IntN(len(noise)-diskValueBytes):][:diskValueBytes-16]...)
+			reads, out = append(reads, -1), append(out, "\r\n"...)
+		}
+
+		sent := time.Now()
+		rig.Must(c.conn.Write(out))
+		for _, at := range reads {
+			line := rig.Must(in.ReadSlice('\n'))
+			if line[0] == '-' || (at >= 0 && (string(line) != "$1000\r\n" || !bytes.Equal(rig.Must(in.Peek(16)), out[at:at+16]))) {
+				rig.Check(fmt.Errorf("%s: a wrong reply that begins with %q", c.load.name, line))
+			}
+			if at >= 0 {
+				rig.Must(in.Discard(diskValueBytes + 2))
+			}
+		}
+		c.millis = append(c.millis, time.Since(sent).Seconds()*1000)
+	}
+}
+
+// appendDiskKey appends a key of 16 bytes.
+func appendDiskKey(dst []byte, n int) []byte {
+	return strconv.AppendInt(append(dst, "key:"...), 100_000_000_000+int64(n), 10)
+}
+
+func (d *diskRun) saveAndRestart(r *rig.Rig, p rig.Program) {
+	dir := d.s.Do("CONFIG", "GET", "dir").Elems[1].Text()
+	defer os.RemoveAll(dir)
+	began := time.Now()
+	d.s.Do("BGSAVE")
+	d.s.AwaitText("rdb_bgsave_in_progress:0", "INFO", "persistence")
+	rig.Row("BGSAVE", fmt.Sprintf("%.1f s", time.Since(began).Seconds()), "", "", "", "")
+
+	d.s.Shutdown()
+	began = time.Now()
+	d.s = r.Start(p, "--dir", dir)
+	rig.Row("Restart", fmt.Sprintf("%.1f s", time.Since(began).Seconds()), "", "", "", "")
+	if keys := d.s.Do("DBSIZE").Int; keys != int64(d.keys) {
+		rig.Check(fmt.Errorf("%d of %d keys are left after the restart", keys, d.keys))
+	}
+	rig.Check(os.Remove(filepath.Join(dir, "dump.rdb")))
+}
+
+// figures prints the state of the file, and then moves all values there to weigh the keys.
+func (d *diskRun) figures() {
+	s := d.s
+	rig.Caption("The file takes %.2f times its values, and %v of %v reads have waited under a lock", s.Info("disk_file_bytes")/s.Info("disk_used_bytes"),
+		int(s.Info("disk_waits_under_lock")), int(s.Info("disk_reads")))
+	s.Do("CONFIG", "SET", "maxmemory", fmt.Sprint(40*d.keys))
+	rig.Await("all values are on the disk", func() bool { return s.Info("disk_values") == float64(d.keys) })
+	rig.Caption("A cold key of 16 bytes takes %.1f bytes of memory", (s.Info("used_memory")-s.Info("used_memory_startup"))/float64(d.keys))
+}
