@@ -85,6 +85,9 @@ func (e *Env) FitsContainer(n int64) bool {
 	return n <= small || e.ContainerRoom.Load() == 0 || n <= e.Headroom()
 }
 
+// HeapShard returns the shard in which to build a value for the key in argument i, so that commands on other keys need not wait.
+func (c *Ctx) HeapShard(i int) int { return store.StripeOf(c.key(i).Slot) }
+
 // Unclaim ends a claim of n bytes.
 func (c *Ctx) Unclaim(n int64) { c.DB.Store().Heap.Unclaim(n) }
 

@@ -55,7 +55,7 @@ func Store(c *command.Ctx, i int, event string, elements iter.Seq[[]byte]) {
 		n++
 		if layout == listpack && !quicklist.NodeFits(fill, len(lp.B)+ds.LPElemSize(e), n) {
 			layout = linked
-			q = quicklist.Init(ds.Arena{Heap: c.DB.Store().Heap}, hdr[:])
+			q = quicklist.Init(ds.Arena{Heap: c.DB.Store().Heap, Shard: c.HeapShard(i)}, hdr[:])
 			q.AppendPacked(lp.B, fill)
 		}
 		if layout == listpack {

@@ -284,7 +284,7 @@ func (r *zsetResult) store(c *command.Ctx, i int, event string) {
 			return
 		}
 		defer c.Unclaim(need)
-		z := ds.InitZSet(ds.Arena{Heap: c.DB.Store().Heap}, hdr[:])
+		z := ds.InitZSet(ds.Arena{Heap: c.DB.Store().Heap, Shard: c.HeapShard(i)}, hdr[:])
 		z.Reserve(n)
 		for _, e := range r.entries {
 			z.Set(e.member, e.score)
