@@ -14,6 +14,9 @@ type Core struct {
 // slice for each short step of the work. The caller must not hold locks.
 func (c *Core) Offer() { c.offer(yieldThread) }
 
+// Thread lets the threads run that wait for this core.
+func Thread() { yieldThread() }
+
 func (c *Core) offer(yield func()) {
 	began := time.Now()
 	if began.Before(c.next) {

@@ -16,6 +16,16 @@ func NoteRequest() {
 	}
 }
 
+// lookAtRequests returns a number that differs from the last one if a client has sent something since.
+func lookAtRequests() uint64 {
+	n := requests.Load()
+	if n%2 == 1 {
+		requests.CompareAndSwap(n, n+1)
+		n++
+	}
+	return n
+}
+
 // lullAfter is how long clients must have been silent for a lull.
 const lullAfter = 20 * time.Millisecond
 
@@ -28,11 +38,7 @@ type Lull struct {
 
 // Lasts reports whether the work may go on without yielding. It does not for longer than a long turn.
 func (l *Lull) Lasts() bool {
-	now, n := time.Now(), requests.Load()
-	if n%2 == 1 {
-		requests.CompareAndSwap(n, n+1)
-		n++
-	}
+	now, n := time.Now(), lookAtRequests()
 	if n != l.requests && !l.yieldedAt.IsZero() {
 		l.heardAt = now
 	}

@@ -105,6 +105,7 @@ var _ store.Sink = (*Collector)(nil)
 // encoder is what one goroutine needs to encode records.
 type encoder struct {
 	buf   []byte
+	keys  int // in buf
 	trial compressionTrial
 }
 
@@ -112,20 +113,32 @@ type encoder struct {
 // walk compresses a value.
 func (c *Collector) Record(db int, o *store.Obj) {
 	e := c.takeEncoder()
-	e.buf = e.trial.append(e.buf[:0], func(dst []byte, compress bool) []byte {
+	c.encode(e, o)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.collect(db, e)
+	c.encoders = append(c.encoders, e)
+}
+
+// encode adds a record to those of e.
+func (c *Collector) encode(e *encoder, o *store.Obj) {
+	e.keys++
+	e.buf = e.trial.append(e.buf, func(dst []byte, compress bool) []byte {
 		if compress {
 			return AppendRecord(dst, o, &c.opts)
 		}
 		return AppendRecord(dst, o, &c.plain)
 	})
-	c.mu.Lock()
-	defer c.mu.Unlock()
+}
+
+// collect takes the records of e, which are at least one. The caller holds c.mu.
+func (c *Collector) collect(db int, e *encoder) {
 	c.enter(db)
-	c.buf = append(c.buf, e.buf...)
+	c.buf, c.keys = append(c.buf, e.buf...), c.keys+e.keys-1
+	e.buf, e.keys = e.buf[:0], 0
 	if cap(e.buf) > keepWindow {
 		e.buf = nil
 	}
-	c.encoders = append(c.encoders, e)
 }
 
 func (c *Collector) takeEncoder() *encoder {

@@ -103,6 +103,13 @@ func (ss *snapshotState) moved(old mem.Ref, o *Obj) {
 	}
 }
 
+// queued returns the number of readings that are not finished.
+func (r *readings) queued() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.queue)
+}
+
 // any reports whether values are being read that are in db, or were in it when it was
 // cleared. The caller holds the global lock.
 func (r *readings) any(db *DB) bool {
