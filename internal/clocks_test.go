@@ -26,7 +26,7 @@ const wallReadings = `
 	when keys expire: migration.bykey.Settler.withKey migration.bykey.Settler.carryOut search.*.Catalog.now expire.Expirer.expireAll expire.Expirer.expireLocalKey expire.Expirer.Awaited expire.Expirer.Help expire.Expirer.Reclaim engine.Engine.collectKeyspace
 	when keys of a file expire: aside.Keeper.allExpired aside.Keeper.surveyRDB aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.follow.Replica.loadOptions
 	when keys were used: evict.Evictor.makeRoom recompress.Repacker.shrink spill.hand.visit snapshot.Dataset.Begin migration.byslot.Mover.newExporter
-	for a command that begins or goes on: engine.Session.retry engine.Session.relock engine.Session.Replay engine.Session.pauseBatch
+	for a command that begins or goes on: engine.Session.retry engine.Session.relock engine.Session.Replay engine.Backlog.admit engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.feed.Replicas.Confirm repl.Repl.publish
 	a deadline that is over: progress.Conn.check netio.longAgo migration.byslot.exporter.connect
 	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.expired restorer.restore.countMissing
@@ -148,7 +148,7 @@ func readsWall(s *ast.SelectorExpr) bool {
 	case "UnixMilli", "UnixMicro", "UnixNano":
 		return true
 	case "Round":
-		return of != "math"
+		return of != "math" && of != "rounds"
 	case "Now":
 		return slices.Contains([]string{"e", "eng", "engine", "Engine"}, of)
 	}

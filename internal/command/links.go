@@ -23,8 +23,11 @@ const (
 
 // MayLink reports whether AddLinks can find a lock other than a key's own.
 func (e *Env) MayLink(st *store.Store) bool {
-	return st.FarLinks() || len(e.Limits().Modules.SeriesCompactions) > 0
+	return st.FarLinks() || e.Limits().LinksByPolicy()
 }
+
+// LinksByPolicy reports whether a new value may get links that no command has asked for.
+func (l *Limits) LinksByPolicy() bool { return len(l.Modules.SeriesCompactions) > 0 }
 
 // AddLinks adds to set the locks of the keys that a key's value names, or will name if a command creates
 // it. The caller holds the key's lock.

@@ -95,7 +95,12 @@ func (r replStorage) BeforeLoad(with follow.Replacement) {
 	r.s.aof.SwitchOff()
 }
 
-func (r replStorage) Promoted() { r.s.resumeAOF() }
+func (r replStorage) Promoted(outdated bool) {
+	if outdated {
+		r.s.aof.Outdate()
+	}
+	r.s.resumeAOF()
+}
 
 func (r replStorage) AfterLoad(ok bool) {
 	r.s.freeBuffers()

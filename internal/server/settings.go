@@ -42,6 +42,10 @@ func (s *Server) followConfig() {
 		s.engine.Effects.SetNotify(f)
 		return nil
 	}, "notify-keyspace-events")
+	follow(func() error {
+		s.engine.ForcedRounds.Store(c.DebugReplayRounds.Get())
+		return nil
+	}, "debug-replay-rounds")
 	s.enforceLimits()
 	c.OnSet(func([]config.Change) error { // before Reopen, which needs it
 		if err := s.tls.Reload(); err != nil {

@@ -2,7 +2,7 @@
 // value or a full link exceeds it although nothing is broken. A Conn fails only when no byte has moved in
 // either direction for its limit.
 //
-// Read progress.go (Conn), queue.go (bytes that wait in the kernel) and mark.go (for code that polls).
+// Read progress.go (Conn), queue.go and arrived.go (bytes that wait in the kernel), and mark.go (for code that polls).
 package progress
 
 import (

@@ -90,3 +90,14 @@ func (m *Mutex) spin(pause func()) (locked bool) {
 	m.stuck.Store(true)
 	return false
 }
+
+// Until spins for about 10 µs at most, and reports whether a condition has come true meanwhile.
+func Until(condition func() bool) bool {
+	for range mostTries / 5 {
+		if condition() {
+			return true
+		}
+		pause()
+	}
+	return false
+}

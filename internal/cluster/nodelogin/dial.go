@@ -208,16 +208,20 @@ func (l *Logins) UntilRotation(stream io.ReadWriteCloser, conn net.Conn, id mode
 	if secret == "" {
 		return stream
 	}
-	return &guardedStream{stream, l, id, hostOf(conn), secret}
+	return &guardedStream{stream, conn, l, id, hostOf(conn), secret}
 }
 
 type guardedStream struct {
 	io.ReadWriteCloser
+	conn   net.Conn
 	logins *Logins
 	id     model.NodeID
 	host   string
 	secret string
 }
+
+// NetConn returns the connection under the stream.
+func (g *guardedStream) NetConn() net.Conn { return g.conn }
 
 func (g *guardedStream) Read(b []byte) (int, error) {
 	n, err := g.ReadWriteCloser.Read(b)

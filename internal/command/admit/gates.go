@@ -59,6 +59,8 @@ func (c *Check) checkGates() Verdict {
 		return c.Refuse(ErrOnlyListens(r.Spec))
 	case g&gate.Stale != 0 && r.All&command.Stale == 0:
 		return c.refusePassing(errMasterDown)
+	case g&gate.Diverged != 0 && usesData(r):
+		return c.refusePassing(errDiverged)
 	case g.PostponesLoading() && r.All&command.Loading == 0:
 		return c.waitFor(c.Server.Gates.WaitForStart())
 	case g&(gate.Loading|gate.OtherData|gate.AsyncLoading) != 0 && !passesLoad(g, r):
@@ -108,6 +110,11 @@ func (c *Check) beginsWatch() bool {
 	return c.Request.Spec.Proxy == command.Watches && c.Terms.View.Cluster && first
 }
 
+// usesData reports whether a request may read or write keys, or anything else that is replicated.
+func usesData(r *request.Request) bool {
+	return r.All&(command.ReadOnly|command.Write|command.ShowsData) != 0 || r.RunsScript()
+}
+
 // passesLoad reports whether a command runs although data is being loaded.
 func passesLoad(g gate.Set, r *request.Request) bool {
 	switch {
@@ -153,7 +160,7 @@ func (c *Check) checkPauses() (w gate.Wait, stops bool) {
 func (c *Check) checkImport() Verdict {
 	g, f, keys := c.Terms.Gates, c.Request.Spec.Flags, c.Request.Ctx.Keys
 	bringsFunctions := c.Client.Rule().Gates == clients.PullGates && f&command.RestoresFunctions != 0
-	bringsKeys := f&(command.Write|command.ReplicatedRead|command.WritesCache) != 0 && len(keys) > 0
+	bringsKeys := BringsKeys(c.Request.Spec) && len(keys) > 0
 	switch {
 	case f&(command.SyncsSlots|command.SelectsDB) != 0:
 		return Admitted
@@ -169,10 +176,28 @@ func (c *Check) checkImport() Verdict {
 		return c.Refuse(*c.Terms.misconf)
 	}
 
-	for _, k := range keys {
-		if !c.Server.Store.SlotArriving(k.Slot) {
-			return c.Refuse(errNotImporting)
-		}
+	if text := c.Server.ImportRefusal(keys); text != "" {
+		return c.Refuse(text)
 	}
 	return c.waitIf(c.Server.Gates.Check(g, &gate.Request{Access: gate.Writes}))
+}
+
+// BringsKeys reports whether an import may run a command that has keys.
+func BringsKeys(spec *command.Spec) bool {
+	return spec.Flags&(command.Write|command.ReplicatedRead|command.WritesCache) != 0
+}
+
+// ImportsFreely reports whether such a command depends on nothing but ImportRefusal, once keys have been evicted for it.
+func ImportsFreely(g gate.Set) bool {
+	return g&(gate.Replica|gate.Loading|gate.OOM|gate.Misconf|gate.Asleep) == 0 && !g.AnyPause()
+}
+
+// ImportRefusal returns the error for an import's command on some keys, or "". The caller holds their locks.
+func (s *Server) ImportRefusal(keys []command.Key) string {
+	for _, k := range keys {
+		if !s.Store.SlotArriving(k.Slot) {
+			return errNotImporting
+		}
+	}
+	return ""
 }

@@ -135,7 +135,7 @@ func (t *Terms) unsafeToWrite() string {
 const settingGates = gate.ReadOnly | gate.Stale | gate.Misconf | gate.MinReplicas | gate.Import
 
 // roleGates are the gates that depend on the role.
-const roleGates = gate.Replica | gate.Stale
+const roleGates = gate.Replica | gate.Stale | gate.Diverged
 
 // Adopt takes over what a transaction's own administrative command has changed, between two readings, for the commands after it.
 func (t *Terms) Adopt(spec *command.Spec, before, after *Terms) {

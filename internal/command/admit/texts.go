@@ -6,6 +6,7 @@ const (
 	ErrLoading      = "LOADING Redis is loading the dataset in memory"
 	ErrRecovery     = "LOADING This primary is checking whether a replica has newer data. See cluster_state_reason in its CLUSTER INFO"
 	ErrReadOnly     = "READONLY You can't write against a read only replica."
+	errDiverged     = "LOADING This replica could not apply a write of its primary, and waits for a full sync"
 	errMasterDown   = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 	errOOM          = "OOM command not allowed when used memory > 'maxmemory'."
 	ErrNoReplicas   = "NOREPLICAS Not enough good replicas to write."

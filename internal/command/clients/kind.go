@@ -17,6 +17,7 @@ const (
 	KindImporter             // a primary that has connected to send slots to this node (engine/import.go)
 	KindPuller               // the same, but this node has connected, and the source may also send function libraries
 	KindExporter             // the target of slots that this node sends; the session is only listed, and runs nothing
+	KindLane                 // nobody: it runs a part of what a KindPrimary has received, which announces the changes (engine/lanes.go)
 	endOfKinds
 )
 
@@ -80,6 +81,7 @@ var kindRules = [endOfKinds]Rule{
 	KindImporter: {false, false, false, true, false, false, true, ImportGates, ErrorEndsImport, "master", "Mi", nil},
 	KindPuller:   {false, false, false, true, false, false, true, PullGates, ErrorEndsImport, "master", "Mi", nil},
 	KindExporter: {true, true, true, true, true, false, true, ClientGates, SendReply, "export", "E", nil},
+	KindLane:     {false, false, false, false, false, false, true, NoGates, DropReply, "master", "M", nil},
 }
 
 // Rule returns the row of the session's kind. Any goroutine may call it.
@@ -97,6 +99,17 @@ func (cl *Client) Become(k Kind) bool {
 	}
 	cl.PublishState()
 	return true
+}
+
+// InitLane makes a client that is listed and counted nowhere, and runs a part of the commands of owner, which are not Original.
+func (cl *Client) InitLane(owner *Client, conn Conn) {
+	cl.Init(owner.roster, conn, owner.ID)
+	cl.Special = SpecialNode
+	if owner.IsImport() {
+		cl.kind.Store(owner.kind.Load())
+	} else {
+		cl.kind.Store(uint32(KindLane))
+	}
 }
 
 // IsReplica reports whether the peer is a replica. Any goroutine may call it.

@@ -58,6 +58,14 @@ func (t *ReplayTap) Advance(argv [][]byte, size int) {
 	t.argv, t.size = argv, size
 }
 
+// NoteFailure records one of the running command, or of a command of its transaction. The first counts, unless a later
+// command was not understood.
+func (l *Link) NoteFailure(f Failure) {
+	if l.Failure == nil || (f.Unclear && !l.Failure.Unclear) {
+		l.Failure = new(f)
+	}
+}
+
 // TellChange calls Tap.Changed for the running command, unless that has failed.
 func (l *Link) TellChange() {
 	if l.Failure == nil {

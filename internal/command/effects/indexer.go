@@ -11,9 +11,9 @@ type Indexer interface {
 	// Update indexes changed keys, all at once. It and the next three are called only after SetIndexed(true).
 	Update(changes []command.Change)
 	// Postpone notes the changes of a command within a transaction or a script, and Commit indexes all that
-	// were noted under some locks.
+	// were noted under some locks. share may be nil.
 	Postpone(changes []command.Change)
-	Commit(held store.StripeSet)
+	Commit(held store.StripeSet, share Share)
 	// Before is called before a command runs, so that running queries can keep the present values of its keys.
 	Before(c *command.Ctx)
 
@@ -27,6 +27,9 @@ type Indexer interface {
 	// SetLoading is called before and after keys are loaded without calls of Update.
 	SetLoading(loading bool)
 }
+
+// Share calls run once for each task, on several cores, and returns when all calls have.
+type Share = func(tasks int, run func(member, task int))
 
 // SetIndexed says whether any index needs to hear of changed keys. The caller holds the global lock.
 func (h *Hub) SetIndexed(on bool) { h.setInterest(interestIndex, on) }
@@ -49,5 +52,5 @@ func (r *Recorder) indexTransaction() {
 	if r.locks.Global() {
 		locks.AddAll()
 	}
-	r.hub.Indexer.Commit(locks)
+	r.hub.Indexer.Commit(locks, nil)
 }

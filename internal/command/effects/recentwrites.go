@@ -19,7 +19,7 @@ const UnknownOffset = math.MaxInt64
 
 // RecentWrites tells a replica with safe writes how much of its primary's stream a read may show, and how much of the
 // stream is confirmed. The stream records a write before its keys are unlocked, and clients ask under the locks of their keys.
-// Only the goroutine that applies the stream may call Begin and NoteAll.
+// Only the goroutine that applies the stream may call Begin, Grow and NoteAll. The cores of a round record the same offset.
 type RecentWrites struct {
 	byHash atomic.Pointer[[]atomic.Int64] // where the last write to the keys of each bucket ends; nil before Begin
 	read   atomic.Bool                    // a client has read a key
@@ -73,7 +73,14 @@ func (w *RecentWrites) NoteCommand(c *command.Ctx, end int64) {
 		for _, k := range c.Keys {
 			w.noteKey(k.Hash, end)
 		}
-		w.last.Store(end)
+		setOffset(&w.last, end)
+	}
+}
+
+// setOffset spares the other cores of a round a write to their cache line.
+func setOffset(at *atomic.Int64, end int64) {
+	if at.Load() != end {
+		at.Store(end)
 	}
 }
 
@@ -89,19 +96,21 @@ func (w *RecentWrites) noteKey(hash uint64, end int64) {
 	if table == nil {
 		return // Forget has marked all keys
 	}
-	if len(*table) < readBuckets && w.read.Load() {
-		table = w.grow(table)
-	}
-	bucket(*table, hash).Store(end)
+	setOffset(bucket(*table, hash), end)
 }
 
-func (w *RecentWrites) grow(old *[]atomic.Int64) *[]atomic.Int64 {
+// Grow makes the table larger if clients have begun to read. It comes before each batch or round.
+func (w *RecentWrites) Grow() {
+	old := w.byHash.Load()
+	if old == nil || len(*old) >= readBuckets || !w.read.Load() {
+		return
+	}
+
 	table := make([]atomic.Int64, readBuckets)
 	for i := range table {
 		table[i].Store(bucket(*old, uint64(i)).Load())
 	}
 	w.byHash.CompareAndSwap(old, &table)
-	return &table
 }
 
 // LastOf returns an offset after which none of the keys has changed.

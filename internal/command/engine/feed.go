@@ -23,7 +23,11 @@ func (s *Session) Feed(in []byte) (used int) {
 	}
 
 	s.borrowBuffers()
-	used = s.runInput(in)
+	if i, ok := s.Client.Link.Import.(Importer); ok {
+		used = i.Backlog().runImport(in)
+	} else {
+		used = s.runInput(in)
+	}
 	s.returnBuffers()
 	s.showUnfinished(len(in) - used)
 	return used

@@ -82,6 +82,8 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Gauge("tracking_total_items", stats.Int(items), "Pairs of a client and a key that it caches.")
 	s.Gauge("tracking_total_prefixes", stats.Int(prefixes), "Key prefixes that clients track with CLIENT TRACKING BCAST.")
 	s.Counter("unexpected_error_replies", stats.Int(st.Unexpected.Load()), "Commands from the primary or from the append-only file that have failed.")
+	s.Counter("replay_rounds", stats.Int(st.Rounds.Load()), "Rounds in which all cores have applied a backlog from the primary, the append-only file or a slot move.")
+	s.Counter("replay_round_commands", stats.Int(st.RoundCommands.Load()), "Commands in the rounds that replay_rounds counts.")
 	s.Counter("given_up_writes", stats.Int(st.GivenUp.Load()), "Writes that were not run, because their client had waited and then closed its connection.")
 	if e.View().Cluster {
 		st.Hidden.Collect(s, e.since(0))

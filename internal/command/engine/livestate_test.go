@@ -13,10 +13,10 @@ var liveRead = regexp.MustCompile(`\.((Admission|Server)\.(View|Current|Read)|Ga
 
 // liveReaders are the functions of a session or a command that may make such a call, by the reason.
 var liveReaders = map[string]string{
-	"before admission, or between commands": `lockAndReadTerms runSpecial confines getsBusyError requestRefusal evict trimMemory endBatch pauseBatch
-		followPause start renewLease Replay recheck endsWithRole refuseRead`,
+	"before admission, or between commands": `init lockAndReadTerms runSpecial confines getsBusyError requestRefusal evict trimMemory endBatch pauseBatch
+		followPause start renewLease Replay mayRunRounds mayImportRounds recheck endsWithRole refuseRead`,
 	"outside a transaction or script only":   `View LeaseOver relock`,
-	"to learn whether the node was replaced": `waiterTerms replaced servesAgain abandoned`,
+	"to learn whether the node was replaced": `waiterTerms replaced servesAgain abandoned mayShowDivergence`,
 	"to see the command's own changes":       `runAdmin`,
 	"for a script that was misjudged":        `lock`,
 	"no command can fail because of it":      `ExpireMet EvictLater killed changed`,

@@ -47,7 +47,7 @@ type roundConn interface {
 
 // endsLater reports whether the last batch of a Feed is left to Finish.
 func (s *Session) endsLater() bool {
-	if !s.mayShareWrite() {
+	if !s.mayShareWrite() || s.Client.IsImport() { // a round may follow in the same Feed
 		return false
 	}
 

@@ -101,6 +101,9 @@ func (h *Held) Stripes() (set store.StripeSet) {
 // NameSlot says that h holds the lock of one slot, which the caller has taken, or that it is about to wait for that slot.
 func (h *Held) NameSlot(slot uint16) { h.kind, h.slot = oneSlot, slot }
 
+// NameSet says that the command runs under a set of locks, which somebody else has taken and will release.
+func (h *Held) NameSet(set *store.StripeSet) { h.kind, h.set = someSlots, *set }
+
 // NameNone says that h holds no slot lock.
 func (h *Held) NameNone() { h.kind = none }
 

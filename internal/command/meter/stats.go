@@ -24,6 +24,7 @@ type Stats struct {
 	Hidden                                  outage.Record
 	GivenUp                                 atomic.Int64 // see ErrGivenUp
 	Unexpected                              atomic.Int64 // errors of commands from a primary or a log
+	Rounds, RoundCommands                   atomic.Int64 // see package rounds
 	Connections, Rejected                   atomic.Int64
 	ExpiredFields, ExpireCapped             atomic.Int64 // fields of hashes; cycles that ran out of time
 	ActiveExpired, ActiveExpiredFields      atomic.Int64 // the part of Expired and ExpiredFields that the expiry cycle found
@@ -82,7 +83,7 @@ func (st *Stats) Blocked() int64 { return st.blocked.Load() }
 // Reset zeroes the counters of the server.
 func (st *Stats) Reset() {
 	st.Hidden.Reset()
-	for _, c := range []*atomic.Int64{&st.Expired, &st.GivenUp, &st.Unexpected,
+	for _, c := range []*atomic.Int64{&st.Expired, &st.GivenUp, &st.Unexpected, &st.Rounds, &st.RoundCommands,
 		&st.Connections, &st.Rejected, &st.PubSubMessages, &st.ExpiredFields, &st.ExpireCapped, &st.ExpireNanos, &st.EvictedClients,
 		&st.ActiveExpired, &st.ActiveExpiredFields, &st.overNanos, &st.Snapshots, &st.CronNanos, &st.LongestBatch, &st.LargestBatch} {
 		c.Store(0)

@@ -33,7 +33,7 @@ func (r *Ready) add(list *keyList) {
 // await calls h.AwaitSlots. If that gives up, the result is false and h holds no slot lock.
 func (t *Table) Widen(h *locking.Held, await func() bool) bool {
 	slot, onlySlot := h.OnlySlot()
-	if !h.Any() || h.Global() || (onlySlot && !t.under(slot)) {
+	if !h.Any() || h.Global() || (onlySlot && !t.Under(slot)) {
 		return true
 	}
 
@@ -69,14 +69,22 @@ func (t *Table) Extend(set *store.StripeSet) (grew bool) {
 
 // Near reports whether a command waits for a key under the lock of one of some keys.
 func (t *Table) Near(keys []command.Key) bool {
-	return slices.ContainsFunc(keys, func(k command.Key) bool { return t.under(k.Slot) })
+	return slices.ContainsFunc(keys, func(k command.Key) bool { return t.Under(k.Slot) })
 }
 
-func (t *Table) under(slot uint16) bool { return t.stripes[store.StripeOf(slot)].n.Load() != 0 }
+// Under reports whether a command waits for a key under the lock of a slot.
+func (t *Table) Under(slot uint16) bool { return t.stripes[store.StripeOf(slot)].n.Load() != 0 }
+
+// Awaits reports whether a command waits for a key.
+func (t *Table) Awaits(db int, key []byte) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.lists[dbKey{db, string(key)}] != nil
+}
 
 // Signal marks a changed key ready if someone waits for it. ready belongs to the command that changed it, and is nil if no command did.
 func (t *Table) Signal(ready *Ready, ch *command.Change) {
-	if !t.under(ch.Slot) {
+	if !t.Under(ch.Slot) {
 		return
 	}
 	switch ch.Event {

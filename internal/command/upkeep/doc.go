@@ -1,5 +1,5 @@
 // Package upkeep decides how late the work is that follows writes, and which writers pay for that. Clients use
-// all cores, while expiry, a replica and the target of a slot move have one goroutine each.
+// all cores. Expiry has one goroutine, and a replica or the target of a slot move may have fewer cores, or writes that only one can apply.
 //
 //   - Anyone can delete an expired key, so writers that set TTLs pay with work (expiry.go).
 //   - A stream must be applied in order, so writers pay by waiting. A Timeline gives the age of a place in the

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -18,7 +19,7 @@ type shard struct {
 // run returns the lag and the share at each tick of ten minutes.
 func (s shard) run() (lags []time.Duration, shares []Share) {
 	var stream Timeline
-	var f Follower
+	f := Follower{cores: int(math.Ceil(s.offered))}
 	var written, applied float64
 	for at := time.Duration(0); at < 10*time.Minute; at += tick {
 		now := time.Unix(1000, 0).Add(at)
@@ -55,6 +56,22 @@ func TestLagSettlesAtAnyNumberOfCores(t *testing.T) {
 			if least := slices.Min(shares); least < LeastShare {
 				t.Errorf("%v cores against %v: writers get only %v", cores, speed, least)
 			}
+		}
+	}
+}
+
+// A follower with many cores is never held to the pace of one.
+func TestWritersGetWhatAFastFollowerCanApply(t *testing.T) {
+	for _, speed := range []float64{2, 4, 8, 24} {
+		const offered = 32
+		lags, shares := shard{offered: offered, speed: steady(speed)}.run()
+		lags, shares = lags[len(lags)/2:], shares[len(shares)/2:]
+		used := 0.0
+		for _, share := range shares {
+			used += min(float64(share), offered) / float64(len(shares))
+		}
+		if least := float64(slices.Min(shares)); used < 0.95*speed || least < speed/2 || slices.Max(lags) > 3*time.Second {
+			t.Errorf("against %v cores, writers get %.1f on average and %.1f at the least, and the lag reaches %v", speed, used, least, slices.Max(lags))
 		}
 	}
 }

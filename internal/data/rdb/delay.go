@@ -10,6 +10,9 @@ type Delay struct {
 	owed time.Duration
 }
 
+// On reports whether there is a delay now.
+func (d *Delay) On() bool { return d.PerKey != nil && d.PerKey() > 0 }
+
 // Keys is called after n more keys. It sleeps when the delay owed is long enough for an
 // exact sleep, and calls between meanwhile. It returns the error of between.
 func (d *Delay) Keys(n int, between func() error) error {

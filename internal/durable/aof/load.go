@@ -382,6 +382,7 @@ func (l *loader) base(r *rdb.Reader, f io.ReaderAt, name string) error {
 		Indexes: l.a.o.Data.Indexes.Load,
 		Aux: func(name, value []byte) {
 			l.revision.Aux(r.Version(), name, value)
+			l.a.o.Data.LoadAux(name)
 			if string(name) == baseAux {
 				cut = string(value)
 			}
@@ -412,17 +413,19 @@ func (l *loader) base(r *rdb.Reader, f io.ReaderAt, name string) error {
 
 // commands runs the commands of a file.
 //
-//	| ... run | buf: not yet run, perhaps the start of a record ... | not read
-//	          ^ off
+//	| ... run | buf: run | not yet run, perhaps the start of a record ... | not read
+//	          ^ off      ^ off+done
 type commands struct {
-	l     *loader
-	f     disk.File
-	info  FileInfo
-	s     *engine.Session
-	buf   []byte
-	off   int64 // of buf in the file
-	valid int64 // everything before it is whole: it ends after a command, outside MULTI
-	err   error // why a command could not be run
+	l       *loader
+	f       disk.File
+	info    FileInfo
+	s       *engine.Session
+	backlog *engine.Backlog
+	buf     []byte
+	off     int64 // of buf in the file
+	done    int   // bytes of buf; valid during consume
+	valid   int64 // everything before it is whole: it ends after a command, outside MULTI
+	err     error // why a command could not be run
 
 	failure *clients.Failure // of the command that was run last
 }
@@ -433,8 +436,10 @@ func (c *commands) run() error {
 	defer c.s.Close()
 	c.s.Client.Link.OnFailure = func(f *clients.Failure) bool {
 		c.failure = f
-		return true // replay reports it
+		return true // ran reports it
 	}
+	c.backlog = c.s.NewBacklog(engine.Stream{Done: c.ran, Wrote: c.wrote, Annotated: c.annotated, Annotation: c.annotationInRound})
+	defer c.backlog.Close()
 	c.valid = c.off
 	if c.buf == nil {
 		c.buf = make([]byte, 0, readSize)
@@ -475,70 +480,123 @@ func (c *commands) run() error {
 // consume runs the complete records in buf and moves the rest to the front. bad is not
 // nil if the rest does not begin with a record.
 func (c *commands) consume() (bad *badRecord, err error) {
-	from, to := 0, 0 // a run of adjacent commands
-	for {
-		n, err := nextRecord(c.buf[to:])
-		if err == nil && c.buf[to] == '*' {
-			to += n
-			continue
+	c.done = 0
+	for c.err == nil {
+		c.s.SetRevision(c.l.revision.Current())
+		if !c.l.delay.On() {
+			used, _ := c.backlog.ReplayRounds(c.buf[c.done:]) // it stops at no failure, and before any fault
+			if used > 0 {
+				continue
+			}
 		}
-		if e := c.replay(c.buf[from:to]); e != nil {
-			return nil, e
-		}
-		if err != nil {
+
+		rest := c.buf[c.done:]
+		n, err := nextRecord(rest)
+		switch {
+		case err != nil:
 			errors.As(err, &bad)
-			c.off += int64(to)
-			c.buf = c.buf[:copy(c.buf, c.buf[to:])]
+			c.off += int64(c.done)
+			c.buf = c.buf[:copy(c.buf, rest)]
 			return bad, nil
+		case rest[0] == '*':
+			c.replay(rest[:n+adjacentCommands(rest[n:])])
+		default:
+			c.annotated(rest[:n])
 		}
-		if err := c.l.revision.Annotation(c.buf[to : to+n]); err != nil {
-			return nil, &FormatError{c.info.Name, c.off + int64(to), err.Error()}
+	}
+	return nil, c.err
+}
+
+// adjacentCommands returns the size of the valid commands at the start of p, as far as they complete a batch.
+func adjacentCommands(p []byte) (size int) {
+	for range store.MaxTouch - 1 {
+		n, err := nextRecord(p[size:])
+		if err != nil || p[size] != '*' {
+			break
 		}
-		c.l.check.annotation(c.buf[to : to+n])
-		if origin, is := bytes.CutPrefix(c.buf[to:to+n], []byte(originPrefix)); is {
-			c.l.origin = string(bytes.TrimSpace(origin))
-		}
-		to += n
-		from = to
-		if !c.s.Client.InMulti() {
-			c.valid = c.off + int64(to)
-		}
+		size += n
+	}
+	return size
+}
+
+// replay runs a batch of valid commands, which come next in buf.
+func (c *commands) replay(p []byte) {
+	used, err := c.backlog.ReplayBatch(p)
+	if used == 0 {
+		c.err = &FormatError{c.info.Name, c.at(), fmt.Sprint(err)}
 	}
 }
 
-// replay runs whole commands, which begin in the file at offset off plus their place in
-// buf.
-func (c *commands) replay(p []byte) error {
-	e := c.l.a.e
-	at := c.off + int64(cap(c.buf)-cap(p)) // p is a part of buf
-	c.s.SetRevision(c.l.revision.Current())
-	for len(p) > 0 && c.err == nil {
-		rest := p
-		used, err := c.s.Replay(p, func(argv [][]byte, size int) {
-			if c.err != nil {
-				return
-			}
-			c.l.check.command(rest[:size], command.Word(argv[0], "select"), !c.s.Client.InMulti(), c.s.DBIndex())
-			rest = rest[size:]
-			if c.failure != nil && c.failure.Text == command.ErrNoRoom { // the file is not at fault
-				c.err = fmt.Errorf("aof: %s: %w", c.info.Name, store.ErrFull)
-			} else if why := c.refused(e, argv); why != "" {
-				c.err = c.notUnderstood(&FormatError{c.info.Name, at, why})
-			}
-			at += int64(size)
-			if !c.s.Client.InMulti() {
-				c.valid = at
-			}
-			if err := c.l.delay.Keys(1, func() error { return c.l.progress(c.l.done+at, nil) }); err != nil && c.err == nil {
-				c.err = err
-			}
-		})
-		if used == 0 {
-			return &FormatError{c.info.Name, at, fmt.Sprint(err)}
-		}
-		p = p[used:]
+// at returns the offset in the file of the first record that has not run.
+func (c *commands) at() int64 { return c.off + int64(c.done) }
+
+// advance counts the next bytes of buf as run.
+func (c *commands) advance(size int) {
+	c.done += size
+	if !c.s.Client.InMulti() {
+		c.valid = c.at()
 	}
-	return c.err
+}
+
+// ran implements engine.Stream.Done.
+func (c *commands) ran(argv [][]byte, size int) {
+	if c.err != nil {
+		return
+	}
+
+	c.l.check.command(c.buf[c.done:c.done+size], command.Word(argv[0], "select"), !c.s.Client.InMulti(), c.s.DBIndex())
+	if c.failure != nil && c.failure.Text == command.ErrNoRoom { // the file is not at fault
+		c.err = fmt.Errorf("aof: %s: %w", c.info.Name, store.ErrFull)
+	} else if why := c.refused(c.l.a.e, argv); why != "" {
+		c.err = c.notUnderstood(&FormatError{c.info.Name, c.at(), why})
+	}
+	c.advance(size)
+	if err := c.l.delay.Keys(1, func() error { return c.l.progress(c.l.done+c.at(), nil) }); err != nil && c.err == nil {
+		c.err = err
+	}
+}
+
+// wrote implements engine.Stream.Wrote.
+func (c *commands) wrote(text []byte, transaction bool) {
+	if c.err != nil {
+		return
+	}
+
+	c.advance(len(text))
+	for db := c.s.DBIndex(); len(text) > 0; {
+		n := len(text)
+		if !transaction {
+			n = commandLen(text)
+		}
+		c.l.check.command(text[:n], false, true, db)
+		text = text[n:]
+	}
+}
+
+// annotated takes the annotation that comes next in buf.
+func (c *commands) annotated(line []byte) {
+	if c.err != nil {
+		return
+	}
+	if err := c.l.revision.Annotation(line); err != nil {
+		c.err = &FormatError{c.info.Name, c.at(), err.Error()}
+		return
+	}
+
+	c.l.check.annotation(line)
+	if origin, is := bytes.CutPrefix(line, []byte(originPrefix)); is {
+		c.l.origin = string(bytes.TrimSpace(origin))
+	}
+	c.advance(len(line))
+}
+
+// annotationInRound implements engine.Stream.Annotation. All commands of a round must have one revision.
+func (c *commands) annotationInRound(p []byte) (size int) {
+	n, err := nextRecord(p)
+	if err != nil || c.l.revision.ChangedBy(p[:n]) {
+		return 0
+	}
+	return n
 }
 
 // notUnderstood adds advice to the error for a well-formed command that cannot be run. check-aof

@@ -74,6 +74,9 @@ func emptyNode(t *testing.T) *labtest.Node {
 	return l.Node
 }
 
+// roundSizes are values of Engine.ForcedRounds: no rounds, and rounds of some sizes.
+var roundSizes = []int64{-1, 1, 1000}
+
 // A log that is cut at any byte has a position, and its data is what the node had at that
 // position. The log has several databases, transactions, several deletions in one append,
 // PINGs that only the stream has, timestamps, and a change of the ID.
@@ -131,6 +134,7 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 			if !asRDB && size%10 != 0 && size < len(all[name]) { // only the base differs
 				continue
 			}
+			n.E.ForcedRounds.Store(roundSizes[size%len(roundSizes)])
 			got, data := all.with(name, all[name][:size]).loadInto(n)
 			if want, ok := had[key{got.ID, got.Offset}]; !ok || data != want || got.Offset < last.Offset {
 				t.Fatalf("position %+v after %+v does not describe the data of %q", got, last, all[name][:size])

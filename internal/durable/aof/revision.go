@@ -61,6 +61,13 @@ func (r *Revisions) Annotation(line []byte) error {
 	return nil
 }
 
+// ChangedBy reports whether Annotation might change anything. Any goroutine may call it while none calls the other methods.
+func (r *Revisions) ChangedBy(line []byte) bool {
+	after := *r
+	err := after.Annotation(line)
+	return err != nil || after != *r
+}
+
 // Current returns the revision of the next command.
 func (r *Revisions) Current() command.Revision {
 	switch {

@@ -50,6 +50,7 @@ func (s *Saver) load(keepExpired, replace bool, expired func(db int, name []byte
 		SkipModules: s.opt.Config.SkipModules(), AnyVersion: s.opt.Config.AnyRDBVersion(),
 		KeyDelay: s.opt.Data.LoadDelay, Function: s.opt.Data.LoadFunction, Indexes: s.opt.Data.Indexes.Load,
 		Aux: func(name, value []byte) {
+			s.opt.Data.LoadAux(name)
 			if len(name) > 0 && name[0] == '%' {
 				s.opt.Log.Info("RDB '" + string(name) + "': " + string(value))
 			}

@@ -15,7 +15,7 @@ type fullStorage struct{}
 func (fullStorage) KeepSnapshot(io.Reader) func(bool)                 { return func(bool) {} }
 func (fullStorage) Protect(context.Context, follow.Replacement) error { return errors.New("no room") }
 func (fullStorage) BeforeLoad(follow.Replacement)                     {}
-func (fullStorage) Promoted()                                         {}
+func (fullStorage) Promoted(bool)                                     {}
 func (fullStorage) AfterLoad(bool)                                    {}
 
 func TestReplicaKeepsItsDataAndAsksAgain(t *testing.T) {

@@ -36,7 +36,7 @@ func (r *recorder) Message(arg []byte)                                { r.note("
 func (r *recorder) Protect(context.Context, follow.Replacement) error { return nil }
 
 func (r *recorder) BeforeLoad(follow.Replacement) { r.note("before load") }
-func (r *recorder) Promoted()                     {}
+func (r *recorder) Promoted(bool)                 {}
 func (r *recorder) AfterLoad(ok bool)             { r.note("after load %v", ok) }
 
 func (r *recorder) KeepSnapshot(io.Reader) func(bool) {

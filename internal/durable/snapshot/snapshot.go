@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -94,6 +95,7 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 	info := &rdb.Info{ServerVersion: e.Env.RedisVersion(), CreatedSec: time.Now().Unix(), UsedMemory: e.Store.DataBytes(), AOFBase: o.AOFBase}
 	var col *rdb.Collector
 	var snap *store.Snapshot
+	var diverged bool
 	if o.BeforeCut != nil {
 		if err := o.BeforeCut(); err != nil {
 			return err
@@ -108,6 +110,7 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 		if info.Origin = d.Changes.Origin(); !o.AOFBase {
 			info.Repl, info.Ancestors = d.filePosition(), d.Changes.Ancestors().String()
 		}
+		diverged = e.Gates.Closed(gate.Diverged)
 		if o.AtCut != nil {
 			o.AtCut()
 		}
@@ -127,12 +130,28 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 	if err := col.Write(snap, rw, info); err != nil {
 		return err
 	}
+	if diverged {
+		if err := rw.Aux(divergedAux, "1"); err != nil {
+			return err
+		}
+	}
 	if o.Aux != nil {
 		if err := rw.Aux(o.Aux()); err != nil {
 			return err
 		}
 	}
 	return rw.Close()
+}
+
+// divergedAux names the AUX field of a snapshot that was made while gate.Diverged was closed. It may be the best copy that
+// is left, so it is written all the same.
+const divergedAux = "skein-diverged"
+
+// LoadAux takes the name of each AUX field of a file that the node loads.
+func (d *Dataset) LoadAux(name []byte) {
+	if string(name) == divergedAux && d.Engine.View().Replica {
+		d.Engine.Gates.Set(gate.Diverged, true)
+	}
 }
 
 // Begin starts a snapshot of the keys and the function libraries. The caller has the store's turn

@@ -93,6 +93,16 @@ func (b *Batch) release() {
 	}
 }
 
+// Take moves the changes of another batch to the end of b. The other must not be used afterwards.
+func (b *Batch) Take(other *Batch) {
+	from := len(b.changes)
+	b.changes = slices.Grow(b.changes, len(other.changes))[:from+len(other.changes)]
+	for i := range other.changes { // each buffer keeps one owner
+		b.changes[from+i], other.changes[i] = other.changes[i], b.changes[from+i]
+	}
+	other.release()
+}
+
 // Delete removes a key, if the index has it.
 func (b *Batch) Delete(key []byte) { b.next(key) }
 

@@ -100,17 +100,58 @@ func (x *Index) put(keys []changedKey, nowMs int64, park bool) {
 		if !x.covers(k) {
 			continue
 		}
-		var changesAt int64
-		var err error
-		if !x.find(k, o) {
-			b.Delete(k.name)
-		} else if changesAt, err = x.extractor.Put(b, o, nowMs); err != nil {
-			x.noteFailure(k.name, err)
-		}
+		changesAt := x.analyse(b, k, o, nowMs)
 		if changesAt != 0 || x.expiring.any() {
 			defer x.expiring.set(k, changesAt) // until the commit, queries must find the old time
 		}
 	}
+	x.commit(b, keys, o)
+}
+
+// updateShared is update, but analyses the documents on several cores. Queries still find all of them at once.
+func (x *Index) updateShared(keys []changedKey, nowMs int64, share sharer) {
+	const mostParts = 32
+	parts, changesAt := make([]*index.Batch, min(len(keys), mostParts)), make([]int64, len(keys))
+	share(len(parts), func(_, part int) {
+		b, o := x.NewBatch(), cursors.Get().(*store.Obj)
+		defer cursors.Put(o)
+		for i, k := range keys {
+			if store.StripeOf(k.slot)%len(parts) == part && x.covers(k) { // even a lookup needs the slot for itself
+				changesAt[i] = x.analyse(b, k, o, nowMs)
+			}
+		}
+		parts[part] = b
+	})
+
+	o := cursors.Get().(*store.Obj)
+	defer cursors.Put(o)
+	for _, part := range parts[1:] {
+		parts[0].Take(part)
+	}
+	x.commit(parts[0], keys, o)
+	for i, k := range keys {
+		if x.covers(k) && (changesAt[i] != 0 || x.expiring.any()) {
+			x.expiring.set(k, changesAt[i])
+		}
+	}
+}
+
+// analyse adds the present value of a key to a batch, and returns when that changes by itself, or 0. o is scratch.
+func (x *Index) analyse(b *index.Batch, k changedKey, o *store.Obj, nowMs int64) (changesAt int64) {
+	if !x.find(k, o) {
+		b.Delete(k.name)
+		return 0
+	}
+
+	changesAt, err := x.extractor.Put(b, o, nowMs)
+	if err != nil {
+		x.noteFailure(k.name, err)
+	}
+	return changesAt
+}
+
+// commit applies the batch of some keys, and tells the running queries. o is scratch.
+func (x *Index) commit(b *index.Batch, keys []changedKey, o *store.Obj) {
 	version, err := b.Commit()
 	if err != nil {
 		x.lost.Store(true)

@@ -64,7 +64,7 @@ func (cat *Catalog) mayBePostponed(k changedKey) bool {
 // Update implements effects.Indexer.
 func (cat *Catalog) Update(changes []command.Change) {
 	var few [4]changedKey
-	cat.update(cat.appendCovered(few[:0], changes))
+	cat.update(cat.appendCovered(few[:0], changes), nil)
 }
 
 // Postpone implements effects.Indexer.
@@ -78,7 +78,7 @@ func (cat *Catalog) Postpone(changes []command.Change) {
 }
 
 // Commit implements effects.Indexer.
-func (cat *Catalog) Commit(held store.StripeSet) {
+func (cat *Catalog) Commit(held store.StripeSet, share sharer) {
 	var keys []changedKey
 	held.Each(func(stripe int) {
 		if cat.postponed != nil {
@@ -86,7 +86,7 @@ func (cat *Catalog) Commit(held store.StripeSet) {
 		}
 	})
 	slices.SortFunc(keys, func(a, b changedKey) int { return bytes.Compare(a.name, b.name) })
-	cat.update(slices.CompactFunc(keys, changedKey.same))
+	cat.update(slices.CompactFunc(keys, changedKey.same), share)
 }
 
 // Expose indexes what a transaction with the global lock has changed so far, so that its own queries find it.
@@ -96,14 +96,17 @@ func (cat *Catalog) Expose() {
 		cat.exposures.Add(1)
 		var all store.StripeSet
 		all.AddAll()
-		cat.Commit(all)
+		cat.Commit(all, nil)
 	}
 }
 
 // Exposures returns how often indexes have shown a part of a transaction.
 func (cat *Catalog) Exposures() uint64 { return cat.exposures.Load() }
 
-func (cat *Catalog) update(keys []changedKey) {
+// sharer is effects.Share.
+type sharer = func(tasks int, run func(member, task int))
+
+func (cat *Catalog) update(keys []changedKey, share sharer) {
 	if len(keys) == 0 {
 		return
 	}
@@ -114,10 +117,15 @@ func (cat *Catalog) update(keys []changedKey) {
 	st, now, done := cat.state.Load(), cat.now(), fewDone[:0]
 	for i, k := range keys {
 		for _, x := range st.covering(few[:0], k.db, k.name) {
-			if !slices.Contains(done, x) {
+			switch {
+			case slices.Contains(done, x):
+				continue
+			case share != nil && len(keys)-i > 1:
+				x.updateShared(slices.Clone(keys[i:]), now, share) // or the keys of every command would escape to the heap
+			default:
 				x.update(keys[i:], now)
-				done = append(done, x)
 			}
+			done = append(done, x)
 		}
 	}
 }

@@ -50,6 +50,7 @@ func All() []Directive {
 		directive("huge-pages", onOff, StartupOnly|NotInRedis),
 		directive("io-uring", onOff, StartupOnly|NotInRedis),
 		directive("debug-compress-all", onOff, StartupOnly|NotInRedis),
+		directive("debug-replay-rounds", "0 1 2 3 8 64 1000", NotInRedis),
 
 		// These count something at each command or change. Redis cannot turn the first two on at run time.
 		directive("key-memory-histograms", onOff, NotInRedis),

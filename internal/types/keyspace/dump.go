@@ -24,11 +24,11 @@ func dumpSpecs() []*command.Spec {
 			Flags: command.ReadOnly, Keys: command.OneKey(command.RO | command.Access), Tips: []string{"nondeterministic_output"}, Run: dump},
 		{Name: "restore", Group: command.Generic, Since: "2.6.0", Arity: -4, Complexity: cost,
 			Summary: "Creates a key from a value that DUMP returned.", Syntax: syntax, Flags: command.Write | command.DenyOOM,
-			Categories: []string{"dangerous"}, Keys: command.OneKey(command.OW | command.Update), Run: restore},
+			Categories: []string{"dangerous"}, Keys: command.OneKey(command.OW | command.Update), LoadsValue: true, Run: restore},
 		{Name: "restore-asking", Group: command.Server, Since: "3.0.0", Arity: -4, Complexity: cost,
 			Summary: "RESTORE into a slot that is being imported; MIGRATE sends it.", Syntax: syntax,
 			Flags: command.Write | command.DenyOOM | command.Asking | command.Internal, Categories: []string{"keyspace", "dangerous"},
-			Keys: command.OneKey(command.OW | command.Update), Run: restore},
+			Keys: command.OneKey(command.OW | command.Update), LoadsValue: true, Run: restore},
 	}
 }
 

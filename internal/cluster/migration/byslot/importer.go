@@ -24,9 +24,10 @@ type importer struct {
 
 	m       *Mover
 	s       *engine.Session
-	conn    clients.Conn // nil for a task
-	pull    *puller      // nil unless the job is an attempt of a task
-	name    string       // of the job; can be read without m.mu
+	backlog *engine.Backlog // of s; nil until it is fed
+	conn    clients.Conn    // nil for a task
+	pull    *puller         // nil unless the job is an attempt of a task
+	name    string          // of the job; can be read without m.mu
 	source  string
 	slots   Slots
 	valkey  bool // the source is a Valkey
@@ -47,7 +48,15 @@ type importer struct {
 	announced int64 // Mono of the last message to replicas; for the ticker only
 }
 
-var _ clients.Importer = (*importer)(nil)
+var _ engine.Importer = (*importer)(nil)
+
+// Backlog implements engine.Importer.
+func (i *importer) Backlog() *engine.Backlog {
+	if i.backlog == nil {
+		i.backlog = i.s.NewImportBacklog()
+	}
+	return i.backlog
+}
 
 // ImportFailed implements clients.Importer.
 func (i *importer) ImportFailed(errText string) {
@@ -55,7 +64,12 @@ func (i *importer) ImportFailed(errText string) {
 }
 
 // Closed implements clients.Importer.
-func (i *importer) Closed() { i.step(Event{Kind: EvClosed}) }
+func (i *importer) Closed() {
+	if i.backlog != nil {
+		i.backlog.Close()
+	}
+	i.step(Event{Kind: EvClosed})
+}
 
 // step gives an event to the machine and does what follows. Any goroutine may call it,
 // without holding locks.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/progress"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -143,7 +143,7 @@ const (
 // ackEvery is the time between two ACKs that ask for the pause.
 const ackEvery = 5 * time.Millisecond
 
-// applyStep is by how many bytes the acknowledged offset advances. A whole block of costly writes can take so
+// applyStep is by how many bytes the acknowledged offset advances, or by more if they are cheap. A whole block of costly writes can take so
 // long that the target seems to have stalled.
 const applyStep = 4 << 10
 
@@ -238,9 +238,11 @@ func (p *puller) run() {
 		if ended {
 			return
 		}
-		for piece := range slices.Chunk(data, applyStep) {
-			p.applyStream(piece)
+		for rest := data; len(rest) > 0; {
+			n := min(len(rest), max(applyStep, i.Backlog().CallBytes()))
+			p.applyStream(rest[:n])
 			p.ackIfDue()
+			rest = rest[n:]
 		}
 		if buffered > 0 {
 			buffered = max(buffered-int64(len(data)), 0)
@@ -256,6 +258,9 @@ func (p *puller) run() {
 		}
 	}
 }
+
+// snapshotRead is the most that is read from the snapshot channel at once. It is enough work for all cores.
+const snapshotRead = 1 << 20
 
 // loadSnapshot opens the snapshot channel and applies everything up to SNAPSHOT-EOF.
 func (p *puller) loadSnapshot() error {
@@ -286,9 +291,9 @@ func (p *puller) loadSnapshot() error {
 		return errors.New(printable(line))
 	}
 	i.step(Event{Kind: EvMsg, Msg: &Msg{Kind: MsgAck, Mark: noMark}})
-	buf := make([]byte, 4*inboxBlock)
+	buf, arrived := make([]byte, snapshotRead), progress.NewArrived(ch)
 	for p.reached == noEnd {
-		n, err := ch.Read(buf)
+		n, err := arrived.Read(ch, buf)
 		if p.apply(buf[:n]); p.reached == noEnd && (err != nil || i.s.Closing()) {
 			return errors.New("the connection is closed")
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // Writers work on all cores. A replica takes none of the stream while it receives a
-// snapshot, and then applies the stream on one core. So writers at full speed would fill
+// snapshot, and then may apply the stream no faster. So writers at full speed would fill
 // its output limit before it has caught up; it would be cut off, and the next full sync
 // would end in the same way. Instead writers are slowed when a replica comes near its
 // limit, as long as it still takes bytes:

@@ -17,6 +17,9 @@ import (
 // our own log as a whole. A larger one causes a full sync, which skips it.
 const maxUnit = 4 << 30
 
+// backlogBuffer is how much is read at once while the reads fill the buffer, so that there is work for all cores.
+const backlogBuffer = 16 * streamBuffer
+
 // stream applies what the primary sends until the link ends.
 func (l *link) stream() error {
 	for {
@@ -46,49 +49,34 @@ func (l *link) streamSession() error {
 	s.Client.Link.OnFailure, s.Client.Link.OnGetAck = l.failed, func() { l.ackWanted = true }
 	s.Client.SelectDB(max(db, 0))
 	l.session = s
-	a := applier{l: l, base: r.log.Offset()}
-	a.replay = clients.ReplayTap{BeforeDrop: a.noteDrop, Changed: a.tapEarly}
+	a := newApplier(l)
+	defer a.backlog.Close()
 	s.Client.Link.Tap = &a.replay
+
 	buf := make([]byte, 0, streamBuffer)
-	for {
-		if len(buf) == cap(buf) {
-			if len(buf) > maxUnit {
-				l.f.IfCurrent(r.log.MarkMissedWrites)
-				return fmt.Errorf("repl: a transaction of more than %d bytes from the primary", maxUnit)
-			}
+	for filled := false; ; {
+		switch {
+		case len(buf) > maxUnit && len(buf) == cap(buf):
+			l.f.IfCurrent(r.log.MarkMissedWrites)
+			return fmt.Errorf("repl: a transaction of more than %d bytes from the primary", maxUnit)
+		case len(buf) == cap(buf):
 			announced := min(len(buf)+s.Need(), maxUnit) + streamBuffer // doubling up to a big value would take twice its size
 			buf = append(make([]byte, 0, max(2*cap(buf), announced)), buf...)
+		case filled && cap(buf) < backlogBuffer:
+			buf = append(make([]byte, 0, min(2*cap(buf), backlogBuffer)), buf...)
 		}
+
 		r.safe.applying.Store(false)
-		n, err := l.br.Read(buf[len(buf):cap(buf)])
+		n, err := l.arrived.Read(l.br, buf[len(buf):cap(buf)])
 		r.safe.applying.Store(true)
 		buf = buf[:len(buf)+n]
-		if !r.role.Await(l.abandoned(), notStopping) {
-			return errClosed
+		filled = len(buf) == cap(buf)
+
+		used, applyErr := a.apply(buf)
+		if applyErr != nil {
+			return applyErr
 		}
-		l.f.readTo.Store(a.base + int64(len(buf)))
-		if !l.awaitRoom() || !l.awaitUnpaused() {
-			return errClosed
-		}
-		for done := 0; ; {
-			used, rerr := a.batch(buf[done:])
-			done += used
-			r.log.Applied()
-			if rerr != nil || s.Closing() {
-				// Keep what belongs to an open transaction, at the front.
-				buf = buf[:copy(buf, buf[done:])]
-			}
-			if errors.Is(rerr, engine.ErrStream) {
-				r.slog.Warn("The replication stream from the primary is damaged; requesting a full sync", "offset", r.log.Offset())
-				return rerr
-			}
-			if errors.Is(rerr, engine.ErrFailed) || errors.Is(rerr, errClosed) {
-				return rerr
-			}
-			if errors.Is(rerr, resp.ErrMore) || s.Closing() {
-				break
-			}
-		}
+		buf = buf[:copy(buf, buf[used:])] // what belongs to an open transaction stays at the front
 		if s.Closing() {
 			if s.Client.Killed() && r.CatchingUp() && l.f.ctx.Err() == nil {
 				l.br = newStreamReader(buf, l.br)
@@ -96,12 +84,48 @@ func (l *link) streamSession() error {
 			}
 			return errClosed
 		}
+
 		l.speak()
 		if err != nil {
 			return err
 		}
-		if len(buf) == 0 && cap(buf) > 16*streamBuffer {
+		if len(buf) == 0 && cap(buf) > backlogBuffer {
 			buf = make([]byte, 0, streamBuffer)
+		}
+	}
+}
+
+// apply runs the complete commands of buf, or fewer if the session closes, and returns how many bytes at its front are finished.
+func (a *applier) apply(buf []byte) (used int, err error) {
+	l, r := a.l, a.l.r
+	if !r.role.Await(l.abandoned(), notStopping) {
+		return 0, errClosed
+	}
+	l.f.readTo.Store(a.base + int64(len(buf)))
+	if !l.awaitRoom() || !l.awaitUnpaused() {
+		return 0, errClosed
+	}
+
+	for checked := 0; ; {
+		n, err := a.batch(buf[used:])
+		used += n
+		r.log.Applied()
+		switch {
+		case errors.Is(err, engine.ErrStream):
+			r.slog.Warn("The replication stream from the primary is damaged; requesting a full sync", "offset", r.log.Offset())
+			return used, err
+		case errors.Is(err, engine.ErrFailed), errors.Is(err, errClosed):
+			return used, err
+		case errors.Is(err, resp.ErrMore), l.session.Closing():
+			return used, nil
+		}
+
+		if used-checked >= streamBuffer { // a large buffer delays these no more than a small one
+			checked = used
+			l.speak()
+			if !r.role.Await(l.abandoned(), notStopping) || !l.awaitRoom() || !l.awaitUnpaused() {
+				return used, errClosed
+			}
 		}
 	}
 }
@@ -151,17 +175,21 @@ func (l *link) awaitUnpaused() bool {
 //	buf: | queued: run, not appended, inside MULTI | not yet run ...
 //	     ^ base: offset of the log                 ^ base+queued
 type applier struct {
-	l      *link
-	base   int64
-	queued int // bytes at the front of buf that were run but end inside MULTI
-	replay clients.ReplayTap
+	l       *link
+	base    int64
+	queued  int // bytes at the front of buf that were run but end inside MULTI
+	replay  clients.ReplayTap
+	backlog *engine.Backlog
 
 	// While batch runs:
-	tap    changelog.Tap // may be nil
-	buf    []byte
-	at     int  // where the running command begins in buf
-	before int  // the database that was selected before it
-	early  bool // tapEarly has kept it
+	tap     changelog.Tap // may be nil
+	buf     []byte
+	at      int   // where the running command begins in buf
+	before  int   // the database that was selected before it
+	early   bool  // tapEarly has kept it
+	whole   int   // bytes up to the last command that ended outside MULTI
+	wholeDB int   // the database that was selected after it
+	quiet   int64 // changelog.Log.KeepAliveBytes after the commands so far
 
 	tapDB  int
 	tapped []byte // write commands for the tap, since the last command that ended outside MULTI
@@ -170,6 +198,14 @@ type applier struct {
 
 	dropped   []byte // see noteDrop
 	droppedDB int    // selected at the end of dropped
+}
+
+// newApplier returns the applier of l.session. The caller closes its backlog.
+func newApplier(l *link) *applier {
+	a := &applier{l: l, base: l.r.log.Offset()}
+	a.replay = clients.ReplayTap{BeforeDrop: a.noteDrop, Changed: a.tapEarly}
+	a.backlog = l.session.NewBacklog(engine.Stream{Done: a.done, Wrote: a.wrote, Trails: asksForAck})
+	return a
 }
 
 // emptyTransaction is what remains for the tap of a transaction that only publishes.
@@ -189,47 +225,20 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 	tap, importing := r.log.TapState()
 	a.tap, a.buf, a.at, a.before = tap, buf, a.queued, s.DBIndex()
 	a.replay.Safe, a.replay.Offset = r.held.State().On, a.base+int64(a.queued)
-	whole := 0 // bytes up to the last command that ended outside MULTI
-	db := s.DBIndex()
-	quiet := r.log.KeepAliveBytes()
-	_, err = s.Replay(buf[a.queued:], func(argv [][]byte, size int) {
-		if l.ackWanted { // the answer does not count the GETACK itself
-			l.ackWanted = false
-			l.ack(a.base + int64(whole))
-		}
-		if len(argv) == 2 && command.Word(argv[0], "ping") {
-			heard := r.hearConfirmed(argv[1])
-			if !heard && r.node.Cluster != nil {
-				r.node.Cluster.Message(argv[1])
-			}
-			r.checkImports()
-		} else if len(argv[0]) == len("cluster") && command.Word(argv[0], "cluster") {
-			r.checkImports()
-		}
-		if tap != nil || s.Client.InMulti() { // a tap that is set before EXEC needs the whole transaction
-			a.keepRunning(argv, size)
-		}
-		a.dropped, a.early = nil, false
-		a.at += size
-		if keepsAlive(argv[0]) {
-			quiet += int64(size)
-		} else if quiet != 0 {
-			quiet = 0
-			r.log.SetKeepAliveBytes(0) // before the log has the change
-		}
-		a.before = s.DBIndex()
-		if !s.Client.InMulti() {
-			whole, db = a.at, a.before
-			a.passToTap(whole)
-		}
-	})
+	a.whole, a.wholeDB, a.quiet = 0, s.DBIndex(), r.log.KeepAliveBytes()
+	_, err = a.backlog.Replay(buf[a.queued:])
 	a.buf = nil
+	whole := a.whole
 	if whole > 0 {
-		r.log.AppendRaw(db, buf[:whole])
+		r.log.AppendRaw(a.wholeDB, buf[:whole])
 		a.base += int64(whole)
-		if quiet != 0 {
-			r.log.SetKeepAliveBytes(quiet)
+		if a.quiet != 0 {
+			r.log.SetKeepAliveBytes(a.quiet)
 		}
+	}
+	if l.ackWanted { // it has trailed a round
+		l.ackWanted = false
+		l.ack(a.base)
 	}
 	if !a.replay.Safe { // in case safe writes are turned on
 		r.e.Effects.Recent.NoteAll(max(a.base-r.log.KeepAliveBytes(), 0))
@@ -242,6 +251,63 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 		r.log.MarkMissedWrites() // before a cut can record a place for this data
 	}
 	return whole, err
+}
+
+// done implements engine.Stream.Done.
+func (a *applier) done(argv [][]byte, size int) {
+	l, r, s := a.l, a.l.r, a.l.session
+	if l.ackWanted && !a.backlog.InRound() { // the answer does not count the GETACK itself
+		l.ackWanted = false
+		l.ack(a.base + int64(a.whole))
+	}
+	if len(argv) == 2 && command.Word(argv[0], "ping") {
+		heard := r.hearConfirmed(argv[1])
+		if !heard && r.node.Cluster != nil {
+			r.node.Cluster.Message(argv[1])
+		}
+		r.checkImports()
+	} else if len(argv[0]) == len("cluster") && command.Word(argv[0], "cluster") {
+		r.checkImports()
+	}
+
+	if keepsAlive(argv[0]) {
+		a.quiet += int64(size)
+	} else {
+		a.endQuiet()
+	}
+	if a.tap != nil || s.Client.InMulti() { // a tap that is set before EXEC needs the whole transaction
+		a.keepRunning(argv, size)
+	}
+	a.dropped, a.early = nil, false
+	a.at, a.before = a.at+size, s.DBIndex()
+	if !s.Client.InMulti() {
+		a.whole, a.wholeDB = a.at, a.before
+		a.passToTap(a.whole)
+	}
+}
+
+// wrote implements engine.Stream.Wrote.
+func (a *applier) wrote(text []byte, _ bool) {
+	a.endQuiet()
+	a.at += len(text)
+	a.whole = a.at
+	if a.tap != nil {
+		a.l.r.log.TapRaw(a.tap, a.before, a.before, text, a.base+int64(a.at))
+	}
+}
+
+// endQuiet comes before the log gets a change.
+func (a *applier) endQuiet() {
+	if a.quiet != 0 {
+		a.quiet = 0
+		a.l.r.log.SetKeepAliveBytes(0)
+	}
+}
+
+// asksForAck reports whether a command is REPLCONF GETACK. No PING may trail a round like that: it may hide slots
+// before their keys arrive, or take a confirmation back.
+func asksForAck(argv [][]byte) bool {
+	return len(argv) == 3 && command.Word(argv[0], "replconf") && command.Word(argv[1], "getack")
 }
 
 // tapEarly gives the running command to the tap while it has its locks. So a client that sees its change finds
@@ -275,7 +341,7 @@ func (a *applier) passToTap(end int) {
 	}
 
 	a.tapped, a.published = a.tapped[:0], false
-	if cap(a.tapped) > 16*streamBuffer {
+	if cap(a.tapped) > backlogBuffer {
 		a.tapped = nil
 	}
 }

@@ -19,7 +19,7 @@ func TestTapGetsWholeTransactions(t *testing.T) {
 	n := newNode(t, nil)
 	for states := range 1 << len(stream) { // bit i: the tap is set during command i
 		session := n.e.OpenPrimary("test", func() {})
-		a := applier{l: &link{r: n.replica, f: n.replica.follower.Load(), session: session}, base: n.replica.log.Offset()}
+		a := newApplier(&link{r: n.replica, f: n.replica.follower.Load(), session: session})
 		var got []string
 		take := func(_, _ int, cmds []byte, _ int64) {
 			r := resp.NewReader(bytes.NewReader(cmds))

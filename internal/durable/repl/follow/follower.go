@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/base/progress"
 	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/base/replclient"
 	"github.com/skeindb/skein/internal/base/resp"
@@ -202,10 +203,11 @@ func (f *Follower) refused(err error) {
 // link is one connection to the primary. It runs on the follower's goroutine; a second
 // goroutine (pulse) watches for silence and acknowledges.
 type link struct {
-	f    *Follower
-	r    *Replica
-	conn io.ReadWriteCloser
-	br   *bufio.Reader
+	f       *Follower
+	r       *Replica
+	conn    io.ReadWriteCloser
+	br      *bufio.Reader
+	arrived progress.Arrived // reads the stream from br
 
 	loggedIn     bool // by Options.Dial
 	streamOnDisk bool // the writes that follow this link's snapshot are kept in an overflow
@@ -247,7 +249,7 @@ func (f *Follower) dial(s *local.Settings) (*link, error) {
 	if in, ok := conn.(LoggedIn); ok {
 		l.conn, l.loggedIn = in.ReadWriteCloser, true
 	}
-	l.br = bufio.NewReaderSize(heard{l}, streamBuffer)
+	l.br, l.arrived = bufio.NewReaderSize(heard{l}, streamBuffer), progress.NewArrived(l.conn)
 	return l, nil
 }
 

@@ -268,6 +268,7 @@ func (r *Replica) dropData(s *local.Settings) {
 		await = r.e.Store.FreeAside(flush)
 	}
 	r.e.DropPins()
+	r.e.Gates.Set(gate.Diverged, false)
 	r.e.Store.UnlockGlobal()
 	await() // clients hear LOADING meanwhile
 	r.data.Functions.Clear()
