@@ -217,6 +217,49 @@ func checkZSetReads(t *testing.T, r *rand.Rand, z ZSet, m zmodel) {
 }
 
 // Lexicographic bounds, with one score for all.
+// A new score is put at a place that was found before the old entry left, and pops take whole runs of a leaf.
+// This needs a tree of three levels whose leaves are split and given up meanwhile.
+func TestZSetKeepsItsOrderWhileScoresChangeAndEndsArePopped(t *testing.T) {
+	a, r := newArena(t), rand.New(rand.NewPCG(5, 6))
+	z := InitZSet(a, make([]byte, ZSetHeader))
+	scores := map[string]float64{}
+	set := func(member string, score float64) {
+		scores[member] = score
+		z.Set([]byte(member), score)
+	}
+	for round := range 60 {
+		for range 2000 {
+			switch member := fmt.Sprint(r.IntN(4000)); round % 4 {
+			case 0:
+				set(member, float64(r.IntN(3000)))
+			case 1:
+				set(member, scores[member]+float64(r.IntN(21)-10))
+			case 2:
+				set(member, float64(r.IntN(5)))
+			default:
+				set(member, r.Float64()*3000)
+			}
+		}
+		var m zmodel
+		for member, score := range scores {
+			m = append(m, zpair{member, score})
+		}
+		slices.SortFunc(m, zcmp)
+		for range 40 {
+			n := 1 + r.IntN(1+round%3*20)
+			start := r.IntN(2) * (len(m) - n)
+			z.DeleteRange(start, n)
+			for _, p := range m[start:][:n] {
+				delete(scores, p.member)
+			}
+			m = slices.Delete(m, start, start+n)
+		}
+		checkZSet(t, z, m, fmt.Sprint("round ", round))
+	}
+	z.Free()
+	mustBeFree(t, a)
+}
+
 func TestZSetLex(t *testing.T) {
 	a := newArena(t)
 	z := InitZSet(a, make([]byte, ZSetHeader))

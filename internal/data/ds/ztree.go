@@ -1,7 +1,6 @@
 package ds
 
 import (
-	"bytes"
 	"fmt"
 	"unsafe"
 
@@ -78,145 +77,6 @@ func (z ZSet) inner(r mem.Ref) *zinner {
 
 func (z ZSet) level(r mem.Ref) int { return int(z.leaf(r).level) }
 
-// zbound is a place between entries.
-type zbound struct {
-	kind   uint8
-	after  bool // after the entries equal to it, not before them
-	score  float64
-	member []byte
-}
-
-const (
-	zbyEntry  = iota // score, then member
-	zbyScore         // score alone
-	zbyMember        // member alone
-)
-
-// before reports whether an entry is before b.
-func (z ZSet) before(b *zbound, score float64, r mem.Ref) bool {
-	if b.kind != zbyMember {
-		if score != b.score {
-			return score < b.score
-		}
-		if b.kind == zbyScore {
-			return b.after
-		}
-	}
-	c := bytes.Compare(z.member(r), b.member)
-	return c < 0 || c == 0 && b.after
-}
-
-// treeSeek finds the first entry that is not before b, or the place after its
-// predecessor, and returns how many entries are before b.
-func (z ZSet) treeSeek(path *zpath, b *zbound) (rank int) {
-	r := z.root()
-	if r == 0 {
-		return 0
-	}
-	for z.level(r) > 0 {
-		n := z.inner(r)
-		lo := 1 + z.countBefore(b, n.score[1:n.count], n.ref[1:n.count])
-		path.push(r, lo-1)
-		for _, s := range n.size[:lo-1] {
-			rank += int(s)
-		}
-		r = n.child[lo-1]
-	}
-	n := z.leaf(r)
-	path.leaf, path.pos = r, z.countBefore(b, n.score[:n.count], n.ref[:n.count])
-	return rank + path.pos
-}
-
-// countBefore returns how many entries of a node are before b. Scores are counted, every fourth one
-// first, and not searched by halves: no branch is mispredicted, and all lines are fetched at once.
-func (z ZSet) countBefore(b *zbound, scores []float64, refs []mem.Ref) int {
-	lo, hi := 0, len(scores)
-	if b.kind != zbyMember {
-		below := func(s float64) (n int) {
-			if s < b.score {
-				n = 1
-			}
-			return n
-		}
-		for i := 3; i < len(scores); i += 4 {
-			lo += 4 * below(scores[i])
-		}
-		for _, s := range scores[lo:min(lo+3, hi)] {
-			lo += below(s)
-		}
-		for hi = lo; hi < len(scores) && scores[hi] == b.score; hi++ {
-		}
-	}
-	for lo < hi {
-		if mid := (lo + hi) / 2; z.before(b, scores[mid], refs[mid]) {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	return lo
-}
-
-// treeFind finds the entry of record r, which is in the tree with that score,
-// and returns its rank.
-func (z ZSet) treeFind(path *zpath, score float64, r mem.Ref) (rank int) {
-	// Seek the place after the entry, which is in its leaf. The place before it might be
-	// found at the end of the leaf on the left.
-	rank = z.treeSeek(path, &zbound{kind: zbyEntry, score: score, member: z.member(r), after: true})
-	path.pos--
-	if path.leaf == 0 || path.pos < 0 || z.leaf(path.leaf).ref[path.pos] != r {
-		panic(fmt.Sprintf("ds: sorted set: record %v of score %v is not in its place", r, score))
-	}
-	return rank - 1
-}
-
-// treeByRank finds the entry of a rank that exists.
-func (z ZSet) treeByRank(path *zpath, rank int) {
-	r := z.root()
-	for z.level(r) > 0 {
-		n := z.inner(r)
-		i := 0
-		for rank >= int(n.size[i]) {
-			rank -= int(n.size[i])
-			i++
-		}
-		path.push(r, i)
-		r = n.child[i]
-	}
-	path.leaf, path.pos = r, rank
-}
-
-// treeFits reports whether the entry at path would keep its place with score.
-func (z ZSet) treeFits(path *zpath, score float64, member []byte) bool {
-	n := z.leaf(path.leaf)
-	b := &zbound{kind: zbyEntry, score: score, member: member}
-	prev, i := n, path.pos-1
-	if i < 0 && n.prev != 0 {
-		prev = z.leaf(n.prev)
-		i = int(prev.count) - 1
-	}
-	if i >= 0 && !z.before(b, prev.score[i], prev.ref[i]) {
-		return false
-	}
-	next, i := n, path.pos+1
-	if i == int(n.count) {
-		if n.next == 0 {
-			return true
-		}
-		next, i = z.leaf(n.next), 0
-	}
-	return !z.before(b, next.score[i], next.ref[i])
-}
-
-// treeRescore changes the score of the entry at path, which keeps its place.
-func (z ZSet) treeRescore(path *zpath, score float64) {
-	z.leaf(path.leaf).score[path.pos] = score
-	for l, first := path.n-1, path.pos == 0; l >= 0 && first; l-- {
-		z.inner(path.node[l]).score[path.idx[l]] = score
-		first = path.idx[l] == 0
-	}
-}
-
 // first returns the first entry of node r.
 func (z ZSet) first(r mem.Ref) (float64, mem.Ref) {
 	if z.level(r) == 0 {
@@ -260,24 +120,6 @@ func (z ZSet) newInner(level int) mem.Ref {
 	return r
 }
 
-// treeSeekEnd finds the place after the last entry, if score is above all others. That is usual for
-// times, and for the results of commands. For most other scores it gives up at the root.
-func (z ZSet) treeSeekEnd(path *zpath, score float64) bool {
-	r := z.root()
-	for z.level(r) > 0 {
-		n := z.inner(r)
-		last := int(n.count) - 1
-		if score <= n.score[last] {
-			return false
-		}
-		path.push(r, last)
-		r = n.child[last]
-	}
-	n := z.leaf(r)
-	path.leaf, path.pos = r, int(n.count)
-	return n.count > 0 && score > n.score[n.count-1]
-}
-
 // treeInsert adds an entry that is not in the tree.
 func (z ZSet) treeInsert(score float64, r mem.Ref) {
 	if z.root() == 0 {
@@ -288,8 +130,47 @@ func (z ZSet) treeInsert(score float64, r mem.Ref) {
 		path.n = 0
 		z.treeSeek(&path, &zbound{kind: zbyEntry, score: score, member: z.member(r)})
 	}
+	z.treePut(&path, score, r)
+}
+
+// treeMove gives the entry of record r another score.
+func (z ZSet) treeMove(r mem.Ref, old, score float64) {
+	var from, to zpath
+	z.treeSeekBoth(&from, &to, r, old, score)
+	if from.leaf == to.leaf {
+		z.moveInLeaf(&from, to.pos, score)
+	} else if reshaped := z.treeRemove(&from, 1); reshaped {
+		z.treeInsert(score, r)
+	} else {
+		z.treePut(&to, score, r)
+	}
+}
+
+// moveInLeaf gives the entry at path another score, whose place is before entry pos of the same leaf.
+func (z ZSet) moveInLeaf(path *zpath, pos int, score float64) {
+	n, from := z.leaf(path.leaf), path.pos
+	r := n.ref[from]
+	if pos > from {
+		pos--
+		copy(n.score[from:pos], n.score[from+1:])
+		copy(n.ref[from:pos], n.ref[from+1:])
+	} else {
+		copy(n.score[pos+1:], n.score[pos:from])
+		copy(n.ref[pos+1:], n.ref[pos:from])
+	}
+	n.score[pos], n.ref[pos] = score, r
+
+	for l, first := path.n-1, min(from, pos) == 0; l >= 0 && first; l-- {
+		above, i := z.inner(path.node[l]), path.idx[l]
+		above.score[i], above.ref[i] = n.score[0], n.ref[0]
+		first = i == 0
+	}
+}
+
+// treePut adds an entry at path, which is its place in the order.
+func (z ZSet) treePut(path *zpath, score float64, r mem.Ref) {
 	if path.n > 0 && z.leaf(path.leaf).count == zleafCap {
-		z.shareLeaf(&path)
+		z.shareLeaf(path)
 	}
 	split := z.leafInsert(path.leaf, path.pos, score, r)
 	child := path.leaf
@@ -412,43 +293,54 @@ func shiftBoth[T any](left, right []T, l, r, k int) {
 	copy(right[:-k], left[l+k:l])
 }
 
-// treeRemove removes the entry at path. The caller frees the record.
-func (z ZSet) treeRemove(path *zpath) {
+// treeRemove removes k entries of one leaf, from path on. The caller frees the records. Paths to other
+// leaves stay valid unless the tree is reshaped.
+func (z ZSet) treeRemove(path *zpath, k int) (reshaped bool) {
 	n := z.leaf(path.leaf)
-	copy(n.score[path.pos:n.count], n.score[path.pos+1:n.count])
-	copy(n.ref[path.pos:n.count], n.ref[path.pos+1:n.count])
-	n.count--
+	// A leaf at either end from which members are popped will soon be empty, so it is not worth thinning.
+	popped := n.prev == 0 && path.pos == 0 || n.next == 0 && path.pos+k == int(n.count)
+	copy(n.score[path.pos:n.count], n.score[path.pos+k:n.count])
+	copy(n.ref[path.pos:n.count], n.ref[path.pos+k:n.count])
+	n.count -= uint16(k)
 	child := path.leaf
 	for l := path.n - 1; l >= 0; l-- {
 		n, i := z.inner(path.node[l]), path.idx[l]
+		children := n.count
 		switch c := int(z.leaf(child).count); {
 		case c == 0:
 			z.dropChild(n, i)
 		default:
-			if n.size[i]--; path.pos == 0 {
+			if n.size[i] -= uint32(k); path.pos == 0 {
 				n.score[i], n.ref[i] = z.first(child)
 			}
-			if n.level == 1 {
+			if n.level == 1 && !popped {
 				z.thinLeaves(n, i)
-			} else if c < zinnerCap/3 {
+			} else if n.level > 1 && c < zinnerCap/3 {
 				z.refill(n, i)
+				reshaped = true
 			}
 		}
+		reshaped = reshaped || n.count != children
 		child = path.node[l]
 	}
-	for root := z.root(); ; {
+	return z.lowerRoot() || reshaped
+}
+
+// lowerRoot frees the root as long as it is empty or has one child, and reports whether it has.
+func (z ZSet) lowerRoot() (lowered bool) {
+	for root := z.root(); ; lowered = true {
 		switch {
 		case z.leaf(root).count == 0:
 			z.free(root)
 			z.setRoot(0)
-			return
+			return true
 		case z.level(root) > 0 && z.leaf(root).count == 1:
 			only := z.inner(root).child[0]
 			z.free(root)
 			z.setRoot(only)
 			root = only
 		default:
-			return
+			return lowered
 		}
 	}
 }

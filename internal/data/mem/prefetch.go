@@ -9,5 +9,8 @@ package mem
 //go:noescape
 func Prefetch(addrs []uintptr)
 
+// PrefetchRange is Prefetch for the lines of n bytes from addr on.
+func PrefetchRange(addr uintptr, n int)
+
 // PrefetchForWrite is Prefetch for one line that is about to be changed. It also takes the line from other cores.
 func PrefetchForWrite(addr uintptr)

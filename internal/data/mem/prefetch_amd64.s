@@ -17,6 +17,20 @@ next:
 done:
 	RET
 
+// func PrefetchRange(addr uintptr, n int)
+TEXT ·PrefetchRange(SB), NOSPLIT, $0-16
+	MOVQ addr+0(FP), AX
+	MOVQ n+8(FP), CX
+	ADDQ AX, CX
+	ANDQ $-64, AX
+
+next:
+	PREFETCHT0 (AX)
+	ADDQ $64, AX
+	CMPQ AX, CX
+	JB   next
+	RET
+
 // func PrefetchForWrite(addr uintptr)
 TEXT ·PrefetchForWrite(SB), NOSPLIT, $0-8
 	MOVQ addr+0(FP), BX

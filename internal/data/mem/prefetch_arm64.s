@@ -15,6 +15,20 @@ next:
 done:
 	RET
 
+// func PrefetchRange(addr uintptr, n int)
+TEXT ·PrefetchRange(SB), NOSPLIT, $0-16
+	MOVD addr+0(FP), R0
+	MOVD n+8(FP), R1
+	ADD  R0, R1, R1
+	AND  $-64, R0, R0
+
+next:
+	PRFM (R0), PLDL1KEEP
+	ADD  $64, R0, R0
+	CMP  R1, R0
+	BLO  next
+	RET
+
 // func PrefetchForWrite(addr uintptr)
 TEXT ·PrefetchForWrite(SB), NOSPLIT, $0-8
 	MOVD addr+0(FP), R0

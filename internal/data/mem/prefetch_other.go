@@ -4,4 +4,6 @@ package mem
 
 func Prefetch([]uintptr) {}
 
+func PrefetchRange(uintptr, int) {}
+
 func PrefetchForWrite(uintptr) {}
