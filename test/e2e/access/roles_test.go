@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,11 +57,12 @@ func TestRolesAreSavedInBothKindsOfFile(t *testing.T) {
 		if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		args := []string{"--aclfile", file}
-		if save[0] == "CONFIG" {
-			args = []string{file}
+		program := proc.Skein(t)
+		if save[0] == "ACL" {
+			program.Args = append(slices.Clip(program.Args), "--aclfile")
 		}
-		n := proc.StartNode(t, proc.Skein(t), args...)
+		program.Args = append(slices.Clip(program.Args), file)
+		n := proc.StartNode(t, program)
 		wantMayGet(t, n, "old", true)
 
 		n.Must("ACL", "SETROLE", "reader", "resetkeys", "(+get ~new)")
