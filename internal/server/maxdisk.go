@@ -114,10 +114,10 @@ func (s *Server) warnOfDisk(growth int64) {
 }
 
 // warnOfLoad says at the start of a load that its data, which has taken some bytes elsewhere, probably does not fit. It lets
-// the load go on, because the figure is rough. It leaves the small excess of a full cache alone.
+// the load go on, because the figure is rough. Redis, for one, needs up to twice the memory for the same data.
 func (s *Server) warnOfLoad(bytes int64) {
 	limit, size := s.memoryAsPrimary().Limit, s.Config.MaxDisk.Get()
-	if room := limit + valuefile.Capacity(size); limit > 0 && bytes > room+room/4+1<<20 {
+	if room := limit + valuefile.Capacity(size); limit > 0 && bytes > 2*room+1<<20 {
 		s.Log.Warn("The data that is being loaded probably does not fit into this node. Raise its memory limit or maxdisk, or give it the settings of the node that has written the data",
 			"data_mb", bytes>>20, "memory_limit_mb", limit>>20, "maxdisk_mb", size>>20)
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"sync/atomic"
+	"time"
 )
 
 // Scratch is a file without a name, which ends with the process. Nothing in it is durable. Any goroutine may use it.
@@ -42,13 +44,22 @@ func OpenScratch(dir string) (Scratch, error) {
 type scratch struct {
 	file *os.File
 	fd   int
+	slow atomic.Bool // the last read was
 }
 
+// Read goes through wait only while reads are slow, because quick ones would make that expect a quick fsync.
 func (s *scratch) Read(b []byte, at int64) error {
-	return wait(func() error {
+	read := func() error {
+		began := time.Now()
 		_, err := s.file.ReadAt(b, at)
+		s.slow.Store(time.Since(began) >= worthSecond)
 		return err
-	})
+	}
+	if !s.slow.Load() {
+		return read()
+	}
+	expectLong()
+	return wait(read)
 }
 
 func (s *scratch) Write(b []byte, at int64) error {

@@ -168,7 +168,7 @@ func (h *hand) step(ctx context.Context, moves, empties bool) {
 	}
 
 	slot := uint16(h.slot)
-	if !h.engine.Locks.LockOrSkip(slot) {
+	if !st.LockUnless(slot, func() bool { return true }) { // one slow command must not stop all writers
 		h.searched-- // it has not seen this slot
 		h.advance(h.slot + 1)
 		return
