@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/terminal"
+	"github.com/skeindb/skein/skeintest"
 )
 
 func TestCommandThatTheTargetLacksIsNamedOnce(t *testing.T) {
@@ -45,6 +46,33 @@ func TestProtectionFromEvictionIsCopiedAndEnded(t *testing.T) {
 	}
 	wantText(t, do(t, target, "INFO stats"), "blessed_keys:1\r")
 	wantText(t, do(t, target, "BLESS CLEAR kept NO-EVICT"), "1")
+}
+
+func TestProtectionReachesEachShardOfTheTarget(t *testing.T) {
+	t.Parallel()
+	origin, target := skeintest.Server(t, skeintest.Settings{"repl-diskless-sync-delay": "0"}), skeintest.Cluster(t, 2, 0)
+	do(t, origin, "MSET a 1 b 1; BLESS SET a NO-EVICT; BLESS SET b NO-EVICT")
+
+	if output, err := importWith(nil, "--now", origin.Addr(), target.Owner("a").Addr()); err != nil {
+		t.Fatal(err, output)
+	}
+	for _, name := range []string{"a", "b"} {
+		wantText(t, do(t, target.Owner(name), "INFO stats"), "blessed_keys:1\r")
+	}
+}
+
+func TestProtectionIsSentAgainWithItsValue(t *testing.T) {
+	t.Parallel()
+	origin, target := servers(t)
+	to := newRound(t, placeOf(origin), placeOf(target), nil).to.writer()
+	defer to.close()
+
+	// The writer takes the script for the key, so its tag gives it the slot of k.
+	const refusedOnce = "--[[{k}]] if redis.call('INCR', 'tries') == 1 then return {err = 'TRYAGAIN later'} end return redis.call('SET', 'k', 'v')"
+	if err := to.run(t.Context(), 0, [][]string{{"EVAL", refusedOnce, "0"}, {"BLESS", "SET", "k", "NO-EVICT"}}, func(int, resp.Reply) {}); err != nil {
+		t.Fatal(err)
+	}
+	wantText(t, do(t, target, "INFO stats"), "blessed_keys:1\r")
 }
 
 func TestSketchesAreComparedWithoutTheirCellSize(t *testing.T) {

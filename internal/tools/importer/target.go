@@ -145,7 +145,7 @@ const steadyTime = time.Minute
 
 // keyOf returns the key of a command as this package sends them.
 func keyOf(args []string) string {
-	if args[0] == "XINFO" {
+	if args[0] == "XINFO" || args[0] == "BLESS" {
 		return args[2]
 	}
 	return args[1]

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -190,6 +191,10 @@ func (w *Writer) exchange(ctx context.Context, p *pipe) error {
 func (w *Writer) judge(addr string, c *Command, v resp.Reply) error {
 	err := v.Err()
 	again := err != nil && (client.HasCode(err, passing...) || (w.AwaitRoom && client.HasCode(err, "OOM")))
+	if err != nil && !again && w.setback.hasSlotOf(c) { // it may need a key that has yet to be written
+		w.setback.add(*c, "")
+		return nil
+	}
 	if !again {
 		return w.Reply(addr, c, v)
 	}
@@ -230,6 +235,10 @@ func (w *Writer) broken(p *pipe, unanswered []Command, err error) error {
 		return w.setback.cause
 	}
 	return nil
+}
+
+func (s *setback) hasSlotOf(c *Command) bool {
+	return slices.ContainsFunc(s.commands, func(earlier Command) bool { return earlier.DB == c.DB && earlier.Slot == c.Slot })
 }
 
 func (s *setback) add(c Command, askAt string) {
