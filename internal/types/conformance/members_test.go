@@ -161,3 +161,15 @@ func TestMembersOfALargeSetExpireInTheBackground(t *testing.T) {
 	listener.want(t, "[message __keyevent@0__:sexpired k]", "PING")
 	talk(t, n).want(t, "[stays]", "SMEMBERS k")
 }
+
+// A draw among all members would hit the one that is left once in 100,000 tries.
+func TestDrawsAmongMostlyExpiredMembersEnd(t *testing.T) {
+	n, run := start(t, nil)
+	run.do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
+	run(expand([]string{"SADD $key stays", "100000 SADDEX $key EX 9000 MEMBERS 1 member-$i"}, "k", 1)...)
+	n.Advance(3 * time.Hour)
+
+	if got, want := talk(t, n)("SRANDMEMBER k -50000"), "[stays"+strings.Repeat(" stays", 49999)+"]"; got != want {
+		t.Errorf("got %.100s, want only the member that is left", got)
+	}
+}
