@@ -256,3 +256,27 @@ func TestSamplesAreBounded(t *testing.T) {
 		t.Errorf("%d keys were evicted", e.Stats.Evicted())
 	}
 }
+
+// A search among protected keys costs a thousand samples. Only a key that loses its mark shows whether one has run.
+func TestRefusedWritersShareOneFutileSearchPerMillisecond(t *testing.T) {
+	e, s := benchEngine(t, 1)
+	now := e.Now()
+	e.Now = func() int64 { return now }
+	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings { return evict.Settings{Limit: 1, Order: evict.LRU, Samples: 5} }}
+	evictedAfter := func(action string) int64 {
+		s.Feed(resp.AppendCommandStrings(nil, "BLESS", action, "key:000000000000", "NO-EVICT"))
+		v.Run(engine.Waiter{})
+		return int64(e.Stats.Evicted())
+	}
+
+	if evictedAfter("SET") != 0 || !e.Gates.Closed(gate.OOM) {
+		t.Fatal("want the key to stay, and writes to be refused")
+	}
+	if evictedAfter("CLEAR") != 0 {
+		t.Error("a second search has run in the same millisecond")
+	}
+	now++
+	if evictedAfter("CLEAR") != 1 {
+		t.Error("no search has run in the next millisecond")
+	}
+}
