@@ -184,6 +184,8 @@ func create(c *command.Ctx, width, depth uint64) {
 	s.Append(o.Arena(), s.AllocZero(o.Arena(), s.size()))
 	if cellBytes != defaultCellBytes {
 		o.SetLayout(sized)
+	} else if len(c.Argv) > 4 {
+		c.Propagate(c.Argv[:4]...) // older replicas lack the option
 	}
 	c.Unclaim(size)
 	prob.Done(c)
