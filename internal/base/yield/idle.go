@@ -2,8 +2,15 @@ package yield
 
 import (
 	"runtime/metrics"
+	"sync/atomic"
 	"time"
 )
+
+// work counts the calls of NoteWork.
+var work atomic.Uint64
+
+// NoteWork says that work has just been done on all cores, which counts like a request for an IdleCore.
+func NoteWork() { work.Add(1) }
 
 // An IdleCore tells optional work whether it can have a core that clients would not miss. That is so while they
 // hardly send anything, or while the process leaves another core idle besides. One goroutine uses it, and asks at least every few milliseconds.
@@ -26,13 +33,13 @@ const (
 
 // NewIdleCore returns an IdleCore for a process with so many cores. It assumes at first that they are all busy.
 func NewIdleCore(cores int) *IdleCore {
-	return &IdleCore{cores: cores, busy: busyGoroutines, requests: lookAtRequests(), heardAt: time.Now(), frequent: true, demand: float64(cores)}
+	return &IdleCore{cores: cores, busy: busyGoroutines, requests: lookAtRequests() + work.Load(), heardAt: time.Now(), frequent: true, demand: float64(cores)}
 }
 
 // Found reports whether the work may take its next short step.
 func (c *IdleCore) Found() bool {
 	now := time.Now()
-	if n := lookAtRequests(); n != c.requests {
+	if n := lookAtRequests() + work.Load(); n != c.requests {
 		c.requests, c.heardAt, c.frequent = n, now, now.Sub(c.heardAt) < rareRequests
 	}
 	if now.Sub(c.sampledAt) >= sampleEvery {

@@ -26,6 +26,16 @@ func lookAtRequests() uint64 {
 	return n
 }
 
+// Requests tells one goroutine of the clients' requests. The zero value is ready to use.
+type Requests struct{ last uint64 }
+
+// Heard reports whether a client has sent something since the last call.
+func (r *Requests) Heard() (heard bool) {
+	n := lookAtRequests()
+	heard, r.last = n != r.last, n
+	return heard
+}
+
 // lullAfter is how long clients must have been silent for a lull.
 const lullAfter = 20 * time.Millisecond
 

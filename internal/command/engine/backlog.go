@@ -2,7 +2,6 @@ package engine
 
 import (
 	"github.com/skeindb/skein/internal/base/procs"
-	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clients"
 	"github.com/skeindb/skein/internal/command/effects"
@@ -87,7 +86,8 @@ func (b *Backlog) InRound() bool { return b.locked }
 
 // startOver makes a new planner, for a value of Engine.ForcedRounds.
 func (b *Backlog) startOver(forced int) {
-	o := rounds.Options{Table: b.s.e.Table, Cores: procs.Count(), Admits: b.s.admitsInRound, Trails: b.stream.Trails, Annotation: b.stream.Annotation}
+	o := rounds.Options{Table: b.s.e.Table, Cores: procs.Count(), Readers: &b.s.e.roundReaders,
+		Admits: b.s.admitsInRound, Trails: b.stream.Trails, Annotation: b.stream.Annotation}
 	if forced > 0 {
 		o.Cores = max(o.Cores, 3)
 	}
@@ -112,9 +112,7 @@ func (b *Backlog) apply(in []byte, serial func([]byte) (int, error)) (used int, 
 		return 0, nil
 	}
 
-	s.parser.Reset()    // it may have seen a part of the first command
-	yield.NoteRequest() // so that a snapshot leaves the other cores to the rounds
-	e.roundReaders.Begin()
+	s.parser.Reset() // it may have seen a part of the first command
 	defer b.rest()
 	for err == nil && !s.Closing() && !s.blocked.left {
 		size := 0
@@ -139,7 +137,6 @@ func (b *Backlog) apply(in []byte, serial func([]byte) (int, error)) (used int, 
 
 // rest lets go of the input, which may be large.
 func (b *Backlog) rest() {
-	b.s.e.roundReaders.End()
 	b.plan.End()
 	for _, r := range b.runners {
 		r.letGo()
@@ -180,18 +177,12 @@ func (b *Backlog) runRound(r *rounds.Round, serial func([]byte) (int, error)) (u
 	used, err = b.report(r)
 	b.locked = false
 	ended := e.nanos()
-	polite := e.roundReaders.Notice(ended)
-	e.Store.UnlockSet(&r.Locks)
+	b.plan.LetClientsIn(func() { e.Store.UnlockSet(&r.Locks) }, e.nanos)
 
 	r.Learn(busy, shared, ended-began)
-	b.plan.SetPolite(polite)
 	e.Stats.Rounds.Add(1)
 	e.Stats.RoundCommands.Add(int64(r.To - r.From))
 	b.endRound(r)
-	if polite {
-		b.plan.Crew().Rest()
-		e.roundReaders.LetIn(e.nanos)
-	}
 	if e.Waiters.HasQueued() {
 		e.serveReady()
 	}

@@ -26,8 +26,9 @@ import (
 
 // Options describe a stream. Any goroutine may call the functions, and each may be nil.
 type Options struct {
-	Table *command.Table
-	Cores int
+	Table   *command.Table
+	Cores   int
+	Readers *Readers
 	// Admits reports whether a command may be in a round, besides what its flags say. It is asked once for each.
 	Admits func(*command.Spec) bool
 	// Trails reports whether a command that changes nothing may run after the writes that follow it.
@@ -38,12 +39,13 @@ type Options struct {
 
 // Backlog plans the rounds of one stream. Its methods are called in this order:
 //
-//	{ Worth, Scan, { Plan, [ Confirm, Run, Collect, Learn ], Advance }, End }, Close
+//	{ Worth, Scan, { Plan, [ Confirm, Run, Collect, LetClientsIn, Learn ], Advance }, End }, Close
 type Backlog struct {
-	o     Options
-	roles []Role // by command.Spec.ID
-	pace  pace
-	crew  *Crew
+	o       Options
+	roles   []Role // by command.Spec.ID
+	pace    pace
+	crew    *Crew
+	manners manners
 
 	forced int // see Force
 	chance *rand.Rand
@@ -103,6 +105,7 @@ func (b *Backlog) Advance(bytes int) {
 
 // End lets go of the input. After a long backlog, the helpers wait a moment for more.
 func (b *Backlog) End() {
+	b.o.Readers.backlogs.Add(-1)
 	if b.pace.workOf(len(b.in)) < longBacklog {
 		b.crew.Rest()
 	}
@@ -115,7 +118,12 @@ func (b *Backlog) End() {
 }
 
 // Close waits until the helpers are gone.
-func (b *Backlog) Close() { b.crew.Stop() }
+func (b *Backlog) Close() {
+	b.crew.Stop()
+	if b.manners.turns != nil {
+		b.manners.turns.End()
+	}
+}
 
 // start returns where step i begins in the input.
 func (b *Backlog) start(i int) int {

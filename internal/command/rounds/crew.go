@@ -82,7 +82,6 @@ func (c *Crew) help(member int) {
 	defer c.awake[member].Store(false)
 	for j := c.job.Load(); j != nil; j = c.job.Load() {
 		c.work(j, member)
-		runtime.Gosched() // whatever else is ready runs while the caller is on its own
 		if !await(member, func() bool { return c.job.Load() != j }) {
 			return
 		}
@@ -99,6 +98,9 @@ func await(member int, condition func() bool) bool {
 	for range spins {
 		if spin.Until(condition) {
 			return true
+		}
+		if member > 0 {
+			runtime.Gosched()
 		}
 		yield.Thread() // on a busy machine, the awaited member may need this very core
 	}

@@ -27,7 +27,7 @@ type pace struct {
 	known     []bool
 	workPerKB int64
 	speedup   float64 // the work of the last round for each unit of its time
-	polite    bool
+	polite    bool    // there are clients
 
 	serialBytes, serialWork int64 // that workPerKB does not count yet
 
@@ -70,9 +70,6 @@ func (b *Backlog) CallBytes() int {
 	}
 	return b.pace.bytesFor(CallTime)
 }
-
-// SetPolite says whether clients wait for the locks of rounds, which then become shorter.
-func (b *Backlog) SetPolite(on bool) { b.pace.polite = on }
 
 // LearnSerial records that so many bytes have taken so long without a round.
 func (b *Backlog) LearnSerial(bytes int, nanos int64) {

@@ -4,21 +4,22 @@ import (
 	"runtime"
 	"sync/atomic"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/yield"
 )
 
-// politeFor is how long rounds stay short after a client has waited for one.
-const politeFor = int64(time.Second)
+// Rounds take all cores and most locks. So clients get a turn after each, and rounds become shorter while there are clients.
 
-// Readers keeps rounds from starving the clients that need their locks. A server has one, which any goroutine may use.
+const (
+	politeAfterWait    = int64(time.Second)           // for how long, after a client has waited for a lock
+	politeAfterRequest = int64(50 * time.Millisecond) // and after any request, such as that of a monitor
+)
+
+// Readers counts the clients that rounds may be holding up. A server has one, which any goroutine may use.
 type Readers struct {
-	backlogs    atomic.Int32 // that are being applied
-	waiting     atomic.Int32 // clients that have begun to wait meanwhile
-	politeUntil atomic.Int64
+	backlogs atomic.Int32 // that are being applied
+	waiting  atomic.Int32 // clients that have begun to wait meanwhile
 }
-
-// Begin and End enclose the rounds of one scanned input.
-func (w *Readers) Begin() { w.backlogs.Add(1) }
-func (w *Readers) End()   { w.backlogs.Add(-1) }
 
 // Enter is called by a client before it waits for slot locks. If it returns true, Leave must follow the wait.
 func (w *Readers) Enter() (counted bool) {
@@ -32,19 +33,38 @@ func (w *Readers) Enter() (counted bool) {
 // Leave undoes Enter.
 func (w *Readers) Leave() { w.waiting.Add(-1) }
 
-// Notice comes before a round releases its locks, at a reading of the clock. It reports whether clients have lately waited.
-func (w *Readers) Notice(now int64) (polite bool) {
-	if w.waiting.Load() > 0 {
-		w.politeUntil.Store(now + politeFor)
-	}
-	return now < w.politeUntil.Load()
+// manners is how one stream treats the clients.
+type manners struct {
+	politeUntil int64
+	requests    yield.Requests
+	turns       *yield.Yielder // nil until the first round
 }
 
-// LetIn follows the release, and waits for a moment until those clients have their locks.
-func (w *Readers) LetIn(nanos func() int64) {
+// LetClientsIn follows a round. It calls unlock, and returns when the clients that were ready have had their locks, or after a moment.
+// nanos reads the monotonic clock.
+func (b *Backlog) LetClientsIn(unlock func(), nanos func() int64) {
 	const mostTries = 1000 // the clock may be virtual
-	until := nanos() + politeTime
-	for tries := 0; w.waiting.Load() > 0 && tries < mostTries && nanos() < until; tries++ {
+	m, waiting := &b.manners, &b.o.Readers.waiting
+	heldUp := waiting.Load() > 0
+	unlock()
+	if b.o.Cores > 1 { // otherwise the scheduler divides the time, as without rounds
+		if m.turns == nil {
+			m.turns = yield.New()
+		}
+		m.turns.Pass()
+	}
+
+	now := nanos()
+	for tries := 0; waiting.Load() > 0 && tries < mostTries && nanos() < now+politeTime; tries++ {
 		runtime.Gosched()
 	}
+
+	heard := m.requests.Heard()
+	if heldUp {
+		m.politeUntil = now + politeAfterWait
+	} else if heard {
+		m.politeUntil = max(m.politeUntil, now+politeAfterRequest)
+	}
+	b.pace.polite = now < m.politeUntil
+	yield.NoteWork()
 }

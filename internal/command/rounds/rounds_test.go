@@ -13,6 +13,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -30,7 +31,7 @@ func testTable() *command.Table {
 }
 
 func newBacklog(t testing.TB, table *command.Table) *Backlog {
-	b := New(Options{Table: table, Cores: 4})
+	b := New(Options{Table: table, Cores: 4, Readers: new(Readers)})
 	t.Cleanup(b.Close)
 	return b
 }
@@ -193,10 +194,24 @@ func TestRoundsGoByCost(t *testing.T) {
 		r.Learn(took, took, took)
 		return took
 	}
-	for _, want := range []int64{roundTime, politeTime} {
-		b.SetPolite(want == politeTime)
-		if first, took := next(), next(); first > 2*want || took < want*9/10 || took > want*11/10 {
-			t.Errorf("rounds take %d and %d ns, want %d", first, took, want)
+	now := int64(0)
+	for _, tt := range []struct {
+		after  time.Duration
+		client func()
+		want   int64
+	}{
+		{0, func() {}, roundTime},
+		{0, yield.NoteRequest, politeTime},
+		{time.Second / 2, func() {}, roundTime},
+		{0, func() { b.o.Readers.waiting.Add(1) }, politeTime},
+		{time.Second / 2, func() {}, politeTime},
+		{time.Second, func() {}, roundTime},
+	} {
+		now += int64(tt.after)
+		tt.client()
+		b.LetClientsIn(func() { b.o.Readers.waiting.Store(0) }, func() int64 { return now })
+		if first, took := next(), next(); first > 2*tt.want || took < tt.want*9/10 || took > tt.want*11/10 {
+			t.Errorf("at %d, rounds take %d and %d ns, want %d", now, first, took, tt.want)
 		}
 	}
 }
