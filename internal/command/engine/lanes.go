@@ -66,8 +66,10 @@ func (b *Backlog) runLanes(r *rounds.Round) (busy int64) {
 		b.failures, l.failures = append(b.failures, l.failures...), l.failures[:0]
 		r.Collect(&l.spent)
 		s.effects.Pending.TakeOver(&l.s.effects.Pending)
+		s.Client.Shown.Ran.Add(l.s.Client.Shown.Ran.Swap(0))
 		l.changes.Reset() // nothing overwrites them before the next round
 	}
+	s.Client.Shown.LastCmd.Store(r.Spec(r.To - 1))
 	slices.SortFunc(b.failures, func(x, y laneFailure) int { return x.index - y.index })
 	return busy
 }

@@ -93,6 +93,7 @@ func (b *Backlog) Scan(in []byte) (found bool) {
 
 	b.in, b.workspace, b.next = in, workspaces.Get().(*workspace), 0
 	b.o.Readers.backlogs.Add(1)
+	b.manners.requests.Heard() // the input itself may have come as a request
 	pieces := b.cut()
 	b.crew.Share(len(pieces), func(_, i int) { b.scanPiece(i) })
 

@@ -37,6 +37,9 @@ type Dataset struct {
 	// They may be nil.
 	SaveDelay, LoadDelay func() time.Duration
 
+	// IsReplica tells the node's role, also before the engine has the view of a cluster. It may be nil.
+	IsReplica func() bool
+
 	// Sending is set while a snapshot is being sent to replicas, which INFO shows as a
 	// background save.
 	Sending atomic.Bool
@@ -149,7 +152,7 @@ const divergedAux = "skein-diverged"
 
 // LoadAux takes the name of each AUX field of a file that the node loads.
 func (d *Dataset) LoadAux(name []byte) {
-	if string(name) == divergedAux && d.Engine.View().Replica {
+	if string(name) == divergedAux && d.IsReplica != nil && d.IsReplica() {
 		d.Engine.Gates.Set(gate.Diverged, true)
 	}
 }
