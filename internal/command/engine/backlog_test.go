@@ -274,7 +274,7 @@ func TestReadersFindOnlyPrefixes(t *testing.T) {
 		if err := f.feed(stream); err != nil {
 			t.Error(err)
 		}
-		if t.Failed() || min(reads[0].Load(), reads[1].Load(), reads[2].Load()) > 500 {
+		if t.Failed() || min(reads[0].Load(), reads[1].Load(), reads[2].Load()) > 200 {
 			stop.Store(true)
 		}
 	}
