@@ -228,7 +228,7 @@ func TestRoundsEqualTheSerialPath(t *testing.T) {
 	}
 }
 
-// The stream counts up in keys of different slots, one after the other, and moves an amount between two others in transactions.
+// The stream counts up in keys of different slots, one after the other, and in transactions moves an amount and creates or deletes two keys.
 func TestReadersFindOnlyPrefixes(t *testing.T) {
 	const counters = "c0 c1 c2 c3 c4 c5 c6 c7"
 	var lines []string
@@ -236,7 +236,8 @@ func TestReadersFindOnlyPrefixes(t *testing.T) {
 		for name := range strings.FieldsSeq(counters) {
 			lines = append(lines, "INCR "+name)
 		}
-		lines = append(lines, "MULTI", "INCR plus", "SET "+strconv.Itoa(i)+"a 1", "DECR minus", "SET "+strconv.Itoa(i)+"b 1", "EXEC")
+		verb := []string{"INCR", "DEL"}[i%2]
+		lines = append(lines, "MULTI", "INCR plus", verb+" a", "DECR minus", verb+" b", "EXEC")
 	}
 	isPrefix := func(n []int) bool {
 		inOrder := slices.IsSortedFunc(n[:9], func(a, b int) int { return b - a })
@@ -251,12 +252,12 @@ func TestReadersFindOnlyPrefixes(t *testing.T) {
 	f := newFollower(t, 40)
 	f.apply("MSET " + strings.ReplaceAll(names, " ", " 0 ") + " 0")
 	var readers sync.WaitGroup
-	var reads [3]atomic.Int64
+	var states [3]atomic.Int64 // how often each reader has found another one than before
 	var stop atomic.Bool
 	for i, request := range [][]string{{"MGET " + names}, append(queued, "EXEC"), {"DBSIZE"}} {
 		c := f.dial()
 		readers.Go(func() {
-			for ; !stop.Load(); reads[i].Add(1) {
+			for last := ""; !stop.Load(); {
 				c.send(request...)
 				var reply string
 				for range request {
@@ -266,6 +267,10 @@ func TestReadersFindOnlyPrefixes(t *testing.T) {
 					t.Errorf("%s has found %v", request[0], n)
 					stop.Store(true)
 				}
+				if reply != last {
+					last = reply
+					states[i].Add(1)
+				}
 			}
 		})
 	}
@@ -274,7 +279,7 @@ func TestReadersFindOnlyPrefixes(t *testing.T) {
 		if err := f.feed(stream); err != nil {
 			t.Error(err)
 		}
-		if t.Failed() || min(reads[0].Load(), reads[1].Load(), reads[2].Load()) > 200 {
+		if t.Failed() || min(states[0].Load(), states[1].Load(), states[2].Load()) > 50 {
 			stop.Store(true)
 		}
 	}
