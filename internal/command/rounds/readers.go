@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/base/yield"
 )
 
@@ -47,7 +48,7 @@ func (b *Backlog) LetClientsIn(unlock func(), nanos func() int64) {
 	m, waiting := &b.manners, &b.o.Readers.waiting
 	heldUp := waiting.Load() > 0
 	unlock()
-	if b.o.Cores > 1 { // otherwise the scheduler divides the time, as without rounds
+	if procs.Count() > 1 { // otherwise the scheduler divides the time, as without rounds
 		if m.turns == nil {
 			m.turns = yield.New()
 		}
