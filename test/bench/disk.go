@@ -60,12 +60,17 @@ func onDisk(r *rig.Rig) {
 			rig.Header("Load", "Requests/s", "Median ms", "p99 ms", "Longest ms", "Server CPU µs")
 			d := diskRun{s: r.Start(p), keys: keys, length: *length}
 			defer func() { d.s.Remove() }()
+			usesDisk, late := name == "disk" || name == "slow", ""
 			d.loads(func() {
+				if usesDisk {
+					late = fmt.Sprintf("%s of %s reads have waited under a lock", rig.Thousands(int(d.s.Info("disk_waits_under_lock"))), rig.Thousands(int(d.s.Info("disk_reads"))))
+				}
 				if *files && name != "kvrocks" {
 					d.saveAndRestart(r, p)
 				}
 			})
-			if name == "disk" || name == "slow" {
+			if usesDisk {
+				rig.Caption("%s", late)
 				d.figures()
 			}
 		}()
@@ -245,8 +250,7 @@ func (d *diskRun) saveAndRestart(r *rig.Rig, p rig.Program) {
 // figures prints the state of the file, and then moves all values there to weigh the keys.
 func (d *diskRun) figures() {
 	s := d.s
-	rig.Caption("The file takes %.2f times its values, and %v of %v reads have waited under a lock", s.Info("disk_file_bytes")/s.Info("disk_used_bytes"),
-		int(s.Info("disk_waits_under_lock")), int(s.Info("disk_reads")))
+	rig.Caption("The file takes %.2f times its values", s.Info("disk_file_bytes")/s.Info("disk_used_bytes"))
 	s.Do("CONFIG", "SET", "maxmemory", fmt.Sprint(40*d.keys))
 	rig.Await("all values are on the disk", func() bool { return s.Info("disk_values") == float64(d.keys) })
 	rig.Caption("A cold key of 16 bytes takes %.1f bytes of memory", (s.Info("used_memory")-s.Info("used_memory_startup"))/float64(d.keys))

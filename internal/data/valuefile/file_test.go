@@ -113,7 +113,7 @@ func TestValuesComeBackFromARealDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := newLab(t, disk.Slow(scratch, time.Microsecond))
-	for _, n := range []int{1, 4095, 4096, MaxValue, MaxValue, MaxValue, 1000, MaxValue, MaxValue, MaxValue, MaxValue, MaxValue, 64} {
+	for _, n := range []int{1, 4095, 4096, 100, MaxValue, MaxValue, MaxValue, 1000, MaxValue, MaxValue, MaxValue, MaxValue, MaxValue, 64} {
 		l.add(n)
 	}
 	l.check()

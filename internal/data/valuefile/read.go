@@ -3,6 +3,7 @@ package valuefile
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -98,6 +99,7 @@ type Ahead struct {
 	places  []Place
 	bytes   int
 	missing []*fetched
+	chunk   []byte // see readNeighbours
 	hinted  bool // the system reads all that are missing by itself
 }
 
@@ -199,12 +201,43 @@ const (
 // Walk is Start and Await for a walk over the keys. Values are written in the order of such a walk, so the file consists of
 // some dozens of runs, and a walk goes through each from its start to its end. Walk keeps a few chunks of each run in the cache.
 func (f *File) Walk(a *Ahead) {
+	slices.Sort(a.places)
 	for _, p := range a.places {
 		f.advance(p)
+	}
+	for rest := a.places; len(rest) > 0; {
+		rest = rest[f.readNeighbours(a, rest):]
 	}
 	if waits := f.Start(a); waits {
 		f.Await(a)
 	}
+}
+
+// readNeighbours hands over the first of some sorted values with one system call, if they are cached. It returns how many it has tried.
+func (f *File) readNeighbours(a *Ahead, places []Place) (n int) {
+	first := places[0]
+	end := first.offset() + int64(first.size())
+	for n = 1; n < len(places); n++ {
+		p := places[n]
+		next := p.offset() + int64(p.size())
+		if p.segment() != first.segment() || p.offset() > end+pageBytes || next-first.offset() > chunkBytes {
+			break
+		}
+		end = max(end, next)
+	}
+	if n == 1 || f.buffered(first) {
+		return n
+	}
+
+	a.chunk = slices.Grow(a.chunk[:0], chunkBytes)[:end-first.offset()]
+	if f.opt.Disk.ReadCached(a.chunk, first.offset()) {
+		for _, p := range places[:n] {
+			v := &fetched{place: p, sealed: newSealed(p)}
+			copy(v.sealed, a.chunk[p.offset()-first.offset():])
+			f.handover.put(v)
+		}
+	}
+	return n
 }
 
 func (f *File) advance(p Place) {
