@@ -52,6 +52,10 @@ type hand struct {
 	pressure pressure
 	medians  [2]median // without and with store.AccessUses
 
+	// These describe the rounds that empty parts of the file.
+	emptyingSince, restsUntil time.Time
+	rewrote                   bool
+
 	// Distances are in slots, empty ones included.
 	toEmpty  int   // until the marked parts of the file are empty; 0 or less if there are none
 	searched int   // since the hand last found enough to move
@@ -116,10 +120,7 @@ func (h *hand) work(ctx context.Context) {
 		h.pressure = h.pressure.next(m)
 		moves := h.pressure != relaxed && h.file.Room() > 0 && !h.file.Failing()
 		h.judge(m, moves)
-		if h.toEmpty <= 0 && h.file.Mark() {
-			h.toEmpty = h.round()
-		}
-		empties := h.toEmpty > 0 && !h.file.Failing()
+		empties := h.planEmptying()
 
 		hurries := empties || (moves && h.pressure == pressed && h.stuckAt.Load() == notStuck)
 		if !hurries && (!moves || h.dry >= dryKeys) {
@@ -139,6 +140,25 @@ func (h *hand) work(ctx context.Context) {
 		}
 		turns.Pass()
 	}
+}
+
+// planEmptying begins a round that empties sparse parts of the file if one is due, and reports whether one is under way.
+// It rests after a round in vain. The hand cannot reach the values of a flushed database that a snapshot still needs.
+func (h *hand) planEmptying() bool {
+	if h.toEmpty > 0 {
+		return !h.file.Failing()
+	}
+	if !h.emptyingSince.IsZero() {
+		if !h.rewrote {
+			h.restsUntil = time.Now().Add(min(max(time.Second, 20*time.Since(h.emptyingSince)), time.Minute))
+		}
+		h.emptyingSince = time.Time{}
+	}
+	if time.Now().Before(h.restsUntil) || !h.file.Mark() {
+		return false
+	}
+	h.toEmpty, h.emptyingSince, h.rewrote = h.round(), time.Now(), false
+	return true
 }
 
 // round returns the distance after which the hand has passed every key.
@@ -171,6 +191,7 @@ func (h *hand) step(ctx context.Context, moves, empties bool) {
 	if !st.LockUnless(slot, func() bool { return true }) { // one slow command must not stop all writers
 		h.searched-- // it has not seen this slot
 		h.advance(h.slot + 1)
+		time.Sleep(time.Millisecond) // all locks may be taken
 		return
 	}
 	if empties && h.ahead.Gather(db, slot, h.pos, (*store.Obj).MarkedOnDisk) {
@@ -251,7 +272,7 @@ func (h *hand) visit(db *store.DB, slot uint16, moves, empties bool) (busy, done
 			outcome := o.RewriteOnDisk()
 			busy, work = outcome == valuefile.Busy, work+int(o.ExpandedBytes())
 			if outcome == valuefile.Taken {
-				h.searched, h.dry = 0, 0
+				h.searched, h.dry, h.rewrote = 0, 0, true
 			}
 		case moves && !o.OnDisk():
 			var bytes int

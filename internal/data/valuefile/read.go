@@ -100,7 +100,7 @@ type Ahead struct {
 	bytes   int
 	missing []*fetched
 	chunk   []byte // see readNeighbours
-	hinted  bool // the system reads all that are missing by itself
+	hinted  bool   // the system reads all that are missing by itself
 }
 
 // Add adds a value.
