@@ -44,7 +44,7 @@ func (s *Settler) DeleteCopies(ctx context.Context, v *model.View, target *model
 	for _, db := range slices.Sorted(maps.Keys(keys)) {
 		var copies []string
 		for _, k := range keys[db] {
-			if !s.withKey(slot, db, k.name, nil) {
+			if !s.withKey(slot, db, k.name, nil) { // also if it has expired here: a client may have written the other one since
 				continue
 			}
 			if keep == nil {

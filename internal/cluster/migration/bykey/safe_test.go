@@ -5,6 +5,7 @@ import (
 	"io"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
@@ -41,6 +42,22 @@ func TestNoCopyIsDeletedUntilTheTargetSaysWhichWereAskedFor(t *testing.T) {
 		target.Catalog = true
 		if m.DeleteCopies(t.Context(), m.view, &target, slotOfK) == nil {
 			t.Error("the copies count as deleted")
+		}
+		m.want(t, false, true)
+	})
+}
+
+// Once a key has expired, clients are sent to the target, and may write a new one there.
+func TestKeyThatHasExpiredHereStaysAtTheTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMove(t)
+		m.o.OpenInternal = func(context.Context, model.NodeID) (*client.Conn, error) { return nil, resp.ReplyError("ERR unknown") }
+		m.node.Client().Do("PEXPIRE {k}both 1")
+		time.Sleep(time.Second)
+		target := *m.view.Nodes[1]
+		target.Catalog = true
+		if err := m.DeleteCopies(t.Context(), m.view, &target, slotOfK); err != nil {
+			t.Error(err)
 		}
 		m.want(t, false, true)
 	})
