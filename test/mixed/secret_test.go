@@ -35,3 +35,14 @@ func TestForgetRenewsTheInternalSecret(t *testing.T) {
 	take(stays, 1, "completed")
 	take(gone, 2, "WRONGPASS")
 }
+
+// Clients retry after CLUSTERDOWN, but a Redis node will never answer.
+func TestQueryOfAllShardsFailsForGoodBesideRedis(t *testing.T) {
+	t.Parallel()
+	redis := proc.Shard{Primary: proc.Redis88.Program(t)}
+	c := proc.FormShardsOf(t, []proc.Shard{{Primary: proc.Skein(t)}, redis, redis}, "--cluster-node-timeout", "120000")
+	_, err := c.Nodes[0].Do("TS.MGET", "FILTER", "a=b")
+	if err == nil || !strings.Contains(err.Error(), "ERR The command needs all shards") {
+		t.Errorf("TS.MGET: %v", err)
+	}
+}

@@ -24,6 +24,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/peers"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -265,6 +266,8 @@ func (s *Shards) ask(n *model.NodeView, q *question) (a answer, errText string) 
 		return a, ""
 	case errors.As(err, &refusal) && slices.Contains([]string{"TRYAGAIN", "NOPERM", "NOAUTH"}, refusal.Code()):
 		return a, string(refusal)
+	case errors.Is(err, nodelogin.ErrUnsupported):
+		return a, fmt.Sprintf("ERR The command needs all shards, but %s runs Redis or Valkey", s.o.Peers.Name(n))
 	case errors.As(err, &refusal) && refusal.Code() == "ERR":
 		return a, fmt.Sprintf("ERR The command needs all shards, but %s has refused it: %v", s.o.Peers.Name(n), err)
 	}
