@@ -94,7 +94,7 @@ func (r *Round) divide() (lanes int) {
 	var laneOf [store.Stripes]uint8
 	lanes = lanesPerCore << bits.Len(uint(b.o.Cores-1))
 	switch locks := r.Locks.Len(); {
-	case locks == 1:
+	case locks == 1 || b.o.Cores == 1:
 		lanes = 1
 	case locks <= min(8*lanes, maxTasks):
 		lanes = r.rankGroups(&laneOf)
