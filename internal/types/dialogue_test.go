@@ -80,6 +80,7 @@ func newHarness(t testing.TB) *harness {
 	w.c.DB = w.st.DB(0)
 	t.Cleanup(func() {
 		w.st.Close()
+		w.checkDisk()
 		if err := heap.Check(); err != nil {
 			t.Error(err)
 		}

@@ -60,6 +60,23 @@ func (w *harness) setMaxDisk(size int64) {
 	}
 }
 
+// checkDisk checks that each value in the file belongs to a key. Nothing is being freed in the background.
+func (w *harness) checkDisk() {
+	if w.st.Disk() == nil {
+		return
+	}
+	var keys int64
+	for _, db := range w.st.AllDBs() {
+		db.EachKey(func(o *store.Obj) bool {
+			keys += command.BoolInt(o.OnDisk())
+			return true
+		})
+	}
+	if values := w.st.Disk().Values(); values != keys {
+		w.t.Errorf("the file has %d values for %d keys", values, keys)
+	}
+}
+
 // compressKeys stands in for the background walks: it takes the keys of the last command for idle.
 func (w *harness) compressKeys() {
 	c := &w.c
