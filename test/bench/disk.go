@@ -196,7 +196,8 @@ func (c *diskClient) run(began time.Time, length time.Duration) {
 		}
 		for out, reads = out[:0], reads[:0]; len(reads) < c.load.depth; {
 			key, write := c.load.next()
-			if more = key >= 0; !more {
+			if key < 0 {
+				more = false
 				break
 			}
 			if !write {

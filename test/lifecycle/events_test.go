@@ -13,6 +13,7 @@ type event struct {
 	errors  []string          // the beginnings of the errors that clients may get, besides routineErrors
 	args    []string          // directives that all nodes start with
 	evicts  bool              // keys with a TTL may vanish early
+	fills   bool              // it fills a node's memory, so no value may move to a disk
 
 	// Behind a balancer:
 	graceful    bool     // a request without a reply has had no effect
@@ -38,14 +39,14 @@ var events = []event{
 	{name: "move-migrateslots", run: thereAndBack(moveByMigrateSlots), needs: severalShards, onRedis: nowhere},
 
 	// Memory and disk: resources_test.go.
-	{name: "full-memory", run: repeat(15, fillMemory), errors: []string{"OOM"}},
+	{name: "full-memory", run: repeat(15, fillMemory), fills: true, errors: []string{"OOM"}},
 	// In a Redis 8.8 cluster that evicts beside blocked workers, replicas end with fewer keys than their primary.
-	{name: "eviction", run: evict, onRedis: standalone, errors: []string{"OOM"}, evicts: true},
+	{name: "eviction", run: evict, fills: true, onRedis: standalone, errors: []string{"OOM"}, evicts: true},
 	{name: "full-disk", run: repeat(4, fillDisk), errors: []string{"MISCONF"}},
 	{name: "snapshots", run: repeat(3, snapshot)},
 
 	// Databases: databases_test.go.
-	{name: "full-cache-beside-queue", before: useUnshardedDatabase, run: fillCache, onRedis: nowhere},
+	{name: "full-cache-beside-queue", before: useUnshardedDatabase, run: fillCache, fills: true, onRedis: nowhere},
 	{name: "unshard", before: useDatabase, run: unshardInUse, needs: func(l layout) bool { return l.shards == 1 }, onRedis: nowhere},
 	{name: "move-database", before: useUnshardedDatabase, run: moveLargeDatabase, needs: severalShards, onRedis: nowhere},
 

@@ -51,7 +51,7 @@ func runTables(t *testing.T, p proc.Program) {
 			for _, e := range events {
 				applies := (p.Skein || e.onRedis == nil || e.onRedis(l)) && (e.needs == nil || e.needs(l))
 				if applies && (!testing.Short() || slices.Contains(sample[l.name], e.name)) {
-					t.Run(e.name, func(t *testing.T) { runEvent(deployTuned(t, p, l, newTuner(t, p), e.args...), e) })
+					t.Run(e.name, func(t *testing.T) { runEvent(deployTuned(t, p, l, newTuner(t, p, e), e.args...), e) })
 				}
 			}
 		})

@@ -32,13 +32,16 @@ type tuner struct {
 	history []string
 }
 
-func newTuner(t *testing.T, p proc.Program) *tuner {
+func newTuner(t *testing.T, p proc.Program, e event) *tuner {
 	seed := seedOf(t)
 
 	// The events choose the durability, because it decides what a full disk does.
 	u := &tuner{t: t, without: testsettings.Durability, starts: rand.New(rand.NewPCG(1, seed)), changes: rand.New(rand.NewPCG(2, seed))}
 	if !p.Skein {
 		u.without |= testsettings.NotInRedis
+	}
+	if e.fills {
+		u.without |= testsettings.AddsRoom
 	}
 
 	t.Cleanup(func() {

@@ -75,7 +75,8 @@ func (s *Spiller) Run(ctx context.Context) {
 			return
 		case <-s.wake:
 		}
-		if h.file = s.file(); h.file != nil {
+		h.file = s.file()
+		if h.file != nil {
 			h.work(ctx)
 			h.sample()
 		}

@@ -136,7 +136,8 @@ func (f *File) Mark() bool {
 	budget := min(f.most.Load()-inUse, f.reserve()) * segmentBytes / 2
 	sparse, gain := f.sparse(leastDead), int64(0)
 	for i, s := range sparse {
-		if budget -= int64(s.live); budget < 0 {
+		budget -= int64(s.live)
+		if budget < 0 {
 			sparse = sparse[:i]
 			break
 		}

@@ -25,7 +25,7 @@ func All() []Directive {
 		directive("zset-max-listpack-value", lengths, 0),
 		directive("string-compression", onOff, NotInRedis),
 		directive("compress-idle-after", "0 1 2 300 3600", NotInRedis),
-		directive("maxdisk", "0 1gb 1024gb", NotInRedis), // values move without a memory limit if debug-compress-all is on
+		directive("maxdisk", "0 1gb 1024gb", NotInRedis|AddsRoom), // values move without a memory limit if debug-compress-all is on
 		directive("debug-disk-delay", "0 0 100", StartupOnly|NotInRedis),
 		directive("hll-sparse-max-bytes", "0 1 16 20 100 3000 16000 1048576", Recorded),
 		directive("stream-node-max-bytes", "0 1 64 128 1024 4096 16384 1048576", Recorded),

@@ -29,6 +29,8 @@ const (
 	Recorded
 	// Durability means that the directive decides what a power failure may lose.
 	Durability
+	// AddsRoom means that the directive lets a node take far more data than its memory limit.
+	AddsRoom
 )
 
 // Setting is a directive with one value.
