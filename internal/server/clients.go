@@ -21,7 +21,6 @@ func (s *Server) netOptions() netio.Options {
 			return netio.Settings{MaxClients: int(c.MaxClients.Get()), LoginTimeout: c.LoginTime(),
 				IdleTimeout: time.Duration(c.Timeout.Get()) * time.Second, KeepAlive: time.Duration(c.TCPKeepalive.Get()) * time.Second}
 		},
-		TakesLinks: s.takesLinks,
 		BeforePush: s.engine.AwaitFile,
 		Multipath:  c.MPTCP.Get(),
 		Protected:  s.protected,

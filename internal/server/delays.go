@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/waits"
 	"github.com/skeindb/skein/internal/server/memlimit"
 	"github.com/skeindb/skein/internal/server/process"
 )
@@ -21,6 +22,7 @@ func (s *Server) watchDelays(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
+			s.trail.Close(s.env.Clock.Now())
 			return
 		case <-t.C:
 		}
@@ -41,10 +43,11 @@ func (s *Server) watchDelays(ctx context.Context) {
 			s.engine.Waits.NoteThrottled(times, stopped)
 		}
 		s.observer.NoteDelays(s.events, s.env.Clock.Now())
+		s.trail.Tick(s.env.Clock.Now())
 	}
 }
 
 // scriptRunning is waits.Ledger.ScriptRunning.
-func (s *Server) scriptRunning(d time.Duration) (command, client string, running bool) {
+func (s *Server) scriptRunning(d time.Duration) (sender waits.Holder, running bool) {
 	return s.functions.SlowSender(s.engine.Elapsed(), d.Milliseconds())
 }

@@ -60,12 +60,6 @@ func (s *Server) atProxyPort(nc *netio.Conn) bool {
 	return s.proxy != nil && (nc.WantsProxy() || port != 0 && (port == s.Config.ProxyPort.Get() || port == s.Config.TLSProxyPort.Get()))
 }
 
-// takesLinks is netio.Options.TakesLinks. If this node has a proxy port, the others probably have one too.
-func (s *Server) takesLinks(port int) bool {
-	plain, tls := int(s.Config.ProxyPort.Get()), int(s.Config.TLSProxyPort.Get())
-	return s.proxy != nil && plain+tls != 0 && port != plain && port != tls
-}
-
 // drainProxy closes the proxy port, so that load balancers turn to other nodes, and then its clients.
 func (s *Server) drainProxy() (resume func()) {
 	if s.proxy == nil {

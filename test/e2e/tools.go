@@ -93,7 +93,13 @@ func FollowAdvice(t *testing.T, report, text string, placeholders ...string) {
 	if !ok {
 		t.Fatalf("no command for %q in\n%s", text, report)
 	}
-	command = strings.NewReplacer(placeholders...).Replace(command)
+	for one := range strings.SplitSeq(strings.NewReplacer(placeholders...).Replace(command), " && skein ") {
+		runAdvice(t, one)
+	}
+}
+
+func runAdvice(t *testing.T, command string) {
+	t.Helper()
 	proc.Wait(t, proc.Patience, "skein "+command, func() string {
 		out, err := proc.Run(t, proc.ToolPatience, "yes\n", proc.Binary(t), strings.Fields(command)...)
 		if err == nil {

@@ -21,7 +21,7 @@ import (
 type Event struct {
 	ID    int64 // counts from 1
 	At    time.Time
-	Kind  string // its subject: server, cluster, replication, slots, slow, delay, refused
+	Kind  string // its subject: server, cluster, replication, slots, admin, slow, delay, refused
 	Alarm bool   // logged as a warning
 	Text  string
 	Node  string // whom it is about, a node's id or address; "": the node itself, or nobody

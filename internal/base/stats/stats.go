@@ -46,6 +46,7 @@ const (
 	ErrorStats   Section = "errorstats"
 	LatencyStats Section = "latencystats"
 	WaitStats    Section = "waitstats"
+	UserStats    Section = "userstats"
 	Cluster      Section = "cluster"
 	Keyspace     Section = "keyspace"
 	Debug        Section = "debug"

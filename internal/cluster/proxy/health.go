@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"bytes"
 	"fmt"
 	"time"
 
@@ -12,6 +11,9 @@ import (
 	"github.com/skeindb/skein/internal/cluster/proxy/lease"
 	"github.com/skeindb/skein/internal/cluster/proxy/link"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/command/clients"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // INFO proxy-health tells a load balancer whether to use this port. It waits for no other node and takes no slot lock.
@@ -26,6 +28,23 @@ const (
 	clusterDown condition = "cluster-down"
 	cutOff      condition = "primary-unreachable"
 )
+
+// asksHealth reports whether a command is that check. It ignores further arguments, so that an ACL rule for the first allows nothing else.
+func asksHealth(spec *command.Spec, argv [][]byte) bool {
+	return spec != nil && spec.Proxy == command.DescribesServer && len(argv) >= 2 && command.Word(argv[1], "proxy-health")
+}
+
+// answerStranger answers the check for a client that has yet to log in, so that load balancers need no password, and
+// reports whether command i was such a check.
+func (c *Client) answerStranger(b engine.Batch, i int) bool {
+	spec, argv := b.Command(i)
+	if c.s.Client.Special&clients.SpecialAuth == 0 || !asksHealth(spec, argv) {
+		return false
+	}
+	c.identity.Standing = acl.Guest // the links that it probes admit no command
+	c.answer(spec, c.health())
+	return true
+}
 
 func (c *Client) health() reply {
 	v := c.p.o.View()
@@ -96,7 +115,7 @@ func (c *Client) serverInfo(r request) reply {
 	case len(r.Argv) == 2 && command.Word(r.Argv[1], "proxy"):
 		c.s.Client.KeepErrors()
 		return c.proxyInfo()
-	case len(r.Argv) == 2 && bytes.EqualFold(r.Argv[1], []byte("proxy-health")):
+	case asksHealth(r.Spec, r.Argv):
 		return c.health()
 	}
 	return c.p.standaloneInfo(c, r, c.atAnyPrimary(r))

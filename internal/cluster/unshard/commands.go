@@ -22,13 +22,21 @@ func Spec(k *Keeper) *command.Spec {
 	return &command.Spec{Name: "unshard", Group: command.Cluster, Since: "8.0.0", Arity: -4,
 		Flags:      command.Session | command.Admin | command.NoScript | command.NoMulti | command.Stale | command.Internal,
 		Complexity: "O(N) with the databases.", Summary: "Used by skein cluster unshard to make a database unsharded, or sharded again, on one node.",
-		Run: func(c *command.Ctx) {
+		Run: command.Audited(setsRule, func(c *command.Ctx) {
 			if k == nil {
 				c.Error(command.ErrNoCluster)
 			} else if errText := k.run(c); errText != "" {
 				c.Error(errText)
 			}
-		}}
+		})}
+}
+
+// setsRule is the command.Shown of CLUSTER UNSHARD, whose other steps only prepare the change.
+func setsRule(argv [][]byte) [][]byte {
+	if command.Word(argv[2], "set") {
+		return argv
+	}
+	return nil
 }
 
 func (k *Keeper) run(c *command.Ctx) (errText string) {

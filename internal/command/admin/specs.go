@@ -19,7 +19,7 @@ func (a *admin) specs() []*command.Spec {
 					Summary: "Returns the values of directives.", Syntax: "parameter...", Flags: operator | command.AllowPaused, Run: a.configGet},
 				{Name: "set", Group: server, Since: "2.0.0", Arity: -4, Proxy: command.ChangesSettings, Complexity: "O(N), N being the number of directives given.",
 					Summary: "Sets directives at run time. If one value is refused, none is changed.", Syntax: "{data: parameter value}...",
-					Flags: operator | command.SetsConfig, Tips: allNodes, Run: command.Defining(a.configSet)},
+					Flags: operator | command.SetsConfig, Tips: allNodes, Run: command.Defining(command.Audited(withoutSecrets, a.configSet))},
 				{Name: "rewrite", Group: server, Since: "2.8.0", Arity: 2, Proxy: command.SavesFiles, Complexity: "O(1)",
 					Summary: "Writes the current values into the configuration file.", Flags: operator, Tips: allNodes, Run: a.configRewrite},
 				{Name: "resetstat", Group: server, Since: "2.0.0", Arity: 2, Complexity: "O(1)",

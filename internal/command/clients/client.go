@@ -99,8 +99,9 @@ const (
 	SpecialNode              // Rule.Node
 	SpecialMonitor
 	SpecialTracking
-	SpecialWatched  // Hooks.Interceptor sees the commands
-	SpecialInternal // an internal connection of another node (engine/nodelogin.go)
+	SpecialWatched   // Hooks.Interceptor sees the commands
+	SpecialInternal  // an internal connection of another node (engine/nodelogin.go)
+	SpecialOverLimit // it has arrived when maxclients was reached (engine/overlimit.go)
 )
 
 // Init makes the client of a new connection. It is the default user's, and has all rights.

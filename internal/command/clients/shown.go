@@ -19,6 +19,7 @@ type Shown struct {
 	LastCmd     atomic.Pointer[command.Spec]
 	Active      atomic.Int64  // nanos of the last command
 	Ran         atomic.Int64  // commands
+	RunTime     atomic.Int64  // their nanoseconds
 	QueuedSize  atomic.Int64  // bytes of the commands in the transaction
 	ReplyBuffer atomic.Int64  // capacity of the buffer for replies
 	BlockedSize atomic.Int64  // bytes of a blocked command

@@ -6,12 +6,14 @@ import (
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/command/clientinfo"
+	"github.com/skeindb/skein/internal/command/clients"
 )
 
 // sessionList has the open sessions.
 type sessionList struct {
-	mu   sync.Mutex
-	byID map[int64]*Session
+	mu       sync.Mutex
+	byID     map[int64]*Session
+	accounts clients.Accounts
 
 	timed atomic.Int64 // those that are blocked with a timeout
 }
@@ -24,8 +26,44 @@ func (c *sessionList) add(s *Session) {
 
 func (c *sessionList) remove(s *Session) {
 	c.mu.Lock()
+	if c.byID[s.Client.ID] == s {
+		c.accounts.Leave(&s.Client)
+	}
 	delete(c.byID, s.Client.ID)
 	c.mu.Unlock()
+}
+
+// rebook calls change, which gives the session another user or kind.
+func (c *sessionList) rebook(s *Session, change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byID[s.Client.ID] == s {
+		c.accounts.Leave(&s.Client)
+		defer c.accounts.Enter(&s.Client)
+	}
+	change()
+}
+
+// each yields the clients. The caller holds mu.
+func (c *sessionList) each(yield func(*clients.Client) bool) {
+	for _, s := range c.byID {
+		if !yield(&s.Client) {
+			return
+		}
+	}
+}
+
+// Usage returns what each user has used of the node. O(clients).
+func (e *Engine) Usage() map[string]clients.Usage {
+	e.clients.mu.Lock()
+	defer e.clients.mu.Unlock()
+	return e.clients.accounts.Sum(e.clients.each)
+}
+
+func (c *sessionList) resetUsage() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.accounts.Reset(c.each)
 }
 
 // Clients returns the open sessions, sorted by id.

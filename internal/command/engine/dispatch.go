@@ -226,7 +226,7 @@ func (s *Session) invalid(p *planned) (errText string) {
 	case admit.OnlyListens(&s.Client, spec):
 		return admit.ErrOnlyListens(spec)
 	}
-	return s.gateSession(p.spec)
+	return s.gateSession(p)
 }
 
 // Flush sends the replies so far, once the writes of their commands are durable and confirmed.

@@ -53,7 +53,7 @@ func (s *Session) LogIn(acc rights.Account) { s.setLogin(acc.Name(), acc, nil) }
 // setLogin is Client.LoggedIn, after the end of the old login.
 func (s *Session) setLogin(user string, acc rights.Account, internal func(*command.Spec) bool) {
 	s.logOutPeer()
-	s.Client.LoggedIn(user, acc, internal)
+	s.e.clients.rebook(s, func() { s.Client.LoggedIn(user, acc, internal) })
 }
 
 // RefuseCertificate records that the client of a new session has shown a certificate that
@@ -192,7 +192,7 @@ func resetRun(c *command.Ctx) {
 	s.stopListening()
 	s.pushesFirst()
 	s.Client.Flags, s.Client.Login.Proved = 0, false
-	s.Client.Special &= clients.SpecialWatched | clients.SpecialNode
+	s.Client.Special &= clients.SpecialWatched | clients.SpecialNode | clients.SpecialOverLimit
 	s.ctx.NoTouch, s.ctx.Fieldsets = false, nil
 	s.Client.DB = 0
 	s.setProtocol(2)
@@ -200,7 +200,10 @@ func resetRun(c *command.Ctx) {
 	if s.e.Auth != nil {
 		account = s.e.Auth.First()
 	}
-	s.Client.SetUser("default", account)
+	s.e.clients.rebook(s, func() {
+		s.Client.SetUser("default", account)
+		s.Client.PublishState()
+	})
 	s.Client.SetName(nil)
 	s.Client.Conn().SetClass(clients.ClassNormal)
 	s.ctx.Subscriber = false

@@ -165,6 +165,7 @@ func (e *Engine) collectKeyspace(s *stats.Set) {
 func (e *Engine) ResetStats() {
 	e.Stats.Reset()
 	e.Waits.Reset()
+	e.clients.resetUsage()
 	e.Store.ResetLazyfreed()
 	e.SlotStats.Reset(func(int) bool { return true })
 }

@@ -13,13 +13,13 @@ func keyspaceSpecs() []*command.Spec {
 	return []*command.Spec{
 		{Name: "flushall", Group: command.Server, Since: "1.0.0", Arity: -1, Proxy: command.OnAllShards, Complexity: "O(N) with the keys",
 			Summary: "Deletes every key of every database.", Syntax: "[flush-type: ASYNC@4.0.0 | SYNC@6.2.0]", Flags: flush | command.AllDBs | command.AllowWaiting, Categories: []string{"keyspace", "dangerous"},
-			Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"}, Run: flushRun},
+			Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"}, Run: command.Audited(command.AllArgs, flushRun)},
 		{Name: "flushdb", Group: command.Server, Since: "1.0.0", Arity: -1, Proxy: command.OnAllShards, Complexity: "O(N) with the keys",
 			Summary: "Deletes every key of the database.", Syntax: "[flush-type: ASYNC@4.0.0 | SYNC@6.2.0]", Flags: command.OnDatabase | flush, Categories: []string{"keyspace", "dangerous"},
-			Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"}, Run: flushRun},
+			Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"}, Run: command.Audited(command.AllArgs, flushRun)},
 		{Name: "swapdb", Group: command.Server, Since: "4.0.0", Arity: 3, Complexity: "O(N) with the clients that watch or wait for keys",
 			Summary: "Exchanges two databases.", Syntax: "index1 index2", Flags: command.Write | command.Global | command.Fast, DBArgs: command.ArgsAt(1, 2),
-			Categories: []string{"keyspace", "dangerous"}, Run: swapdbRun},
+			Categories: []string{"keyspace", "dangerous"}, Run: command.Audited(command.AllArgs, swapdbRun)},
 		pinSpec(),
 	}
 }

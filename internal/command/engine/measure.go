@@ -78,6 +78,9 @@ func (s *Session) publishCounts() {
 		s.script.foldCalls()
 	}
 	m.Publish(&s.ctx)
+	if commands != 0 {
+		s.Client.Shown.RunTime.Store(m.RunTime())
+	}
 }
 
 // countCost counts the command that has run for HOTKEYS. mark is where its reply begins.

@@ -48,6 +48,7 @@ func monitorRun(c *command.Ctx) {
 	s.Client.HoldPushes()
 	s.Client.Special |= clients.SpecialMonitor
 	s.Client.Flags |= clients.FlagMonitor
+	s.chooseOutputLimit()
 	s.e.monitors.Add(subscriberConn{s})
 	s.Client.PublishState()
 	c.OK()

@@ -12,10 +12,15 @@ import (
 
 // gateSession returns the error for a command that the state of the connection forbids, or
 // "". It is called only if Client.Special is not zero.
-func (s *Session) gateSession(spec *command.Spec) string {
+func (s *Session) gateSession(p *planned) string {
+	spec := p.spec
+	if s.stoppedByLimit(spec) {
+		return errFull
+	}
 	if s.Client.Special&clients.SpecialAuth != 0 && spec.Flags&command.NoAuth == 0 {
 		return admit.ErrNoAuth
 	}
+	s.reserveFor(p)
 	if s.Client.Special&clients.SpecialInternal != 0 {
 		return s.gateInternal(spec)
 	}
@@ -28,6 +33,10 @@ func (s *Session) gateSession(spec *command.Spec) string {
 // refuse replies with an error instead of running the command. If it is EXEC, its
 // transaction is discarded.
 func (s *Session) refuse(spec *command.Spec, text string) {
+	if s.stoppedByLimit(spec) {
+		s.rejectOverLimit(spec)
+		return
+	}
 	if s.e.Env.Valkey && s.Client.Special&clients.SpecialAuth != 0 && (spec == nil || spec.Flags&command.NoAuth == 0) {
 		text = admit.ErrNoAuth // an unauthenticated client must not learn which commands exist
 	}

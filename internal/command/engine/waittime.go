@@ -48,15 +48,21 @@ func (e *Engine) Evicting(writer Waiter, evict func()) time.Duration {
 
 // invokeWithAllLocks runs a command for which all others wait, so that it can be named before it ends.
 func (s *Session) invokeWithAllLocks(spec *command.Spec) {
-	client, _ := s.Origin()
-	defer s.e.Waits.HoldAll(spec.Full, client)()
+	defer s.e.Waits.HoldAll(s.holder(spec))()
 	s.invoke(byClient)
 }
 
-// Sender returns the command that runs the script, and the address of its client.
-func (r *Script) Sender() (name, client string) {
-	client, _ = r.s.Origin()
-	return r.Spec.Full, client
+// Sender returns the command that runs the script, and its client.
+func (r *Script) Sender() waits.Holder { return r.s.holder(r.Spec) }
+
+// holder describes a command of the session for those who wait for it.
+func (s *Session) holder(spec *command.Spec) waits.Holder {
+	h := waits.Holder{Command: spec.Full, Slot: waits.AnySlot}
+	h.Client, _ = s.Origin()
+	if !s.Client.Rule().Node {
+		h.User = s.Client.User()
+	}
+	return h
 }
 
 // noteHolder reports a command that has just ended, if it has run for so long that others may have noticed its locks.
@@ -65,8 +71,8 @@ func (s *Session) noteHolder(spec *command.Spec, ran time.Duration) {
 		return
 	}
 
-	h := waits.Holder{Command: spec.Full, Ran: ran, Slot: waits.AnySlot}
-	h.Client, _ = s.Origin()
+	h := s.holder(spec)
+	h.Ran = ran
 	if slot, ok := s.locks.OnlySlot(); ok && spec.Flags&command.OwnLocks == 0 && (spec.Program == nil || len(s.ctx.Keys) > 0) {
 		h.Slot = int(slot)
 	}

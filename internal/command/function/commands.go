@@ -26,14 +26,14 @@ func (l *Libraries) Specs() []*command.Spec {
 		{Name: "function", Group: command.Scripting, Since: "7.0.0", Arity: -2, Complexity: "Depends on the subcommand.",
 			Summary: "A container for function commands.", Categories: []string{"-scripting"}, Subs: []*command.Spec{
 				{Name: "load", Group: command.Scripting, Since: "7.0.0", Arity: -3, Proxy: command.ChangesFunctions, Complexity: "O(N) with the length of the code",
-					Summary: "Loads a function library.", Syntax: "[REPLACE] function-code", Flags: change | command.DenyOOM, Categories: scripting, Tips: all, Run: command.Defining(l.load)},
+					Summary: "Loads a function library.", Syntax: "[REPLACE] function-code", Flags: change | command.DenyOOM, Categories: scripting, Tips: all, Run: command.Defining(command.Audited(withFirstLine, l.load))},
 				{Name: "delete", Group: command.Scripting, Since: "7.0.0", Arity: 3, Proxy: command.ChangesFunctions, Complexity: "O(1)",
-					Summary: "Deletes a library.", Syntax: "library-name", Flags: change, Categories: scripting, Tips: all, Run: command.Defining(l.delete)},
+					Summary: "Deletes a library.", Syntax: "library-name", Flags: change, Categories: scripting, Tips: all, Run: command.Defining(command.Audited(command.AllArgs, l.delete))},
 				{Name: "flush", Group: command.Scripting, Since: "7.0.0", Arity: -2, Proxy: command.OnAllShards, Complexity: "O(1)",
-					Summary: "Deletes all libraries.", Syntax: "[flush-type: ASYNC | SYNC]", Flags: change, Categories: scripting, Tips: all, Run: command.Defining(l.flush)},
+					Summary: "Deletes all libraries.", Syntax: "[flush-type: ASYNC | SYNC]", Flags: change, Categories: scripting, Tips: all, Run: command.Defining(command.Audited(command.AllArgs, l.flush))},
 				{Name: "restore", Group: command.Scripting, Since: "7.0.0", Arity: -3, Proxy: command.ChangesFunctions, Complexity: "O(N) with the length of the payload",
 					Summary: "Restores libraries from a FUNCTION DUMP payload.", Syntax: "serialized-value [policy: FLUSH | APPEND | REPLACE]",
-					Flags: change | command.DenyOOM | command.RestoresFunctions, Categories: scripting, Tips: all, Run: command.Defining(l.restore)},
+					Flags: change | command.DenyOOM | command.RestoresFunctions, Categories: scripting, Tips: all, Run: command.Defining(command.Audited(command.FirstArgs(2), l.restore))},
 				{Name: "dump", Group: command.Scripting, Since: "7.0.0", Arity: 2, Complexity: "O(N) with the length of the code",
 					Summary: "Returns all libraries in one payload.", Flags: look | command.ShowsData, Categories: scripting, Run: l.dump},
 				{Name: "list", Group: command.Scripting, Since: "7.0.0", Arity: -2, Complexity: "O(N) with the libraries",
@@ -317,4 +317,11 @@ func replyError(c *command.Ctx, err error) {
 	} else {
 		c.Error("ERR " + err.Error())
 	}
+}
+
+// withFirstLine is the command.Shown of FUNCTION LOAD. The first line of the code names the library, and the rest may have secrets.
+func withFirstLine(argv [][]byte) [][]byte {
+	last := len(argv) - 1
+	line, _, _ := bytes.Cut(argv[last], []byte("\n"))
+	return append(argv[:last:last], line)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/command/waits"
 )
 
 // An invocation is a running script or function, as other goroutines see it.
@@ -53,29 +54,28 @@ func (l *Libraries) OldestIsFunction() bool {
 const senderPatience = 25 * time.Millisecond
 
 // SlowSender is Slow, with the command and the client of the oldest such script if that tells them in time.
-func (l *Libraries) SlowSender(now, millis int64) (name, client string, running bool) {
+func (l *Libraries) SlowSender(now, millis int64) (sender waits.Holder, running bool) {
 	all := slices.DeleteFunc(append(l.invocations(false), l.invocations(true)...), func(in invocation) bool {
 		return now-in.began < millis || in.r.awaitsLock.Load()
 	})
 	if len(all) == 0 {
-		return "", "", false
+		return sender, false
 	}
 
 	in := slices.MinFunc(all, func(a, b invocation) int { return cmp.Compare(a.began, b.began) })
-	answer := make(chan [2]string, 1)
+	answer := make(chan waits.Holder, 1)
 	in.r.st.Interrupt(func() {
 		if in.r.serial.Load() == in.serial && in.r.script != nil {
-			name, client := in.r.script.Sender()
-			answer <- [2]string{name, client}
+			answer <- in.r.script.Sender()
 		}
 	})
 	patience := time.NewTimer(senderPatience)
 	defer patience.Stop()
 	select {
-	case sender := <-answer:
-		return sender[0], sender[1], true
+	case sender = <-answer:
+		return sender, true
 	case <-patience.C:
-		return "", "", true
+		return sender, true
 	}
 }
 

@@ -75,7 +75,7 @@ func (l *Libraries) scriptSpec() *command.Spec {
 				Summary: "Tells which of the given scripts are in the script cache.", Syntax: "sha1...", Flags: command.NoScript, Categories: scripting,
 				Tips: []string{"request_policy:all_shards", "response_policy:agg_logical_and"}, Run: l.scriptExists},
 			{Name: "flush", Group: command.Scripting, Since: "2.6.0", Arity: -2, Proxy: command.ClearsAllNodes, Complexity: "O(N) with the scripts",
-				Summary: "Deletes all scripts.", Syntax: "[flush-type@6.2.0: ASYNC | SYNC]", Flags: command.NoScript, Categories: scripting, Tips: every, Run: l.scriptFlush},
+				Summary: "Deletes all scripts.", Syntax: "[flush-type@6.2.0: ASYNC | SYNC]", Flags: command.NoScript, Categories: scripting, Tips: every, Run: command.Audited(command.AllArgs, l.scriptFlush)},
 			{Name: "kill", Group: command.Scripting, Since: "2.6.0", Arity: 2, Proxy: command.OnAnyNode, Complexity: "O(1)",
 				Summary: "Stops a running script.", Flags: command.NoScript | command.AllowBusy, Categories: scripting,
 				Tips: []string{"request_policy:all_shards", "response_policy:one_succeeded"},

@@ -44,6 +44,9 @@ type Meter struct {
 	ownNanos int64  // for Stats.CommandNanos, of the calls that have left calls
 	expired  uint32 // keys that the commands have found expired
 
+	// runTime is that of all calls that have left calls. A script counts as a whole, and a transaction by its parts.
+	runTime int64
+
 	// ttlTime is the run time of the session's writes since its last batch that set a TTL.
 	ttlTime shortTime
 	// owed is the cost of its writes that Engine.Brake has yet to charge.
@@ -110,6 +113,9 @@ func (m *Meter) Unpublished() (commands, changes int64) { return m.commands, m.c
 
 // Changes returns only the latter.
 func (m *Meter) Changes() int64 { return m.changes }
+
+// RunTime returns the nanoseconds for which the session's commands have run, up to the last Publish.
+func (m *Meter) RunTime() int64 { return m.runTime }
 
 // Calls returns where the session's own calls are counted. A script has other Counts.
 func (m *Meter) Calls() *Counts { return &m.calls }
@@ -242,6 +248,9 @@ func (m *Meter) Fold(t *Counts, next *command.Spec) {
 	c := m.Lane().command(t.spec)
 	c.nanos.Add(t.nanos)
 	m.ownNanos += ownTime(t.spec, t.nanos)
+	if t == &m.calls && t.spec.Flags&command.RunsQueue == 0 {
+		m.runTime += t.nanos
+	}
 	if t.failed != 0 {
 		c.failed.Add(int64(t.failed))
 	}

@@ -41,6 +41,7 @@ var infoSections = []struct {
 	{stats.ErrorStats, "Errorstats", inDefault},
 	{stats.LatencyStats, "Latencystats", inAll},
 	{stats.WaitStats, "Waitstats", inAll},
+	{stats.UserStats, "Userstats", inAll},
 	{stats.Cluster, "Cluster", inDefault},
 	{stats.Keyspace, "Keyspace", inDefault},
 	{stats.Debug, "Debug", byNameOnly},
@@ -51,6 +52,8 @@ var infoSections = []struct {
 func selectSections(args []string) (selected []stats.Section) {
 	if len(args) == 0 {
 		args = []string{"default"}
+	} else if strings.EqualFold(args[0], "proxy-health") { // an ACL rule for that first argument must allow nothing else
+		return nil
 	}
 	for _, s := range infoSections {
 		if slices.ContainsFunc(args, func(a string) bool {
@@ -85,6 +88,7 @@ func (ob *Observer) askSources(s *stats.Set) {
 	}
 	ob.collectModules(s)
 	ob.collectWaits(s)
+	ob.collectUsers(s)
 	compat.CollectConstants(s)
 }
 

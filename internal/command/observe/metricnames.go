@@ -260,6 +260,11 @@ var rowMetrics = []struct {
 	{"cmdstat_", "usec", metric{"commands_duration_seconds_total", counter, "Time spent in a command."}},
 	{"cmdstat_", "rejected_calls", metric{"commands_rejected_calls_total", counter, "Calls of a command refused before it ran."}},
 	{"cmdstat_", "failed_calls", metric{"commands_failed_calls_total", counter, "Calls of a command that failed."}},
+	{userFamily, "connections", metric{"skein_user_connections", gauge, "Open connections of a user."}},
+	{userFamily, "commands", metric{"skein_user_commands_total", counter, "Commands of a user."}},
+	{userFamily, "usec", metric{"skein_user_run_seconds_total", counter, "Time for which a user's commands have run."}},
+	{userFamily, "net_in", metric{"skein_user_input_bytes_total", counter, "Bytes received from a user."}},
+	{userFamily, "net_out", metric{"skein_user_output_bytes_total", counter, "Bytes sent to a user."}},
 	{errorFamily, "count", metric{"errors_total", counter, "Error replies by their code; OTHER counts those of scripts and built-in modules."}},
 	{"slave", "offset", metric{"connected_slave_offset_bytes", gauge, "Offset that a replica has acknowledged."}},
 	{"slave", "lag", metric{"connected_slave_lag_seconds", gauge, "Seconds since a replica's last acknowledgement."}},
@@ -273,6 +278,8 @@ func rowLabels(f *stats.Field) string {
 		return "db=" + label("db"+f.Key)
 	case "cmdstat_":
 		return "cmd=" + label(f.Key)
+	case userFamily:
+		return "user=" + label(f.Key)
 	case "repl_lag":
 		return "replica=" + label(f.Column("addr").String())
 	case errorFamily:

@@ -3,7 +3,6 @@ package observe
 import (
 	"fmt"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
@@ -302,11 +301,5 @@ func (r *Recorder) hideSecrets(argv [][]byte) [][]byte {
 	if s := r.Table().Written(argv); s == nil || s.Flags&command.SetsConfig == 0 {
 		return argv
 	}
-	argv = slices.Clone(argv)
-	for i := 2; i+1 < len(argv); i += 2 {
-		if config.IsSensitive(string(argv[i])) {
-			argv[i+1] = []byte("(redacted)")
-		}
-	}
-	return argv
+	return append(argv[:2:2], config.Redact(argv[2:])...)
 }

@@ -116,18 +116,36 @@ func (ob *Observer) explainDelays(b *strings.Builder) {
 	}
 }
 
-// delayEvents says when each cause last made an event. Only the goroutine that calls NoteDelays uses it.
-type delayEvents [waits.CPU + 1]time.Time
+// delayEvents is the state of NoteDelays. Only the goroutine that calls it uses it.
+type delayEvents struct {
+	told [waits.CPU + 1]time.Time // when each cause last made an event
+	load loadReading              // of the last second, if commands had long waits then
+}
 
 // delayEvery is how often the same cause makes an event.
 const delayEvery = time.Minute
 
 // NoteDelays is called once a second. It writes delays to the journal, where they can be seen after they have ended.
 func (ob *Observer) NoteDelays(j *journal.Journal, now time.Time) {
+	ob.measureLoad(now)
 	for _, d := range ob.o.Engine.Waits.Delays() {
-		if told := &ob.delays[d.Cause]; now.Sub(*told) >= delayEvery {
+		if told := &ob.delays.told[d.Cause]; now.Sub(*told) >= delayEvery {
 			*told = now
 			j.Add(journal.Event{At: now, Kind: "delay", Text: d.Explain("This node").Text, Other: d.Holder.Client})
 		}
 	}
+}
+
+// measureLoad tells the ledger how busy the node is. That looks at every client, so it happens only while commands wait for long.
+func (ob *Observer) measureLoad(now time.Time) {
+	ledger, old := ob.o.Engine.Waits, &ob.delays.load
+	if !ledger.WantsLoad() || ob.o.Simulated {
+		*old = loadReading{}
+		ledger.SetLoad(waits.Load{})
+		return
+	}
+
+	reading := ob.readLoad(now)
+	ledger.SetLoad(reading.since(*old))
+	*old = reading
 }

@@ -4,7 +4,7 @@
 // seconds with their culprits, and judges whether clients notice them. The result is a Delay, which INFO carries
 // to the tools, and which LATENCY DOCTOR, the events and "skein status" put into the same words.
 //
-// Read cause.go, tab.go, ledger.go, window.go, running.go, delay.go and words.go. Any goroutine may use a Ledger, whose
+// Read cause.go, tab.go, ledger.go, window.go, running.go, load.go, delay.go and words.go. Any goroutine may use a Ledger, whose
 // lock is a leaf. A Tab belongs to one session. All times are nanoseconds of the engine's clock.
 package waits
 
@@ -42,6 +42,8 @@ type Culprit struct {
 	Node string // the ID of that node, if it has one
 	// Paused says that CLIENT PAUSE has made that node decline the command. It does not see that wait itself.
 	Paused bool
+	// Only says that the node is the only replica that confirms writes, so that nothing shows on which side the cause lies.
+	Only bool
 }
 
 // Names of culprits that are no nodes.

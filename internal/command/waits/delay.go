@@ -16,6 +16,7 @@ type Delay struct {
 	Mean, Longest time.Duration // of those waits
 	Covered       time.Duration // how much of the window they cover
 	By            Culprit
+	Load          Load // of the node itself; only for Replica and CPU
 
 	// These describe the longest wait for a lock.
 	Slot   int    // or AnySlot
@@ -49,12 +50,22 @@ func (d Delay) AddTo(s *stats.Set, family string) {
 	if d.By.Paused {
 		text("paused", "1")
 	}
+	if d.By.Only {
+		text("only", "1")
+	}
+	if l := d.Load; l.Cores > 0 {
+		columns = append(columns, stats.Col("cores", stats.Int(l.Cores)), stats.Col("busy_percent", stats.Int(l.BusyPercent)),
+			stats.Col("time_percent", stats.Int(l.ByTime.Percent)), stats.Col("bytes_per_sec", stats.Int(l.BytesPerSecond)), stats.Col("bytes_percent", stats.Int(l.ByBytes.Percent)))
+		text("time_user", l.ByTime.User)
+		text("bytes_user", l.ByBytes.User)
+	}
 	if d.Slot != AnySlot {
 		text("slot", strconv.Itoa(d.Slot))
 	}
 	if h := d.Holder; h.Command != "" {
 		text("command", h.Command)
 		text("client", h.Client)
+		text("user", h.User)
 	}
 	if ran := d.Holder.Ran; ran > 0 {
 		columns = append(columns, micros("command_usec", ran))
@@ -71,8 +82,10 @@ func ParseDelay(c Cause, columns map[string]string) Delay {
 	micros := func(name string) time.Duration { return time.Duration(number(name)) * time.Microsecond }
 
 	d := Delay{Cause: c, Calls: number("calls"), Waiting: number("waiting"), Mean: micros("mean_usec"), Longest: micros("max_usec"),
-		Covered: micros("covered_usec"), By: Culprit{columns["by"], columns["node"], columns["paused"] == "1"}, Slot: AnySlot,
-		Holder: Holder{Command: columns["command"], Client: columns["client"], Ran: micros("command_usec")}}
+		Covered: micros("covered_usec"), By: Culprit{columns["by"], columns["node"], columns["paused"] == "1", columns["only"] == "1"}, Slot: AnySlot,
+		Load: Load{Cores: number("cores"), BusyPercent: number("busy_percent"), BytesPerSecond: number("bytes_per_sec"),
+			ByTime: Share{columns["time_user"], number("time_percent")}, ByBytes: Share{columns["bytes_user"], number("bytes_percent")}},
+		Holder: Holder{Command: columns["command"], Client: columns["client"], User: columns["user"], Ran: micros("command_usec")}}
 	if slot, err := strconv.Atoi(columns["slot"]); err == nil {
 		d.Slot = slot
 	}

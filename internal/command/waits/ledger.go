@@ -12,7 +12,7 @@ type Ledger struct {
 	// OnEvent gets the events of LATENCY. It may be nil. Set it before the first command.
 	OnEvent func(name string, took time.Duration)
 	// ScriptRunning reports whether a script has been running for at least so long, and who has sent it if that is known. The same holds for it.
-	ScriptRunning func(time.Duration) (command, client string, running bool)
+	ScriptRunning func(time.Duration) (sender Holder, running bool)
 
 	// Replication takes the waits of replication and slot moves at this node. No client sees them directly, but they
 	// explain waits for replicas. Its own Replication is nil.
@@ -24,6 +24,7 @@ type Ledger struct {
 	tabs     sync.Pool
 	recent   window
 	holdsAll atomic.Pointer[running]
+	load     atomic.Pointer[Load]
 
 	stalled, throttled atomic.Int64
 }

@@ -7,13 +7,13 @@ import "time"
 
 // running is a command that has all locks.
 type running struct {
-	command, client string
-	began           int64
+	Holder
+	began int64
 }
 
 // HoldAll records that a command has got all locks. It returns the function to call at the command's end.
-func (l *Ledger) HoldAll(command, client string) (end func()) {
-	r := &running{command, client, l.now()}
+func (l *Ledger) HoldAll(h Holder) (end func()) {
+	r := &running{h, l.now()}
 	l.holdsAll.Store(r)
 	return func() { l.holdsAll.CompareAndSwap(r, nil) }
 }
@@ -21,14 +21,15 @@ func (l *Ledger) HoldAll(command, client string) (end func()) {
 // nameRunning completes a Delay of clients that still wait for locks.
 func (l *Ledger) nameRunning(d *Delay) {
 	if l.ScriptRunning != nil {
-		if command, client, ok := l.ScriptRunning(d.Mean / 2); ok {
-			d.By.Name, d.Holder = Script, Holder{Command: command, Client: client}
+		if sender, ok := l.ScriptRunning(d.Mean / 2); ok {
+			d.By.Name, d.Holder = Script, sender
 			return
 		}
 	}
 	if r := l.holdsAll.Load(); r != nil {
 		if ran := time.Duration(l.now() - r.began); ran >= d.Mean/2 {
-			d.Holder = Holder{Command: r.command, Client: r.client, Ran: ran}
+			d.Holder = r.Holder
+			d.Holder.Ran = ran
 		}
 	}
 }

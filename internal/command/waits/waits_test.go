@@ -93,6 +93,19 @@ func TestWhatClientsNotice(t *testing.T) {
 			l.repeat(60, Replica, 30*ms, Named("b"))
 			l.repeat(5, Replica, 30*ms, Named("c"))
 		}, []string{"30 ms for replica b "}},
+		{"replicas that are last in turn are not named", func(l *lab) {
+			l.repeat(40, Replica, 40*ms, Named("a"))
+			l.repeat(20, Replica, 40*ms, Named("b"))
+		}, []string{"for its replicas to confirm writes"}},
+		{"nor is one that seldom trails the others", func(l *lab) {
+			l.repeat(10, Replica, 40*ms, Named("a"))
+			l.repeat(50, Replica, 40*ms, nil)
+			l.SetLoad(Load{Cores: 2, BusyPercent: 97, ByTime: Share{"batch", 90}})
+		}, []string{"for its replicas to confirm writes. It keeps 2 cores 97% busy, and user batch has 90% of the run time"}},
+		{"heavy traffic is", func(l *lab) {
+			l.repeat(60, Replica, 40*ms, nil)
+			l.SetLoad(Load{Cores: 2, BusyPercent: 20, BytesPerSecond: 50 << 20, ByBytes: Share{"batch", 99}})
+		}, []string{"confirm writes. It exchanges 50 MB/s with clients, 99% of that with user batch"}},
 		{"a wait that has not ended counts", func(l *lab) {
 			l.Open().Begin(Lock, int64(l.at))
 			l.at += 2 * time.Second
@@ -100,17 +113,19 @@ func TestWhatClientsNotice(t *testing.T) {
 			l.at += time.Second
 		}, []string{"2 clients waiting for 2.0 s so far"}},
 		{"a script that has not ended is named", func(l *lab) {
-			l.ScriptRunning = func(time.Duration) (string, string, bool) { return "eval", "10.0.0.9:5", true }
+			l.ScriptRunning = func(time.Duration) (Holder, bool) {
+				return Holder{Command: "eval", Client: "10.0.0.9:5", User: "batch"}, true
+			}
 			l.Open().Begin(Lock, int64(l.at))
 			l.at += time.Second
-		}, []string{"EVAL from client 10.0.0.9:5, a script that is still running"}},
+		}, []string{"EVAL from client 10.0.0.9:5 (user batch), a script that is still running"}},
 		{"so is a command that has all locks", func(l *lab) {
-			l.HoldAll("keys", "10.0.0.9:5")
+			l.HoldAll(Holder{Command: "keys", Client: "10.0.0.9:5"})
 			l.Open().Begin(Lock, int64(l.at))
 			l.at += time.Second
 		}, []string{"KEYS from client 10.0.0.9:5, which is still running"}},
 		{"but not after its end", func(l *lab) {
-			l.HoldAll("keys", "10.0.0.9:5")()
+			l.HoldAll(Holder{Command: "keys", Client: "10.0.0.9:5"})()
 			l.Open().Begin(Lock, int64(l.at))
 			l.at += time.Second
 		}, []string{"the locks of a command that is still running"}},

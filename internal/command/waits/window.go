@@ -19,6 +19,10 @@ const (
 	veryLong = 500 * time.Millisecond
 	lasting  = Window / 5
 
+	// trailingPercent is the share of the long waits for which one replica must have trailed the others to be named. Some replica
+	// is always the last, and trouble at the primary, such as lost packets, hits now one and now another.
+	trailingPercent = 85
+
 	// LongHold is the run time from which a command is remembered as a possible culprit.
 	LongHold = 5 * time.Millisecond
 	// shortestStall is well above the time for which Go lets one busy goroutine keep a processor.
@@ -49,14 +53,14 @@ type summary struct {
 	calls, nanos int64 // the commands, and the sum of their waits
 	covered      int64 // the time in which at least one was waiting
 	longest      entry
-	blamed       map[Culprit]int64
+	blamed       map[Culprit]int64 // the zero Culprit has the waits that nobody is blamed for
 }
 
 // Holder is a slow command that may have held locks.
 type Holder struct {
-	Command, Client string
-	Ran             time.Duration
-	Slot            int // or AnySlot
+	Command, Client, User string
+	Ran                   time.Duration
+	Slot                  int // or AnySlot
 
 	end int64
 }
@@ -86,9 +90,6 @@ func (w *window) add(c Cause, e *entry, commands int, now int64) {
 }
 
 func (s *summary) blame(who Culprit, nanos int64) {
-	if who == (Culprit{}) {
-		return
-	}
 	if s.blamed == nil {
 		s.blamed = map[Culprit]int64{}
 	}
@@ -181,6 +182,9 @@ func (l *Ledger) Delays() (delays []Delay) {
 	}
 
 	cpu := sum.cpu()
+	if load := l.load.Load(); load != nil {
+		all[Replica].Load, cpu.Load = *load, *load
+	}
 	if cpu.noticeable() {
 		delays = append(delays, cpu)
 	}
@@ -223,11 +227,16 @@ func (l *Ledger) delay(c Cause, in *Ledger, sum *second) Delay {
 func (s *summary) delay(c Cause) Delay {
 	d := Delay{Cause: c, Calls: s.calls, Longest: time.Duration(s.longest.nanos), Covered: min(time.Duration(s.covered), Window), Slot: AnySlot}
 	d.Mean = time.Duration(s.nanos / max(s.calls, 1))
-	most := int64(0)
+	most, total := int64(0), int64(0)
 	for who, nanos := range s.blamed {
-		if nanos > most || (nanos == most && who.Name < d.By.Name) {
+		total += nanos
+		leads := nanos > most || (nanos == most && who.Name < d.By.Name)
+		if leads && who != (Culprit{}) {
 			d.By, most = who, nanos
 		}
+	}
+	if c == Replica && most < total/100*trailingPercent {
+		d.By = Culprit{}
 	}
 	return d
 }

@@ -48,10 +48,7 @@ func (d Delay) explainCause() Words {
 	case AOF:
 		return Words{"its disk to write the append-only file", "Look for other users of that disk, or move the node's dir to a faster one. To see the state of the file", "INFO persistence"}
 	case Replica:
-		if by == "" {
-			return Words{"its replicas to confirm writes", "Check their processors, disks and links. To see how far they are", "INFO replication"}
-		}
-		return Words{"replica " + by + " to confirm writes", "Check the processor, the disk and the link of that replica. To see how far it is", "INFO replication"}
+		return d.explainReplicas()
 	case Throttle:
 		if by == "" {
 			return Words{"the target of a slot move, which cannot keep up with the writes", "The wait ends with the move. To see its progress", "CLUSTER GETSLOTMIGRATIONS"}
@@ -65,6 +62,26 @@ func (d Delay) explainCause() Words {
 		return explainPause(by)
 	}
 	return explainNode(d.By)
+}
+
+// explainReplicas sends the operator to a replica only if that has trailed the others.
+func (d Delay) explainReplicas() Words {
+	const users = "To see who uses the node"
+	text, advice := "its replicas to confirm writes", "No replica clearly trails the others. "
+	if by := d.By.Name; by != "" {
+		text, advice = "replica "+by+" to confirm writes", "No other replica shows on which side the cause lies. "
+		if !d.By.Only {
+			return Words{text, "It trails the other replicas. Check the processor, the disk and the link of that replica. To see how far it is", "INFO replication"}
+		}
+	}
+
+	switch {
+	case d.Load.busy():
+		return Words{text + d.Load.describe(), advice + "A node with busy cores is late to read confirmations, so reduce or move that work. " + users, "INFO userstats"}
+	case d.Load.heavy():
+		return Words{text + d.Load.describe(), advice + "Check whether that traffic and its copies for the replicas fill this node's link, and look for large values. " + users, "INFO userstats"}
+	}
+	return Words{text, advice + "The cause is not known. Check this node's link for lost packets, and then the network, processors and disks on the other side. To see how far replication is", "INFO replication"}
 }
 
 // ExplainReplication is Explain for the reason that a replica is slow to apply writes.
@@ -96,6 +113,9 @@ func (d Delay) explainLock() Words {
 	const slowLog = "A command keeps its locks until it ends. Split it up, or use SCAN and its relatives. To see its arguments"
 	h := d.Holder
 	sent := strings.ToUpper(strings.ReplaceAll(h.Command, "|", " ")) + " from client " + h.Client
+	if h.User != "" {
+		sent += " (user " + h.User + ")"
+	}
 	command := sent + ", which ran for " + round(h.Ran)
 	switch {
 	case d.By.Name == Script:
@@ -164,7 +184,7 @@ func (d Delay) explainCPU(node string) Words {
 		return Words{node + " is short of CPU time: its CPU quota has stopped it for " + share + ", " + round(d.Mean) + " at a time",
 			"Raise or remove the CPU limit of its container or service.", ""}
 	}
-	return Words{node + " is short of CPU time: it stood still for at least " + share + ", once for " + round(d.Longest) + " or more",
+	return Words{node + " is short of CPU time: it stood still for at least " + share + ", once for " + round(d.Longest) + " or more" + d.Load.describe(),
 		"Look for other busy processes on its machine, for swapping, and for an overloaded hypervisor. If the node itself uses all cores, add cores or shards.", ""}
 }
 

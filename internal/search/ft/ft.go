@@ -88,7 +88,7 @@ func container(name, summary string, subs ...*command.Spec) *command.Spec {
 func (s *Search) Specs() []*command.Spec {
 	const onCursor = command.ReadOnly | command.OnDatabase
 	setConfig := newSpec("set", 4, command.Admin|command.Session|command.NoScript, s.setConfig, "option value", "Sets a search directive.")
-	setConfig.Run, setConfig.Proxy = command.Defining(setConfig.Run), command.WaitsForNodes
+	setConfig.Run, setConfig.Proxy = command.Defining(command.Audited(command.AllArgs, setConfig.Run)), command.WaitsForNodes
 	specs := []*command.Spec{
 		s.querySpec("ft.search", -3, s.parseSearch, noSuchIndex, "index query [option...]", "Returns the documents that match a query."),
 		s.querySpec("ft.aggregate", -3, s.parseAggregate, noSuchIndex, "index query [step...]", "Groups, transforms and sorts the documents that match a query."),

@@ -46,10 +46,9 @@ type Conn struct {
 	wake  time.Time
 	eof   bool // the client has closed its side
 
-	// See links.go.
-	uncounted, fromNode, needsGreeting bool
-	greetingOver                       atomic.Bool
-	onTrial                            atomic.Bool
+	// See overflow.go.
+	uncounted, fromNode bool
+	over                *overLimit
 
 	// The read deadline of nc, which Kick and the goroutine both set.
 	dl struct {
@@ -121,12 +120,12 @@ func (c *Conn) serve() {
 	if c.sock == nil {
 		c.plain = rawio.New(c.nc)
 	}
+	if c.over != nil {
+		c.limitTrial()
+	}
 	c.h = c.s.opt.Open(c)
 	c.need, _ = c.h.(needer)
 	c.opened.Store(true)
-	if c.needsGreeting {
-		c.limitTrial()
-	}
 	if c.sock != nil {
 		c.join()
 		return
@@ -279,7 +278,7 @@ func (c *Conn) step(h Handler, n int) bool {
 	if used := c.w - c.r; used > readAhead && !c.mayHold(used) {
 		return false
 	}
-	if c.needsGreeting && !c.checkGreeting() {
+	if c.over != nil && !c.checkTrial() {
 		return false
 	}
 	c.endBig(n)

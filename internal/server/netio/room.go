@@ -48,6 +48,22 @@ func (s *Server) displaceStranger() bool {
 	}
 	c.tell("Closing, to make room and for lack of a login, client")
 	c.Close()
+	return awaitEnd(ended)
+}
+
+// whenEnded returns a channel that is closed when an open connection has ended. The caller holds mu.
+func (s *Server) whenEnded(c *Conn) <-chan struct{} {
+	if s.displaced == nil {
+		s.displaced = map[*Conn]chan struct{}{}
+	}
+	if s.displaced[c] == nil {
+		s.displaced[c] = make(chan struct{})
+	}
+	return s.displaced[c]
+}
+
+// awaitEnd waits for such a channel, and reports whether it was closed in time.
+func awaitEnd(ended <-chan struct{}) bool {
 	select {
 	case <-ended:
 		return true
@@ -65,11 +81,7 @@ func (s *Server) takeStranger() (*Conn, <-chan struct{}) {
 		c := s.strangers[0]
 		s.strangers = s.strangers[1:]
 		if _, open := s.conns[c]; open && s.displaced[c] == nil && c.lateForLogin(loginGrace) {
-			if s.displaced == nil {
-				s.displaced = map[*Conn]chan struct{}{}
-			}
-			s.displaced[c] = make(chan struct{})
-			return c, s.displaced[c]
+			return c, s.whenEnded(c)
 		}
 	}
 	return nil, nil

@@ -124,9 +124,6 @@ type Options struct {
 	manualSweep bool // the test calls sweep, with times of its own
 	loops       int  // how many, not one for each processor; negative: none
 	newRing     func(entries int) (*uring.Ring, error)
-
-	// TakesLinks reports whether other nodes forward commands to a port (links.go). It may be nil.
-	TakesLinks func(port int) bool
 }
 
 // Limit is an output limit. A connection is closed when more than Hard bytes are waiting to
@@ -192,12 +189,13 @@ type Server struct {
 	// strangers are the clients that the last sweep found without a login after loginGrace, the oldest first.
 	strangers []*Conn
 	displaced map[*Conn]chan struct{} // each is closed when its connection has ended
+	overflow  overflow
 
 	accepted, rejected             atomic.Int64
 	queryLimitCuts, outputCuts     atomic.Int64
 	idleCuts, acceptErrs, tlsFails atomic.Int64
 
-	uncounted, trials atomic.Int64 // connections; see links.go
+	uncounted atomic.Int64 // connections; see overflow.go
 }
 
 // Stats are totals since the start.
@@ -427,7 +425,7 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 	}
 	n, inside := s.live.Add(1)-s.uncounted.Load(), isInside(raw)
 	full := !inside && !s.hasRoom(n) && !s.displaceStranger()
-	if full && !s.mayTry(raw) {
+	if full && !s.mayTry() {
 		s.refuse(raw, refusedFull, tlsConf)
 		return
 	}
@@ -440,14 +438,16 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 	}
 	s.accepted.Add(1)
 	c := newConn(s, raw, tlsConf)
-	if full {
-		c.beginTrial()
-	} else if inside {
+	if full || inside {
 		c.uncount()
 	}
 	c.tell("Accepted")
 	s.mu.Lock()
 	s.conns[c] = struct{}{}
+	if full {
+		c.over = new(overLimit)
+		c.listIn(&s.overflow.trials)
+	}
 	s.mu.Unlock()
 	if s.ctx.Err() != nil {
 		c.Close() // Shutdown may have missed it
@@ -473,10 +473,11 @@ func (s *Server) refuse(raw net.Conn, text string, tlsConf *tls.Config) {
 
 // forget removes a finished connection.
 func (s *Server) forget(c *Conn) {
+	c.endOverflow()
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.live.Add(-1)
-	if c.endTrial(); c.uncounted {
+	if c.uncounted {
 		s.uncounted.Add(-1)
 	}
 	if ended := s.displaced[c]; ended != nil {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/skeindb/skein/internal/command/audit"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -42,12 +43,16 @@ func redactSettings(all []health.Difference) {
 	}
 }
 
-// redactEvents reduces the events about slow commands, which quote arguments, to the command's name.
+// redactEvents reduces the events about slow commands, which quote arguments, to the command's name. Those about
+// administrative commands name users and settings.
 func redactEvents(events []health.Event) {
 	for i, e := range events {
-		if e.Kind == "slow" {
+		switch e.Kind {
+		case "slow":
 			name, _, _ := strings.Cut(e.Text, " ")
 			events[i].Text = name + " was slow"
+		case audit.Kind:
+			events[i].Text, events[i].Summary = "A user ran an administrative command", ""
 		}
 	}
 }

@@ -121,7 +121,7 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 		return err
 	}
 	askDelays := func() error { return s.askDelays(o.NameKeys) }
-	for _, ask := range []func() error{s.askMetrics, askDelays, s.askExports, s.askEvents, s.askDefinitions} {
+	for _, ask := range []func() error{s.askMetrics, askDelays, s.askUsers, s.askExports, s.askEvents, s.askDefinitions} {
 		if err := ask(); err != nil {
 			return err
 		}

@@ -84,13 +84,13 @@ func (p *Picture) culprit(d waits.Delay) *Node {
 	return nil
 }
 
-// delays reports what clients wait for, and returns whether there is anything.
+// delays reports what clients wait for, and returns whether there is anything. A replica that has stood still is reported too, but does not count.
 func (e *examination) delays() (found bool) {
 	for _, n := range e.p.Nodes {
 		for _, d := range n.delays() {
 			if !e.toldElsewhere(n, d) {
 				e.delay(n, d)
-				found = true
+				found = found || d.Cause != waits.CPU || !n.Replica
 			}
 		}
 	}

@@ -93,7 +93,7 @@ func (e *examination) add(s severity, n *Node, text, advice, command string) {
 	}
 	switch {
 	case command == "":
-	case strings.HasSuffix(advice, "then"):
+	case strings.HasSuffix(advice, "then"), strings.HasSuffix(advice, " and"):
 		f.Advice += " run:"
 	default:
 		f.Advice += ", run:"
@@ -146,9 +146,8 @@ func (e *examination) noneInSync(s Shard) bool {
 // primaryDown reports a primary that owns slots and does not run, and how its shard can recover.
 func (e *examination) primaryDown(s Shard, n *Node) {
 	down, best := n.title()+" "+n.absence(), e.p.Successor(s)
-	if n.linked && !n.Replaced && (best == nil || !e.p.HasMajority()) { // too early for drastic advice
-		e.add(notServed, n, n.title()+" cannot be reached, but the cluster has not marked it as failed: "+n.Error, "Check that this machine can reach "+n.Addr+
-			". If the node hangs, the cluster notices after cluster-node-timeout. To see the cluster's view", e.cli(&Node{Addr: e.seed}, "CLUSTER NODES"))
+	if n.othersReach() {
+		e.outOfReach(notServed, n)
 		return
 	}
 	if best == nil {
@@ -193,6 +192,15 @@ func (e *examination) primaryDown(s Shard, n *Node) {
 	}
 }
 
+// othersReach reports whether the other nodes have a link to a node that does not answer here, and do not suspect it.
+func (n *Node) othersReach() bool { return n.linked && !n.Replaced }
+
+// outOfReach reports such a node. It may serve its clients well, so the advice changes nothing.
+func (e *examination) outOfReach(s severity, n *Node) {
+	e.add(s, n, n.title()+" cannot be reached, but the cluster has not marked it as failed: "+n.Error, "Check that this machine can reach "+n.Addr+
+		". If the node hangs, the cluster notices after cluster-node-timeout. To see the cluster's view", e.cli(&Node{Addr: e.seed}, "CLUSTER NODES"))
+}
+
 // refusals reports why a running node refuses its clients.
 func (e *examination) refusals(n *Node, ofWrites, ofReads severity) {
 	if n.Loading {
@@ -210,8 +218,13 @@ func (e *examination) refusals(n *Node, ofWrites, ofReads severity) {
 		if r.writes {
 			s = ofWrites
 		}
-		if r.command != "" {
+		if r.raise != (raise{}) {
+			command = e.raiseInShard(n, r.raise)
+		} else if r.command != "" {
 			command = e.cli(n, r.command)
+		}
+		if r.code == maxClientsCode {
+			r.text += n.mostConnections()
 		}
 		if r.code == "MISCONF" {
 			r.advice = n.diskAdvice(r.advice)
@@ -267,6 +280,7 @@ func (e *examination) failover(s Shard, n *Node) {
 		}
 	}
 	switch {
+	case slices.ContainsFunc(s.Replicas, func(i int) bool { return !e.p.Nodes[i].Running() && e.p.Nodes[i].othersReach() }): // its state is unknown
 	case len(s.Replicas) == 0:
 		e.add(atRisk, n, n.title()+" has no replica, so it cannot fail over", "Start an empty node, then", e.cluster("add", "--replica-of", n.Addr, n.Addr, newNode))
 	case len(inSync) == 0, n.Unprotected():
@@ -393,10 +407,22 @@ func (e *examination) missingVote(n *Node) string {
 	return ""
 }
 
+const frozenAdvice = "It may be frozen or cut off. Check its machine, its disk and the network: it rejoins by itself once it runs again."
+
 // spareDown reports a member that is down and owns no slots, and how to replace it.
 func (e *examination) spareDown(n *Node, text string) {
+	if n.othersReach() {
+		e.outOfReach(nodeDown, n)
+		return
+	}
+
 	advice, successor := "Start it again with its data directory. If that is lost, start an empty node, then", newNode
-	if n.Witness && !n.Replaced {
+	if client.TimedOut(n.Cause) && !n.Replaced {
+		advice = frozenAdvice + " If its machine is gone for good, start an empty node, then"
+		if n.Witness {
+			advice = frozenAdvice + " If its machine is gone for good, start an empty node with cluster-witness yes, then"
+		}
+	} else if n.Witness && !n.Replaced {
 		advice = "Start it again with its data directory. If that is lost, start an empty node with cluster-witness yes, then"
 	} else if n.Replaced && n.HasAddr() {
 		advice, successor = "Restart it with its own data directory. Or, if the node at its address is empty and should replace it", n.Addr
@@ -429,16 +455,18 @@ func (e *examination) resources(n *Node) {
 	case refused("OOM"):
 	case n.UsesDisk() && n.info["disk_nothing_to_move"] != "1": // its memory is always nearly full
 		e.diskNearlyFull(n)
+	case buffersFill(n.info):
+		e.add(atRisk, n, n.title()+" is short of memory: "+buffersText(n.info), buffersAdvice, e.cli(n, "CLIENT LIST"))
 	case room > 0 && (n.MaxMemory == 0 || n.MaxMemory > room):
 		if n.Memory > room/10*9 && nothingToEvict(n.info) {
 			e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of the memory that its container allows for data, and cannot evict keys", n.title(), 100*n.Memory/room),
 				"Delete keys, add a shard, or raise the container's memory limit.", "")
 		}
 	case !n.Replica && n.MaxMemory > 0 && n.Memory > n.MaxMemory/10*9 && nothingToEvict(n.info):
-		e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of maxmemory and cannot evict keys", n.title(), 100*n.Memory/n.MaxMemory), moreMemoryAdvice, e.cli(n, moreMemory(n.Memory)))
+		e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of maxmemory and cannot evict keys", n.title(), 100*n.Memory/n.MaxMemory), moreMemoryAdvice, e.raiseInShard(n, moreMemory(n.Memory)))
 	}
-	if limit := number(n.info["maxclients"]); limit > 0 && n.Clients*10 > limit*9 && !refused(maxClientsCode) {
-		e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit), "To raise the limit", e.cli(n, full(limit).command))
+	if limit := number(n.info["maxclients"]); nearMaxClients(n.info) && !refused(maxClientsCode) {
+		e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit)+n.mostConnections(), moreClientsAdvice, e.raiseInShard(n, full(limit).raise))
 	}
 	if n.unsaved {
 		e.add(degraded, n, n.title()+" cannot save nodes.conf, so it takes no part in elections and failovers can fail", n.diskAdvice(snapshotAdvice), e.cli(n, "CLUSTER SAVECONFIG"))

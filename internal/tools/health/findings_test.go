@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"strings"
 	"testing"
@@ -109,5 +110,35 @@ func TestTwoRunningNodesNeedAThird(t *testing.T) {
 	at["10.0.0.1:7000"].cluster = map[string]string{"cluster_voters_mode": "auto", "cluster_voters_code": "too-few-nodes", "cluster_voters_reason": "fewer than three nodes are reachable"}
 	if got, want := advice(at), "skein cluster add --replica-of 10.0.0.1:7000"; !strings.Contains(got, want) {
 		t.Errorf("advice %q, want %q", got, want)
+	}
+}
+
+func TestNodeThatOnlyTheToolCannotReachGetsNoDrasticAdvice(t *testing.T) {
+	for _, addr := range []string{primaryB, replicaB} {
+		at := sources(table())
+		at[addr].err = "i/o timeout"
+		if got := advice(at); !strings.HasSuffix(got, " CLUSTER NODES\n") || strings.Count(got, "\n") != 1 {
+			t.Errorf("%s: advice %q", addr, got)
+		}
+	}
+}
+
+func TestLimitIsRaisedInTheWholeShard(t *testing.T) {
+	for replicaHas, want := range map[string]string{
+		"10485760":   "skein cli -h 10.0.0.5 -p 7000 CONFIG SET maxmemory 16mb && skein cli -h 10.0.0.2 -p 7000 CONFIG SET maxmemory 16mb\n",
+		"1073741824": "skein cli -h 10.0.0.2 -p 7000 CONFIG SET maxmemory 16mb\n",
+		"0":          "skein cli -h 10.0.0.2 -p 7000 CONFIG SET maxmemory 16mb\n",
+	} {
+		at := sources(table())
+		at[replicaB].info["maxmemory"] = replicaHas
+		maps.Copy(at[primaryB].info, map[string]string{"maxmemory": "10485760", "used_memory": "10485760", "mem_oom": "1"})
+		if at[primaryB].noteMemory(); advice(at) != want {
+			t.Errorf("the replica has %s: advice %q, want %q", replicaHas, advice(at), want)
+		}
+
+		at[primaryB].info["mem_clients_normal"], at[primaryB].refusals = "9000000", nil
+		if at[primaryB].noteMemory(); !strings.HasSuffix(advice(at), "CLIENT LIST\n") {
+			t.Errorf("buffers fill the memory: advice %q", advice(at))
+		}
 	}
 }

@@ -28,17 +28,17 @@ func (n *Node) DiskRoom() int64 {
 func (n *Node) Unmovable() int64 { return number(n.info["disk_unmovable_bytes"]) }
 
 const (
-	moreDiskAdvice    = "Delete keys, add a shard or, if its disk has the room"
+	moreDiskAdvice    = "Delete keys, add a shard or, if the disks of its shard have the room, put this limit into their configuration files and"
 	failingDiskAdvice = "Free space on the disk of its maxdisk-dir, or check that disk. Its log has the error."
 )
 
-func moreDisk(size int64) string { return fmt.Sprintf("CONFIG SET maxdisk %dmb", size*3/2>>20) }
+func moreDisk(size int64) raise { return raise{"maxdisk", size * 3 / 2 &^ (megabyte - 1)} }
 
 // diskNearlyFull reports a primary that will soon have no room on its disk.
 func (e *examination) diskNearlyFull(n *Node) {
 	used, limit := n.DataSize(), n.MemoryLimit()+n.DiskRoom()
 	if !n.Replica && used > limit/10*9 && nothingToEvict(n.info) {
-		e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of its memory and maxdisk, and cannot evict keys", n.title(), 100*used/limit), moreDiskAdvice, e.cli(n, moreDisk(n.MaxDisk())))
+		e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of its memory and maxdisk, and cannot evict keys", n.title(), 100*used/limit), moreDiskAdvice, e.raiseInShard(n, moreDisk(n.MaxDisk())))
 	}
 }
 
@@ -52,7 +52,7 @@ func (e *examination) valuesOnDisk(n *Node) {
 		e.add(remark, n, n.title()+" has maxdisk but no memory limit, so no value moves to its disk", "Set its maxmemory.", "")
 	case n.MaxDisk() == 0 && n.OnDisk > 0 && limit > 0 && n.DataSize() > limit:
 		e.add(atRisk, n, fmt.Sprintf("%s has maxdisk switched off, so after a restart its data would take about %s, and its limit is %s",
-			n.title(), terminal.Size(n.DataSize()), terminal.Size(limit)), "Raise the limit. To use the disk again instead", e.cli(n, moreDisk(2*n.OnDisk)))
+			n.title(), terminal.Size(n.DataSize()), terminal.Size(limit)), "Raise the limit. To use the disk again instead", e.cli(n, moreDisk(2*n.OnDisk).command()))
 	}
 }
 

@@ -20,7 +20,7 @@ func (e *examination) tooLargeToPromote(n *Node) {
 		e.add(atRisk, n, text, "Raise the memory limit of its container.", "")
 		return
 	}
-	e.add(atRisk, n, text, "Compare its settings with those of its primary. If its machine has the memory, raise the limit", e.cli(n, moreMemory(used)))
+	e.add(atRisk, n, text, "Compare its settings with those of its primary. If its machine has the memory, raise the limit", e.cli(n, moreMemory(used).command()))
 }
 
 func outcomeWhenFull(n *Node) string {

@@ -17,6 +17,7 @@ type refusal struct {
 	writes  bool   // only writes are refused
 	advice  string
 	command string // for the node itself; "" if none helps
+	raise   raise  // in place of a command
 
 	// These say that it also explains why clients wait.
 	holdsLocks, pauses bool
@@ -41,7 +42,9 @@ func rejection(err error) *refusal {
 	case code == "STUCK":
 		return stuck()
 	case client.Is(err, client.TooManyClients):
-		return full(defaultMaxClients)
+		r := full(defaultMaxClients)
+		r.advice = "Stop one client to free a connection. Then, to raise the limit"
+		return r
 	case code == "DENIED":
 		return &refusal{state: "protected", text: "is in protected mode and refuses clients from other machines",
 			advice: "Set requirepass and masterauth in its configuration, and restart it. Then give the password with -a."}
@@ -77,7 +80,7 @@ func stuck() *refusal {
 
 func full(limit int64) *refusal {
 	return &refusal{code: maxClientsCode, state: "max clients", text: "refuses new connections: it has reached maxclients",
-		advice: "Stop one client to free a connection. Then, to raise the limit", command: fmt.Sprint("CONFIG SET maxclients ", 2*limit)}
+		advice: moreClientsAdvice, raise: raise{"maxclients", 2 * limit}}
 }
 
 // askRefusals finds out why the node refuses clients, without sending a write: that would wait
@@ -86,12 +89,19 @@ func full(limit int64) *refusal {
 func (s *source) askRefusals() error {
 	s.refusals, s.recovering = nil, false
 	// A connection that has just been accepted is about to be free again.
-	if limit, clients := number(s.info["maxclients"]), number(s.info["connected_clients"]); limit > 0 && (clients > limit || clients == limit && s.reused) {
-		s.refuse(*full(limit))
+	limit, clients := number(s.info["maxclients"]), number(s.info["connected_clients"])
+	isFull := limit > 0 && (clients > limit || clients == limit && s.reused)
+	if isFull {
+		s.refuse(*full(max(limit, clients)))
 	}
 	s.notePause()
 	if s.paused() || s.loading() {
 		return nil
+	}
+	if isFull { // Skein answers PING beyond maxclients only after an administrator's command
+		if allowed, err := s.setting("maxclients"); err != nil || allowed == "" {
+			return err
+		}
 	}
 	_, err := s.do("PING")
 	if client.Refused(err) {
@@ -115,29 +125,28 @@ func (s *source) noteMemory() {
 		return
 	}
 	switch room, size := number(s.info["mem_container_room"]), number(s.info["maxdisk"]); {
+	case buffersFill(s.info):
+		s.refuseWrites("OOM", buffersText(s.info), buffersAdvice, "CLIENT LIST")
 	case s.info["disk_write_failing"] == "1":
 		s.refuseWrites("OOM", "its memory is full, and it cannot write the file of maxdisk", failingDiskAdvice, "")
 	case size > 0 && number(s.info["disk_used_bytes"]) > number(s.info["disk_capacity_bytes"])/2 && s.info["disk_nothing_to_move"] != "1":
-		s.refuseWrites("OOM", "it has filled its memory and maxdisk, and cannot evict keys", moreDiskAdvice, moreDisk(size))
+		s.refuseWrites("OOM", "it has filled its memory and maxdisk, and cannot evict keys", moreDiskAdvice, "").raise = moreDisk(size)
 	case room > 0 && (limit == 0 || limit > room):
 		s.refuseWrites("OOM", "it has reached the memory limit of its container and cannot evict keys",
 			"Delete keys, add a shard, or raise the container's memory limit.", "")
 	case limit > 0 && used > limit/10*9: // usage varies with the clients' buffers
-		s.refuseWrites("OOM", "it has reached maxmemory and cannot evict keys", moreMemoryAdvice, moreMemory(used))
+		s.refuseWrites("OOM", "it has reached maxmemory and cannot evict keys", moreMemoryAdvice, "").raise = moreMemory(used)
 	default:
 		s.refuseWrites("OOM", "it has used up the address space for data (memory-reserve, or ulimit -v) and cannot evict keys",
 			"Delete keys, add a shard, or restart the node with a higher limit.", "")
 	}
 }
 
-const moreMemoryAdvice = "Delete keys or, if its machine has the memory"
-
-func moreMemory(used int64) string { return fmt.Sprintf("CONFIG SET maxmemory %dmb", used*3/2>>20+1) }
-
 func (s *source) refuse(r refusal) { s.refusals = append(s.refusals, r) }
 
-func (s *source) refuseWrites(code, reason, advice, command string) {
+func (s *source) refuseWrites(code, reason, advice, command string) *refusal {
 	s.refuse(refusal{code: code, state: "refusing writes", text: "refuses writes with " + code + ": " + reason, writes: true, advice: advice, command: command})
+	return &s.refusals[len(s.refusals)-1]
 }
 
 // paused reports whether CLIENT PAUSE holds all commands but INFO, CLUSTER NODES and CLUSTER INFO.

@@ -35,6 +35,9 @@ func sources(table string, down ...string) map[string]*source {
 	}
 	at["10.0.0.1:7000"].table, _ = client.ParseTable(table)
 	for _, addr := range down {
+		for i, n := range at["10.0.0.1:7000"].table {
+			at["10.0.0.1:7000"].table[i].Connected = n.Connected && n.Addr != addr
+		}
 		at[addr].err, at[addr].table = "connection refused", nil
 	}
 	return at
@@ -44,6 +47,8 @@ func sources(table string, down ...string) map[string]*source {
 func TestVerdict(t *testing.T) {
 	refusing := sources(table())
 	refusing["10.0.0.2:7000"].refuses = "a replica has newer data"
+	cutOff := sources(table())
+	cutOff["10.0.0.2:7000"].err, cutOff["10.0.0.5:7000"].err = "connection refused", "connection refused"
 	for _, tt := range []struct {
 		name, level, verdict string
 		at                   map[string]*source
@@ -52,7 +57,7 @@ func TestVerdict(t *testing.T) {
 		{"replica down", Warning, "Replica 10.0.0.5:7000 is down. 1 more problem found.", sources(table(), "10.0.0.5:7000")},
 		{"primary down", Alarm, "Primary 10.0.0.2:7000 is down. Replica 10.0.0.5:7000 is expected to take over.", sources(table(), "10.0.0.2:7000")},
 		{"shard down", Alarm, "Primary 10.0.0.2:7000 is down and has no running replica. No node serves slots 5461-10922. 1 more problem found.", sources(table("2 connected 5461", "2 disconnected 5461"), "10.0.0.2:7000", "10.0.0.5:7000")},
-		{"only we cannot reach a shard", Alarm, "Primary 10.0.0.2:7000 cannot be reached, but the cluster has not marked it as failed: connection refused. 1 more problem found.", sources(table(), "10.0.0.2:7000", "10.0.0.5:7000")},
+		{"only we cannot reach a shard", Alarm, "Primary 10.0.0.2:7000 cannot be reached, but the cluster has not marked it as failed: connection refused. 1 more problem found.", cutOff},
 		{"a primary refuses", Alarm, "Primary 10.0.0.2:7000 refuses clients with CLUSTERDOWN: a replica has newer data.", refusing},
 		{"free slots", Alarm, "No node owns slots 10923-11000, 12000-16383.", sources(table("10923-16383", "11001-11999"))},
 		{"all down", Alarm, "No node answers: connection refused.", sources("", "10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.3:7000", "10.0.0.4:7000", "10.0.0.5:7000", "10.0.0.6:7000")},

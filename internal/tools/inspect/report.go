@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -22,6 +23,7 @@ type report struct {
 	NoPrefix      sum   `json:"no_prefix"`
 	// PrefixErrorBytes is 0 if the sums of prefixes are exact. Otherwise each may lack this much.
 	PrefixErrorBytes int64      `json:"prefix_error_bytes"`
+	Databases        []database `json:"databases"`
 	Types            []row      `json:"types"`
 	TTLs             []row      `json:"ttls"`
 	Largest          []largeKey `json:"largest"`
@@ -30,6 +32,11 @@ type report struct {
 
 type row struct {
 	name
+	sum
+}
+
+type database struct {
+	DB int `json:"db"`
 	sum
 }
 
@@ -68,12 +75,16 @@ func (t *tally) report() *report {
 	t.trimLargest()
 	r := &report{Source: t.source, sum: t.total, NoPrefix: t.noPrefix, PrefixErrorBytes: t.prefixes.floor,
 		OtherPrefixes: sum{t.total.Keys - t.noPrefix.Keys, t.total.Bytes - t.noPrefix.Bytes},
-		Prefixes:      []row{}, Types: []row{}, TTLs: []row{{name{Text: "none"}, t.persistent}},
+		Prefixes:      []row{}, Databases: []database{}, Types: []row{}, TTLs: []row{{name{Text: "none"}, t.persistent}},
 		Largest: append([]largeKey{}, t.largest...), Warnings: append([]string{}, t.warnings...)}
 	for _, p := range t.prefixes.heaviest(t.top) {
 		r.Prefixes = append(r.Prefixes, row{nameOf([]byte(p.prefix), maxPrefixBytes), p.sum})
 		r.OtherPrefixes = sum{r.OtherPrefixes.Keys - p.Keys, r.OtherPrefixes.Bytes - p.Bytes}
 	}
+	for db, s := range t.byDB {
+		r.Databases = append(r.Databases, database{db, *s})
+	}
+	slices.SortFunc(r.Databases, func(a, b database) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.DB, b.DB)) })
 	for kind, s := range t.byType {
 		r.Types = append(r.Types, row{name{Text: kind}, *s})
 	}
@@ -106,6 +117,12 @@ func (r *report) writeTables(dst io.Writer) error {
 	}
 	line("%s in %s: %s.", terminal.Plural(r.Keys, "key"), r.Source, terminal.Size(r.Bytes))
 	if r.Keys > 0 {
+		if len(r.Databases) > 1 {
+			header("DATABASE")
+			for _, d := range r.Databases {
+				entry(strconv.Itoa(d.DB), d.sum)
+			}
+		}
 		header("PREFIX")
 		for _, p := range r.Prefixes {
 			entry(p.quoted(), p.sum)

@@ -61,6 +61,7 @@ type tally struct {
 	warnings   []string
 	total      sum
 	byType     map[string]*sum
+	byDB       map[int]*sum
 	persistent sum
 	byTTL      [len(ttlClasses)]sum
 	noPrefix   sum
@@ -71,7 +72,7 @@ type tally struct {
 
 func newTally(top int, separator string, depth int, progress *terminal.Progress) *tally {
 	return &tally{top: top, separator: []byte(separator), depth: depth, progress: progress,
-		byType: map[string]*sum{}, prefixes: prefixCounter{limit: maxPrefixes}, threshold: -1}
+		byType: map[string]*sum{}, byDB: map[int]*sum{}, prefixes: prefixCounter{limit: maxPrefixes}, threshold: -1}
 }
 
 func (t *tally) add(e entry) {
@@ -82,6 +83,10 @@ func (t *tally) add(e entry) {
 		t.byType[e.kind] = &sum{}
 	}
 	t.byType[e.kind].add(e.bytes)
+	if t.byDB[e.db] == nil {
+		t.byDB[e.db] = &sum{}
+	}
+	t.byDB[e.db].add(e.bytes)
 	if e.expires {
 		i := 0
 		for e.ttlMs > ttlClasses[i].limitMs {

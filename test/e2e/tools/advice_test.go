@@ -169,9 +169,14 @@ func TestAdviceForCluster(t *testing.T) {
 				n.Must("CONFIG", "SET", "cluster-node-timeout", 600_000)
 			}
 			primary.Freeze()
-			e2e.FollowAdvice(t, e2e.AwaitFinding(t, replica, "is expected to take over"), "is expected to take over")
+			const finding = "cannot be reached, but the cluster has not marked it as failed"
+			report := e2e.AwaitFinding(t, replica, finding)
+			if strings.Contains(report, "FAILOVER") {
+				t.Errorf("a failover is offered, although no node suspects the primary:\n%s", report)
+			}
+			e2e.FollowAdvice(t, report, finding)
 			primary.Signal(syscall.SIGCONT)
-			replica.WaitSet(key, 2)
+			primary.WaitSet(key, 2)
 		}
 	}
 	for name, test := range map[string]func(*testing.T){

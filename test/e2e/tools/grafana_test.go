@@ -9,10 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/internal/testkit/testport"
 	"github.com/skeindb/skein/test/proc"
@@ -144,4 +146,17 @@ func TestBoards(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+// Prometheus scrapes once a minute by default, and a rate needs two samples even if one is late.
+func TestBoardsHaveDataAtAScrapeEveryMinute(t *testing.T) {
+	text, err := os.ReadFile("../../../deploy/grafana.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, window := range regexp.MustCompile(`\[(\d+[smh])\]`).FindAllSubmatch(text, -1) {
+		if d, _ := time.ParseDuration(string(window[1])); d < 4*time.Minute {
+			t.Errorf("a query has the window %s", window[0])
+		}
+	}
 }

@@ -221,7 +221,7 @@ func (d *drill) slowCommand() string {
 			d.Errorf("the slow log has a victim: %v", e)
 		}
 	}
-	return `for DEBUG from client 127.0.0.1:\d+, which ran for`
+	return `for DEBUG from client 127.0.0.1:\d+ \(user default\), which ran for`
 }
 
 func (d *drill) slowShard() string {

@@ -56,10 +56,7 @@ func TestStatusReportsRefusals(t *testing.T) {
 			if conn.Read(reply); !bytes.HasPrefix(reply, []byte("+OK")) {
 				t.Fatalf("CONFIG SET: %q", reply)
 			}
-			return func() {
-				fmt.Fprint(conn, "CLIENT KILL TYPE normal SKIPME no\r\n")
-				e2e.AwaitSkein(t, 0, "PONG", "ping", n.Addr())
-			}
+			return nil
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -73,13 +70,7 @@ func TestStatusReportsRefusals(t *testing.T) {
 			if repair != nil {
 				repair()
 			}
-			if tt.name == "maxclients" { // the probe's connection may not be free yet
-				_, command, _ := strings.Cut(report, "run: skein ")
-				command, _, _ = strings.Cut(command, "\n")
-				e2e.AwaitSkein(t, 0, "OK", strings.Fields(command)...)
-			} else {
-				e2e.FollowAdvice(t, report, tt.finding)
-			}
+			e2e.FollowAdvice(t, report, tt.finding)
 			n.WaitSet("k", "v")
 			e2e.AwaitSkein(t, 0, "Healthy", "status", n.Addr())
 			e2e.AwaitSkein(t, 0, "PONG", "ping", "--ready", n.Addr())

@@ -34,13 +34,13 @@ func Specs(m *Mover) []*command.Spec {
 		"Imports slots with their data from another primary, or shows or cancels such tasks.", (*Mover).migration)
 	migration.Since = "8.4.0"
 	return []*command.Spec{
-		migration,
+		migration.Audited(changesTasks),
 		sub("migrateslots", -4, f|command.Stale|command.AllDBs, "{migration-group: slotsrange-token=SLOTSRANGE {range: start-slot end-slot}... node-token=NODE node-id}...",
-			"Moves slots with their data to another primary.", (*Mover).migrateSlots),
+			"Moves slots with their data to another primary.", (*Mover).migrateSlots).Audited(command.AllArgs),
 		sub("getslotmigrations", 2, command.Session|command.Admin|command.Stale|command.NoAsyncLoading, "", "Lists running and recent slot migrations.", (*Mover).getSlotMigrations),
-		sub("cancelslotmigrations", 2, f|command.Stale|command.AllDBs, "", "Cancels all running slot migrations.", (*Mover).cancelSlotMigrations),
+		sub("cancelslotmigrations", 2, f|command.Stale|command.AllDBs, "", "Cancels all running slot migrations.", (*Mover).cancelSlotMigrations).Audited(command.AllArgs),
 		sub("syncslots", -3, f|command.Stale|command.Peers|command.Internal|command.SyncsSlots, "", "Used between nodes that move slots.", (*Mover).syncSlots),
-		flush,
+		flush.Audited(command.AllArgs),
 	}
 }
 

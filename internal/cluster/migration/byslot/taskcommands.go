@@ -158,7 +158,7 @@ func TrimSpec(m *Mover) *command.Spec {
 	return &command.Spec{Name: "trimslots", Group: command.Server, Since: "8.4.0", Arity: -5, Proxy: command.ClusterOnly, Flags: command.Write | command.OwnLocks | command.AllDBs | command.TrimsSlots,
 		Categories: []string{"keyspace", "dangerous"}, Syntax: "RANGES {ranges: numranges:integer {slots: startslot:integer endslot:integer}...}",
 		Summary: "Deletes the keys of slots that the node does not serve.", Complexity: "O(N) with the keys of the slots",
-		Run: func(c *command.Ctx) { trimSlots(m, c) }}
+		Run: command.Audited(command.AllArgs, func(c *command.Ctx) { trimSlots(m, c) })}
 }
 
 // trimSlots runs TRIMSLOTS. A Redis primary puts it into its replication stream and its append-only
@@ -249,4 +249,12 @@ func (m *Mover) syncTask(c *command.Ctx) bool {
 		c.Error(command.ErrSyntax)
 	}
 	return true
+}
+
+// changesTasks is the command.Shown of CLUSTER MIGRATION.
+func changesTasks(argv [][]byte) [][]byte {
+	if command.Word(argv[2], "status") {
+		return nil
+	}
+	return argv
 }

@@ -33,7 +33,7 @@ func (d droppedReplicas) collect(s *stats.Set) {
 	for i, replica := range d {
 		prefix := fmt.Sprintf("dropped_replica%d_", i)
 		s.Text(prefix+"name", replica.name)
-		replica.failure.Collect(s, prefix)
+		replica.failure.CollectAs(s, prefix)
 	}
 }
 

@@ -70,9 +70,9 @@ func (r *Replicas) updateConfirmed() {
 		return
 	}
 	w := &r.safe
-	slowest, confirmed := w.t.Slowest()
-	r.held.Confirm(confirmed, w.slowest)
-	w.slowest.ID = slowest
+	slowest, confirmed, others := w.t.Slowest()
+	r.held.Confirm(confirmed, others, w.slowest)
+	w.slowest.ID, w.slowest.Only = slowest, others == insync.NoOthers
 }
 
 // ResetSafe forgets what replicas have confirmed, and fails the replies that are held back.
@@ -252,7 +252,7 @@ func (r *Replicas) tickSafe() {
 		w.present.Store(int32(w.t.Present(end)))
 		w.unconfirmedMs.Store(w.t.Unconfirmed(now, end, stored))
 		r.updateConfirmed()
-		slowest, waited := w.slowest, r.held.Awaited(w.tickEnd)
+		slowest, waited := r.held.Awaited(w.tickEnd, w.slowest)
 		w.tickEnd = end
 		w.mu.Unlock()
 		if waited {

@@ -32,6 +32,6 @@ func (f *Follower) accepted() {
 func (f *Follower) collectFailure(s *stats.Set) {
 	if last := f.failure.Load(); last != nil {
 		s.Gauge("master_sync_failures", stats.Int(last.Attempts), "Attempts to sync with the primary that have failed in a row. The field is missing while the link is up.")
-		last.Collect(s, "master_sync_")
+		last.CollectAs(s, "master_sync_")
 	}
 }

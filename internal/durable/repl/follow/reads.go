@@ -88,7 +88,7 @@ func (r *Replica) takeWord(upTo int64) {
 		r.held.SetOverdue(false)
 	}
 	r.e.Effects.Recent.Confirm(upTo)
-	r.held.Confirm(upTo, hold.Member{})
+	r.held.Confirm(upTo, upTo, hold.Member{})
 }
 
 // dropUnconfirmed ends all waits for writes that never will be confirmed.

@@ -12,8 +12,10 @@ package hold
 import (
 	"math"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
@@ -25,12 +27,14 @@ import (
 // Replies holds the replies of one node.
 type Replies struct {
 	node      *local.Node
+	now       func() time.Time
 	state     atomic.Pointer[insync.State] // never nil
 	confirmed atomic.Int64                 // changes under mu
 
 	mu      sync.Mutex
 	waits   []*wait // by target
 	overdue bool    // see SetOverdue
+	others  int64   // the offset that all replicas but the slowest have
 }
 
 // wait is a client whose reply is held back until the stream is confirmed up to target.
@@ -38,14 +42,25 @@ type wait struct {
 	target      int64
 	canRedirect bool
 	over        chan bool // whether the reply may go
-	last        Member    // whose word it got last
+	last        Member    // whose word it got last, if that has trailed the others
+
+	// began is its start, and alone the time since which one replica at most has been missing, or zero.
+	began, alone time.Time
+}
+
+// trailer returns last if most of the wait has been for that replica alone, and otherwise nobody.
+func (w *wait) trailer(last Member, now time.Time) Member {
+	if w.alone.IsZero() || 4*now.Sub(w.alone) < 3*now.Sub(w.began) {
+		return Member{}
+	}
+	return last
 }
 
 var idleWaits = sync.Pool{New: func() any { return &wait{over: make(chan bool, 1)} }}
 
 // New returns the Replies of a node without safe writes.
 func New(node *local.Node) *Replies {
-	h := &Replies{node: node}
+	h := &Replies{node: node, now: func() time.Time { return node.Engine.Clock.Now() }}
 	h.state.Store(&insync.State{})
 	return h
 }
@@ -98,7 +113,10 @@ func (h *Replies) enqueue(target int64, canRedirect bool) (w *wait, outcome bool
 	}
 
 	w = idleWaits.Get().(*wait)
-	w.target, w.canRedirect = target, canRedirect
+	w.target, w.canRedirect, w.began, w.alone = target, canRedirect, h.now(), time.Time{}
+	if target <= h.others {
+		w.alone = w.began
+	}
 	i := len(h.waits) // where it belongs nearly always
 	for i > 0 && h.waits[i-1].target > target {
 		i--
@@ -107,12 +125,22 @@ func (h *Replies) enqueue(target int64, canRedirect bool) (w *wait, outcome bool
 	return w, false
 }
 
-// Confirm sets the confirmed offset, and ends the waits up to there. They have waited for last.
-func (h *Replies) Confirm(upTo int64, last Member) {
+// Confirm sets the confirmed offset, and ends the waits up to there. They have waited for last. All replicas but
+// the slowest have the stream up to others.
+func (h *Replies) Confirm(upTo, others int64, last Member) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.confirmed.Store(upTo)
 	h.releaseLocked(last)
+
+	h.others = others
+	n := sort.Search(len(h.waits), func(i int) bool { return h.waits[i].target > others })
+	if n == 0 || !h.waits[n-1].alone.IsZero() {
+		return
+	}
+	for now := h.now(); n > 0 && h.waits[n-1].alone.IsZero(); n-- {
+		h.waits[n-1].alone = now
+	}
 }
 
 // Release ends the waits that the state does not hold back any more.
@@ -127,19 +155,25 @@ func (h *Replies) releaseLocked(last Member) {
 	if !h.State().Holds() {
 		upTo = math.MaxInt64
 	}
+	if len(h.waits) == 0 || h.waits[0].target > upTo {
+		return
+	}
 	n := 0
-	for ; n < len(h.waits) && h.waits[n].target <= upTo; n++ {
-		h.waits[n].last = last
+	for now := h.now(); n < len(h.waits) && h.waits[n].target <= upTo; n++ {
+		h.waits[n].last = h.waits[n].trailer(last, now)
 		h.waits[n].over <- true
 	}
 	h.waits = slices.Delete(h.waits, 0, n)
 }
 
-// Awaited reports whether a client waits for an offset up to end.
-func (h *Replies) Awaited(end int64) bool {
+// Awaited reports whether a client waits for an offset up to end. It returns slowest too if that trails the others.
+func (h *Replies) Awaited(end int64, slowest Member) (trailer Member, awaited bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.waits) > 0 && h.waits[0].target <= end
+	if len(h.waits) == 0 || h.waits[0].target > end {
+		return Member{}, false
+	}
+	return h.waits[0].trailer(slowest, h.now()), true
 }
 
 // SetOverdue says whether the primary's word is so late that clients who can be redirected do not wait for it.
@@ -173,6 +207,7 @@ func (h *Replies) Reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.confirmed.Store(-1)
+	h.others = -1
 	h.failLocked()
 }
 
@@ -187,6 +222,7 @@ func (h *Replies) failLocked() {
 type Member struct {
 	ID   [40]byte
 	Name func(id string) string // as a log would call it
+	Only bool                   // the set has no other
 }
 
 // Culprit implements waits.Suspect.
@@ -195,5 +231,5 @@ func (m *Member) Culprit() waits.Culprit {
 		return waits.Culprit{}
 	}
 	id := string(m.ID[:])
-	return waits.Culprit{Name: m.Name(id), Node: id}
+	return waits.Culprit{Name: m.Name(id), Node: id, Only: m.Only}
 }

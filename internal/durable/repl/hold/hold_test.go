@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/insync"
@@ -13,6 +14,7 @@ import (
 
 func newReplies(t *testing.T) *Replies {
 	h := New(&local.Node{Role: role.New(func(_, _ role.State) {}), Ctx: t.Context()})
+	h.now = time.Now
 	h.SetState(&insync.State{On: true})
 	return h
 }
@@ -23,8 +25,8 @@ func TestWhatEndsAWait(t *testing.T) {
 		event func(*Replies)
 		want  string // for the offsets 30, 10 and 20
 	}{
-		"a confirmation up to 20": {func(h *Replies) { h.Confirm(20, Member{}) }, "waits true true"},
-		"a confirmation up to 19": {func(h *Replies) { h.Confirm(19, Member{}) }, "waits true waits"},
+		"a confirmation up to 20": {func(h *Replies) { h.Confirm(20, 20, Member{}) }, "waits true true"},
+		"a confirmation up to 19": {func(h *Replies) { h.Confirm(19, 19, Member{}) }, "waits true waits"},
 		"the same state":          {(*Replies).Release, "waits waits waits"},
 		"the end of safe writes":  {func(h *Replies) { h.SetState(&insync.State{}); h.Release() }, "true true true"},
 		"an overdue word":         {func(h *Replies) { h.SetOverdue(true) }, "waits false waits"},
@@ -56,12 +58,31 @@ func TestWhatEndsAWait(t *testing.T) {
 
 func TestConfirmationDoesNotOutliveAReset(t *testing.T) {
 	h := newReplies(t)
-	h.Confirm(100, Member{})
+	h.Confirm(100, 100, Member{})
 	if !h.Await(engine.Waiter{}, 100, false) {
 		t.Error("a confirmed offset is refused")
 	}
 	h.Reset()
 	if w, _ := h.enqueue(0, false); w == nil {
 		t.Error("an offset of the next history need not wait")
+	}
+}
+
+func TestOnlyAReplicaThatTrailsTheOthersIsBlamed(t *testing.T) {
+	last := Member{ID: [40]byte{1}}
+	for othersTake, blamed := range map[time.Duration]bool{time.Millisecond: true, 50 * time.Millisecond: false, 99 * time.Millisecond: false} {
+		h, began := newReplies(t), time.Unix(1, 0)
+		at := func(d time.Duration) { h.now = func() time.Time { return began.Add(d) } }
+		at(0)
+		w, _ := h.enqueue(10, false)
+		at(othersTake)
+		h.Confirm(0, 10, Member{})
+
+		at(100 * time.Millisecond)
+		meanwhile, _ := h.Awaited(10, last)
+		h.Confirm(10, 10, last)
+		if <-w.over; (w.last.ID == last.ID) != blamed || meanwhile.ID != w.last.ID {
+			t.Errorf("the others take %v of 100 ms: blamed is %x, and meanwhile %x", othersTake, w.last.ID[0], meanwhile.ID[0])
+		}
 	}
 }

@@ -38,8 +38,8 @@ func NewFailure(err error, code reasons.Code) *Failure {
 	return &Failure{text: text, Code: code, Attempts: 1}
 }
 
-// Collect adds the failure to INFO, in fields whose names begin with prefix.
-func (f *Failure) Collect(s *stats.Set, prefix string) {
+// CollectAs adds the failure to INFO, in fields whose names begin with prefix.
+func (f *Failure) CollectAs(s *stats.Set, prefix string) {
 	s.Text(prefix+"error", f.text)
 	if f.Code != reasons.None {
 		s.Text(prefix+"error_code", f.Code.String())

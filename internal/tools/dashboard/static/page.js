@@ -169,7 +169,7 @@ function row(n) {
 
 // Events ----------------------------------------------------------------------
 
-const kinds = { cluster: 'Cluster', slots: 'Slot migration', replication: 'Replication', refused: 'Refused commands', server: 'Server' };
+const kinds = { cluster: 'Cluster', slots: 'Slot migration', replication: 'Replication', admin: 'Administration', refused: 'Refused commands', server: 'Server' };
 let hidden = new Set();
 // Events that are shown in bold.
 const key = /^(election won|this node is a primary now|node failed|cluster state)/;

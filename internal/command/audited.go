@@ -1,0 +1,32 @@
+package command
+
+// Shown returns the arguments of a call that the log may have, from the command's name on, or nil if the call changes nothing.
+type Shown func(argv [][]byte) [][]byte
+
+// AllArgs is the Shown of a command without secrets.
+func AllArgs(argv [][]byte) [][]byte { return argv }
+
+// FirstArgs returns the Shown of a command that may have secrets or data after n arguments, counting its name.
+func FirstArgs(n int) Shown {
+	return func(argv [][]byte) [][]byte { return argv[:min(n, len(argv))] }
+}
+
+// Audited returns Spec.Run for a command that flushes or swaps data, or changes users, settings, functions or the cluster.
+// A call that succeeds is passed to Env.Audit.
+func Audited(shown Shown, run func(*Ctx)) func(*Ctx) {
+	return func(c *Ctx) {
+		run(c)
+		if c.Failed || c.Env.Audit == nil {
+			return
+		}
+		if argv := shown(c.Argv); argv != nil {
+			c.Env.Audit(c, argv)
+		}
+	}
+}
+
+// Audited applies the function of that name to the command.
+func (s *Spec) Audited(shown Shown) *Spec {
+	s.Run = Audited(shown, s.Run)
+	return s
+}

@@ -1,0 +1,94 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+// This file says what has filled a limit, and how to raise it.
+
+const megabyte = 1 << 20
+
+// raise is a higher value for a limit that each node has by itself, and shows in INFO under the directive's name.
+type raise struct {
+	directive string
+	to        int64
+}
+
+func (r raise) command() string {
+	if r.to%megabyte == 0 {
+		return fmt.Sprintf("CONFIG SET %s %dmb", r.directive, r.to/megabyte)
+	}
+	return fmt.Sprintf("CONFIG SET %s %d", r.directive, r.to)
+}
+
+const (
+	moreMemoryAdvice  = "Delete keys or, if the machines of its shard have the memory, put this limit into their configuration files and"
+	moreClientsAdvice = "Look for a client that leaks connections. To raise the limit, put it into the configuration files of the shard and"
+)
+
+func moreMemory(used int64) raise { return raise{"maxmemory", (used*3/2/megabyte + 1) * megabyte} }
+
+// raiseInShard returns a command line that raises a limit at n, and before that at each other node of its shard that
+// has a lower one. Otherwise the trouble would return with the next failover.
+func (e *examination) raiseInShard(n *Node, r raise) string {
+	var commands []string
+	for _, s := range e.p.Shards {
+		members := append(slices.Clone(s.Replicas), s.Primary)
+		if !slices.Contains(members, slices.Index(e.p.Nodes, n)) {
+			continue
+		}
+		for _, i := range members {
+			other := e.p.Nodes[i]
+			if limit := number(other.info[r.directive]); other != n && other.Up && limit > 0 && limit < r.to {
+				commands = append(commands, e.cli(other, r.command()))
+			}
+		}
+	}
+	return strings.Join(append(commands, e.cli(n, r.command())), " && ")
+}
+
+// buffersFill reports whether a node is near or over maxmemory, and its clients take at least half of that. More room for keys would not help then.
+func buffersFill(info map[string]string) bool {
+	limit := number(info["maxmemory"])
+	return limit > 0 && number(info["used_memory"]) > limit/10*9 && number(info["mem_clients_normal"]) >= limit/2
+}
+
+func buffersText(info map[string]string) string {
+	return fmt.Sprintf("the buffers of its clients take %s, of which %s is output that they have not read, and maxmemory is %s",
+		terminal.Size(number(info["mem_clients_normal"])), terminal.Size(number(info["mem_clients_normal_unshared"])), terminal.Size(number(info["maxmemory"])))
+}
+
+const buffersAdvice = "End the client with CLIENT KILL, and set maxmemory-clients to prevent this. To find it by its tot-mem"
+
+// askUsers adds section Userstats to s.info if the node is near maxclients. Only Skein has it.
+func (s *source) askUsers() error {
+	if s.info["skein_version"] == "" || !nearMaxClients(s.info) {
+		return nil
+	}
+	v, err := s.tell("INFO", "userstats")
+	maps.Copy(s.info, client.Fields(v.Text()))
+	return err
+}
+
+func nearMaxClients(info map[string]string) bool {
+	limit := number(info["maxclients"])
+	return limit > 0 && number(info["connected_clients"])*10 > limit*9
+}
+
+// mostConnections returns a sentence, with a full stop before it, about the user who has the most connections, if that is known.
+func (n *Node) mostConnections() (text string) {
+	most := int64(0)
+	for _, field := range slices.Sorted(maps.Keys(n.info)) {
+		user, isRow := strings.CutPrefix(field, "userstat_")
+		if open := number(client.Pairs(n.info[field])["connections"]); isRow && open > most {
+			most, text = open, fmt.Sprintf(". User %s has %d of its connections", user, open)
+		}
+	}
+	return text
+}

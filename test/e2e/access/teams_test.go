@@ -1,0 +1,158 @@
+package access
+
+import (
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/test/e2e"
+	"github.com/skeindb/skein/test/proc"
+)
+
+// These tests are about several teams that share a cluster.
+
+const errFull = "max number of clients reached"
+
+func dialTeam(t *testing.T, addr string, login ...string) e2e.Conn {
+	t.Helper()
+	raw, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { raw.Close() })
+	conn := e2e.Conn{Conn: raw, In: resp.NewReader(raw)}
+	for _, user := range login {
+		conn.WantReply(t, "AUTH "+user+" secret", "OK")
+	}
+	return conn
+}
+
+func sharedShard(t *testing.T) (primary, replica *proc.Node) {
+	c := proc.FormShards(t, []int{1}, "--proxy-port", proc.OwnProxyPort, "--cluster-secret", strings.Repeat("s", 32))
+	for _, n := range c.Nodes {
+		n.Must("ACL", "SETUSER", "ann", "on", ">secret", "~*", "+@all")
+		n.Must("ACL", "SETUSER", "batch", "on", ">secret", "~*", "+@all", "-@dangerous")
+	}
+	return c.Nodes[0], c.Nodes[1]
+}
+
+func TestLeakOfConnectionsKeepsOutNoCheckAndNoAdministrator(t *testing.T) {
+	t.Parallel()
+	_, n := sharedShard(t)
+	inside := dialTeam(t, n.Addr(), "ann")
+	for range 20 {
+		dialTeam(t, n.ProxyAddr(), "batch")
+	}
+	inside.WantReply(t, "CONFIG SET maxclients 10", "OK")
+	e2e.AwaitSkein(t, 1, "User batch has 20 of its connections", "status", n.Addr())
+	inside.WantReply(t, "ACL SETUSER default resetpass >secret", "OK")
+
+	for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
+		for _, work := range []string{"GET k", "SET k v", "PING", "SELECT 0", "SUBSCRIBE c", "MULTI", "EVAL return 0", "NOSUCH", "SYNC"} {
+			conn := dialTeam(t, addr, "ann")
+			conn.WantReply(t, work, errFull)
+			conn.WantClosed(t, "INFO")
+		}
+	}
+	if got := dialTeam(t, n.Addr()).Next(proc.Patience); !strings.Contains(got, errFull) {
+		t.Errorf("a silent connection gets %q", got)
+	}
+
+	// Neither a flood of connections that only log in, nor one of administrators, keeps out the next.
+	for i := range 1100 {
+		if conn := dialTeam(t, n.Addr(), "ann"); i%20 == 0 {
+			conn.WantReply(t, "CONFIG GET maxclients", "10")
+		}
+	}
+	check := dialTeam(t, n.ProxyAddr())
+	check.WantReply(t, "INFO proxy-health everything", "proxy_ready:yes")
+	check.WantReply(t, "INFO server", "NOAUTH")
+	limited := dialTeam(t, n.Addr(), "batch")
+	limited.WantReply(t, "CONFIG SET maxclients 5000", "NOPERM")
+	limited.WantReply(t, "PING", errFull)
+
+	administrator := dialTeam(t, n.Addr(), "ann")
+	administrator.WantReply(t, "CONFIG GET maxclients", "10")
+	administrator.WantReply(t, "PING", "PONG")
+	administrator.WantReply(t, "CONFIG SET maxclients 5000", "OK")
+	administrator.WantReply(t, "DBSIZE", "0")
+}
+
+func TestChangesAreLoggedWithTheirUserAndAddress(t *testing.T) {
+	t.Parallel()
+	primary, replica := sharedShard(t)
+	conn := dialTeam(t, replica.ProxyAddr(), "ann")
+	conn.WantReply(t, "CONFIG SET maxmemory-policy nonsense", "ERR")
+	for command, logged := range map[string]string{
+		"FLUSHALL":                     "FLUSHALL",
+		"FLUSHDB ASYNC":                "FLUSHDB ASYNC in database 0",
+		"ACL SETUSER guest on >hush":   "ACL SETUSER guest",
+		"CONFIG SET masterauth hush":   "CONFIG SET masterauth (redacted)",
+		"CONFIG SET slowlog-max-len 7": "CONFIG SET slowlog-max-len 7",
+		`FUNCTION LOAD "#!lua name=l\nredis.register_function('hush', function() end)"`: `FUNCTION LOAD "#!lua name=l"`,
+	} {
+		if got := conn.Do(command); got != "OK" && got != "l" {
+			t.Fatalf("%s: %s", command, got)
+		}
+		line := fmt.Sprintf("User ann at %s ran %s", conn.LocalAddr(), logged)
+		e2e.AwaitText(t, line+"\n", func() string { return primary.Log() + replica.Log() })
+		if n := strings.Count(fmt.Sprint(primary.Must("CLUSTER", "EVENTS", "COUNT", 1000), replica.Must("CLUSTER", "EVENTS", "COUNT", 1000)), line); n != 1 {
+			t.Errorf("%d events say %q", n, line)
+		}
+	}
+
+	proc.WaitForSync(t, primary, replica)
+	if found := regexp.MustCompile(`.*(hush|nonsense).*`).FindString(primary.Log() + replica.Log()); found != "" {
+		t.Errorf("a log has %q", found)
+	}
+	if strings.Contains(replica.Log(), "ran FLUSH") {
+		t.Error("the replica names a user for what it has only repeated")
+	}
+}
+
+func TestUsageStaysWithItsUser(t *testing.T) {
+	t.Parallel()
+	n, _ := sharedShard(t)
+	usage := func(user string) map[string]string { return client.Pairs(n.Info("userstats")["userstat_"+user]) }
+	conn := dialTeam(t, n.Addr(), "batch")
+	conn.WantReply(t, "SET k "+strings.Repeat("x", 50_000), "OK")
+	conn.WantReply(t, `EVAL "for i = 1, 1e6 do end return 1" 0`, "1")
+	conn.WantReply(t, "AUTH ann secret", "OK")
+	batch, ann := usage("batch"), usage("ann")
+	if batch["connections"] != "0" || batch["commands"] != "3" || len(batch["net_in"]) != 5 || len(batch["usec"]) < 3 || ann["connections"] != "1" || len(ann["net_in"]) > 2 {
+		t.Errorf("batch has %v, ann %v", batch, ann)
+	}
+
+	conn.WantReply(t, "QUIT", "OK")
+	e2e.AwaitText(t, "0 2", func() string { return usage("ann")["connections"] + " " + usage("ann")["commands"] })
+	for i := range 150 {
+		user := fmt.Sprint("u:", i)
+		n.Must("ACL", "SETUSER", user, "on", ">secret")
+		dialTeam(t, n.Addr(), user)
+	}
+	if rows := len(n.Info("userstats")); rows != 101 || usage("u%3A0")["connections"] != "1" || usage("other%20users")["connections"] != "53" {
+		t.Errorf("%d rows; the first new user has %v, the others %v", rows, usage("u%3A0"), usage("other%20users"))
+	}
+	if n.Must("CONFIG", "RESETSTAT"); len(usage("batch")) > 1 {
+		t.Errorf("after a reset, batch has %v", usage("batch"))
+	}
+}
+
+func TestMonitorThatDoesNotReadIsDisconnected(t *testing.T) {
+	t.Parallel()
+	n, _ := sharedShard(t)
+	n.Must("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0")
+	for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
+		n.Must("CONFIG", "RESETSTAT")
+		dialTeam(t, addr).WantReply(t, "MONITOR", "OK")
+		for sent := 0; n.InfoInt("stats", "client_output_buffer_limit_disconnections") == 0; sent++ {
+			if n.Must("EXISTS", strings.Repeat("k", 100_000)); sent == 1000 {
+				t.Fatalf("a monitor at %s is still connected after 100 MB", addr)
+			}
+		}
+	}
+}
