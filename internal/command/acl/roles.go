@@ -111,7 +111,8 @@ func (a *ACL) rolesToSave() (roles []*User) {
 	all := a.users()
 	for _, u := range a.byName() {
 		for _, name := range u.roles {
-			if name = config.RolePrefix + name; all[name] == nil {
+			name = config.RolePrefix + name
+			if all[name] == nil {
 				all[name] = newUser(a.table, name, false)
 			}
 		}

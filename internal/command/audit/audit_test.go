@@ -42,13 +42,15 @@ func TestFlushesOfAWholeDayTakeALineAMinute(t *testing.T) {
 	}
 
 	for _, other := range []Call{{"ci", "10.0.0.2:1", "flushdb", nil, 3}, {"ann", "10.0.0.1:1", "flushdb", nil, 3}, {"ci", "10.0.0.1:1", "flushdb", nil, 0}} {
-		if trail.Add(now, other); len(lines()) != 1 {
+		trail.Add(now, other)
+		if len(lines()) != 1 {
 			t.Errorf("%v is hidden among the others", other)
 		}
 	}
 	trail.Tick(now.Add(period))
 	trail.Tick(now.Add(2 * period))
-	if trail.Add(now, flush); len(lines()) != 1 || len(trail.series) != 1 {
+	trail.Add(now, flush)
+	if len(lines()) != 1 || len(trail.series) != 1 {
 		t.Errorf("after a quiet minute, a call has no line, or %d series are kept", len(trail.series))
 	}
 }

@@ -66,7 +66,8 @@ func (r loadReading) leader(old loadReading, counter func(clients.Usage) int64) 
 	most := int64(0)
 	for user, u := range r.usage {
 		grown := max(counter(u)-counter(old.usage[user]), 0)
-		if total += grown; grown > most {
+		total += grown
+		if grown > most {
 			top.User, most = user, grown
 		}
 	}

@@ -36,7 +36,7 @@ func (z ZSet) before(b *zbound, score float64, r mem.Ref) bool {
 		}
 	}
 	c := bytes.Compare(z.member(r), b.member)
-	return c < 0 || c == 0 && b.after
+	return c < 0 || (c == 0 && b.after)
 }
 
 // countLower returns how many of the ascending scores are below score. They are counted, every fourth one

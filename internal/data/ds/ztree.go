@@ -298,7 +298,7 @@ func shiftBoth[T any](left, right []T, l, r, k int) {
 func (z ZSet) treeRemove(path *zpath, k int) (reshaped bool) {
 	n := z.leaf(path.leaf)
 	// A leaf at either end from which members are popped will soon be empty, so it is not worth thinning.
-	popped := n.prev == 0 && path.pos == 0 || n.next == 0 && path.pos+k == int(n.count)
+	popped := (n.prev == 0 && path.pos == 0) || (n.next == 0 && path.pos+k == int(n.count))
 	copy(n.score[path.pos:n.count], n.score[path.pos+k:n.count])
 	copy(n.ref[path.pos:n.count], n.ref[path.pos+k:n.count])
 	n.count -= uint16(k)
@@ -310,7 +310,8 @@ func (z ZSet) treeRemove(path *zpath, k int) (reshaped bool) {
 		case c == 0:
 			z.dropChild(n, i)
 		default:
-			if n.size[i] -= uint32(k); path.pos == 0 {
+			n.size[i] -= uint32(k)
+			if path.pos == 0 {
 				n.score[i], n.ref[i] = z.first(child)
 			}
 			if n.level == 1 && !popped {

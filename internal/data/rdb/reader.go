@@ -267,7 +267,7 @@ func (r *Reader) pass(t Type) bool {
 	}
 	s.held = s.r - 1 // including the type
 	s.skipString()
-	if info.kind == KindString || info.form == formBlob && !t.beginsWithTime() { // most records
+	if info.kind == KindString || (info.form == formBlob && !t.beginsWithTime()) { // most records
 		s.skipString()
 	} else {
 		r.value.open(s, t)

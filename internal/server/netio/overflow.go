@@ -86,7 +86,8 @@ func (c *Conn) listIn(l *list.List) {
 	if o.in != nil {
 		o.in.Remove(o.element)
 	}
-	if o.in = l; l != nil {
+	o.in = l
+	if l != nil {
 		o.element = l.PushBack(c)
 	}
 }

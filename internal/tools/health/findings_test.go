@@ -132,12 +132,14 @@ func TestLimitIsRaisedInTheWholeShard(t *testing.T) {
 		at := sources(table())
 		at[replicaB].info["maxmemory"] = replicaHas
 		maps.Copy(at[primaryB].info, map[string]string{"maxmemory": "10485760", "used_memory": "10485760", "mem_oom": "1"})
-		if at[primaryB].noteMemory(); advice(at) != want {
+		at[primaryB].noteMemory()
+		if advice(at) != want {
 			t.Errorf("the replica has %s: advice %q, want %q", replicaHas, advice(at), want)
 		}
 
 		at[primaryB].info["mem_clients_normal"], at[primaryB].refusals = "9000000", nil
-		if at[primaryB].noteMemory(); !strings.HasSuffix(advice(at), "CLIENT LIST\n") {
+		at[primaryB].noteMemory()
+		if !strings.HasSuffix(advice(at), "CLIENT LIST\n") {
 			t.Errorf("buffers fill the memory: advice %q", advice(at))
 		}
 	}

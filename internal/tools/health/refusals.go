@@ -90,7 +90,7 @@ func (s *source) askRefusals() error {
 	s.refusals, s.recovering = nil, false
 	// A connection that has just been accepted is about to be free again.
 	limit, clients := number(s.info["maxclients"]), number(s.info["connected_clients"])
-	isFull := limit > 0 && (clients > limit || clients == limit && s.reused)
+	isFull := limit > 0 && (clients > limit || (clients == limit && s.reused))
 	if isFull {
 		s.refuse(*full(max(limit, clients)))
 	}

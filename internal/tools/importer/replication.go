@@ -95,7 +95,7 @@ func (f *replicationFeed) mark(args []string) error {
 		return nil
 	case "move", "copy", "swapdb": // they reach other databases
 	default: // our own writes must not count as changes
-		if f.elsewhere || f.s.onlyExpires.Load() && slices.Contains([]string{"del", "unlink", "hdel", "srem"}, name) {
+		if f.elsewhere || (f.s.onlyExpires.Load() && slices.Contains([]string{"del", "unlink", "hdel", "srem"}, name)) {
 			return nil
 		}
 	}

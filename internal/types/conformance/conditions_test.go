@@ -24,7 +24,8 @@ func converse(t *testing.T, addr, lines string) {
 			if err != nil {
 				t.Fatalf("%s: %v", call, err)
 			}
-			if got = reply.Text(); reply.Null {
+			got = reply.Text()
+			if reply.Null {
 				got = "null"
 			} else if len(reply.Elems) > 0 {
 				got = reply.Elems[0].Text()

@@ -82,11 +82,13 @@ func TestExpiringMembersFollowAModel(t *testing.T) {
 					run.do("SADD", key, member)
 					model[key][member] = was
 				case 6:
-					if run.do("SPERSIST", key, "MEMBERS", "1", member); there {
+					run.do("SPERSIST", key, "MEMBERS", "1", member)
+					if there {
 						model[key][member] = 0
 					}
 				case 7:
-					if run.do("SMOVE", key, other, member); there {
+					run.do("SMOVE", key, other, member)
+					if there {
 						delete(model[key], member)
 						model[other][member] = was
 					}

@@ -77,7 +77,10 @@ func blessScan(c *command.Ctx) {
 	for a.More() {
 		if a.Left() < 2 || !a.Is("count") {
 			a.Syntax()
-		} else if count = a.Int(); count < 1 {
+			break
+		}
+		count = a.Int()
+		if count < 1 {
 			a.Fail("ERR value is out of range, value must between 1 and 9223372036854775807")
 		}
 	}

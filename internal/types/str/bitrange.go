@@ -25,7 +25,8 @@ func (r *bitRange) parse(a *command.Args) bool {
 		case a.Is("zeros"):
 			r.flip = 0xff
 		case a.Left() > 1 && a.Is("limit"):
-			if r.limit = a.Int(); r.limit < 0 {
+			r.limit = a.Int()
+			if r.limit < 0 {
 				a.Fail("ERR LIMIT can't be negative")
 			}
 		default:

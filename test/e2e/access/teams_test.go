@@ -137,7 +137,8 @@ func TestUsageStaysWithItsUser(t *testing.T) {
 	if rows := len(n.Info("userstats")); rows != 101 || usage("u%3A0")["connections"] != "1" || usage("other%20users")["connections"] != "53" {
 		t.Errorf("%d rows; the first new user has %v, the others %v", rows, usage("u%3A0"), usage("other%20users"))
 	}
-	if n.Must("CONFIG", "RESETSTAT"); len(usage("batch")) > 1 {
+	n.Must("CONFIG", "RESETSTAT")
+	if len(usage("batch")) > 1 {
 		t.Errorf("after a reset, batch has %v", usage("batch"))
 	}
 }
@@ -150,7 +151,8 @@ func TestMonitorThatDoesNotReadIsDisconnected(t *testing.T) {
 		n.Must("CONFIG", "RESETSTAT")
 		dialTeam(t, addr).WantReply(t, "MONITOR", "OK")
 		for sent := 0; n.InfoInt("stats", "client_output_buffer_limit_disconnections") == 0; sent++ {
-			if n.Must("EXISTS", strings.Repeat("k", 100_000)); sent == 1000 {
+			n.Must("EXISTS", strings.Repeat("k", 100_000))
+			if sent == 1000 {
 				t.Fatalf("a monitor at %s is still connected after 100 MB", addr)
 			}
 		}

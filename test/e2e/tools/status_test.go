@@ -53,7 +53,8 @@ func TestStatusReportsRefusals(t *testing.T) {
 		{"maxclients", "refuses new connections", false, func(t *testing.T, n *proc.Node) func() {
 			conn := e2e.RawCommand(t, n, "CONFIG SET maxclients 1")
 			reply := make([]byte, 5)
-			if conn.Read(reply); !bytes.HasPrefix(reply, []byte("+OK")) {
+			conn.Read(reply)
+			if !bytes.HasPrefix(reply, []byte("+OK")) {
 				t.Fatalf("CONFIG SET: %q", reply)
 			}
 			return nil

@@ -28,7 +28,8 @@ func TestEndOfARound(t *testing.T) {
 				p.ackOff.Store(acked)
 				p.acked <- struct{}{}
 			})
-			if new(rounds).await(p, 100); time.Since(began) != want {
+			new(rounds).await(p, 100)
+			if time.Since(began) != want {
 				t.Errorf("%d of 100 acknowledged: waited %v, want %v", acked, time.Since(began), want)
 			}
 		})

@@ -81,7 +81,8 @@ func TestOnlyAReplicaThatTrailsTheOthersIsBlamed(t *testing.T) {
 		at(100 * time.Millisecond)
 		meanwhile, _ := h.Awaited(10, last)
 		h.Confirm(10, 10, last)
-		if <-w.over; (w.last.ID == last.ID) != blamed || meanwhile.ID != w.last.ID {
+		<-w.over
+		if (w.last.ID == last.ID) != blamed || meanwhile.ID != w.last.ID {
 			t.Errorf("the others take %v of 100 ms: blamed is %x, and meanwhile %x", othersTake, w.last.ID[0], meanwhile.ID[0])
 		}
 	}
