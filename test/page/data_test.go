@@ -23,9 +23,10 @@ func TestData(t *testing.T) {
 		b.submit("#console-line", line)
 		b.see(lastReply, reply)
 	}
-	run(`SET <u>name</u> <u>value</u>`, "OK")
+	run(`SET <u>name</u> "<u>value</u>\xe2\x80\x8f"`, "OK") // with a right-to-left mark
+	run(`SELECT 99`, "out of range")
 	run(`SET binary "a\x00\xff"`, "OK")
-	run(`JSON.SET doc $ '{"id":9007199254740993,"<u>tags</u>":["a"]}'`, "OK")
+	run(`JSON.SET doc $ '{"id":9007199254740993,"<u>tags</u>":["a"],"7":"\":"}'`, "OK")
 	run(`TS.ADD series 1700000000000 21.5`, "integer")
 	run(`RPUSH list `+strings.Repeat("x ", 100)+"last", "101")
 	run(`SETRANGE big:{b} 500000 x`, "500001") // both on the first shard
@@ -45,10 +46,21 @@ func TestData(t *testing.T) {
 
 	b.press("nav a", "Keys")
 	b.see("#keys-note", `Found 7 keys\.`)
+	for _, step := range [][2]string{{"SET new 1", "8"}, {"PEXPIRE new 1", "7"}} {
+		b.press("nav a", "Console")
+		b.submit("#console-line", step[0])
+		b.wait("its reply", `(document.querySelector("#confirm[open] #confirm-yes")?.click(), waiting === null)`)
+		b.press("nav a", "Keys")
+		b.see("#keys-note", "Found "+step[1]+" keys")
+	}
+	for _, db := range [][2]string{{"1.5", "whole number"}, {"0", "Found 7 keys"}} {
+		b.with("#db", "", "e.value = '"+db[0]+"'; e.onchange()")
+		b.see("#keys-note", db[1])
+	}
 	for _, key := range [][3]string{
 		{"<u>name</u>", "pre", "<u>value</u>"},
 		{"binary", ".hex", "61 00 ff"},
-		{"doc", ".tree", `id: 9007199254740993.*<u>tags</u>.*"a"`},
+		{"doc", ".tree", `id: 9007199254740993.*<u>tags</u>.*"a".*7: "\\":"`},
 		{"series", ".chart", "Value 21.5"},
 		{"list", "table", "99x$"},
 	} {

@@ -32,6 +32,7 @@ func TestLatencyShowsWhatClientsWaitFor(t *testing.T) {
 		}
 	}()
 
+	b.see("#verdict.warning", "But it is slow")
 	const causes = `[aria-label="Mean latency by cause"]`
 	b.see(causes, `^Running \d.*Locks [1-9]`)
 	b.wait("no line for a cause without waits", `!document.querySelector('`+causes+`').textContent.includes("Replicas")`)

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chromedp/chromedp"
 )
 
 // patience is how long anything may take on a slow machine.
@@ -111,4 +113,35 @@ func TestButtons(t *testing.T) {
 	b.fitsPhone()
 	b.wait("event times on one line", `[...document.querySelectorAll("#events time")].every(e => { const r = new Range(); r.selectNodeContents(e); return r.getClientRects().length === 1 })`)
 	b.wait("a button without its token is refused", `(await fetch('do', {method: 'POST', body: '{"action": "quiet"}'})).status === 403`)
+}
+
+// The panel of a node stays open while that is killed, replaced and started again. Then a whole shard is lost.
+func TestPageShowsNoOldState(t *testing.T) {
+	b, port := open(t, "--", "--cluster-node-timeout", "2000")
+	b.see("#verdict", "^Healthy: 3 shards, 6 nodes")
+	b.see(".shard h2", "slots: 0-546")
+	node := func(i int) string { return fmt.Sprintf(`[data-addr="127.0.0.1:%d"]`, port+i) }
+	b.see(node(3), "in sync")
+	b.press(node(0), "")
+	b.see("#node-name", "^Primary")
+	b.press("#node-buttons button", "Kill")
+	b.see("#node #said", "stays down")
+	b.see("#node-name", "^Former primary")
+	b.press("#node-buttons button", "Start")
+	b.see("#node-name", "^Replica")
+	b.see("#node-buttons button", "Promote")
+	b.press("#close", "")
+
+	for _, i := range []int{0, 3} {
+		b.press(node(i), "")
+		b.press("#node-buttons button", "Kill")
+		b.press("#close", "")
+	}
+	b.see(node(1)+".alarm", "refusing")
+	b.do(chromedp.EmulateViewport(320, 800))
+	b.wait("whole names on a small phone", `[...document.querySelectorAll(".node b")].every(e => e.scrollWidth <= e.clientWidth)`)
+	b.wait("short labels", `[999_900, 1e6, 59e6].every(us => micros(us).length <= 7)`)
+
+	b.wait("a new token in the address", `(location.hash = "token=new", true)`)
+	b.wait("its use", `token === "new"`)
 }

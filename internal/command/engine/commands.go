@@ -89,7 +89,7 @@ func selectRun(c *command.Ctx) {
 	switch {
 	case !ok:
 		c.Error(command.ErrNotInteger)
-	case s.View().Cluster && s.e.Store.DBs() == 1 && n != 0:
+	case s.View().Cluster && s.e.Store.DBs() == 1 && n != 0 && s.Dispatcher() == nil:
 		c.Error("ERR SELECT is not allowed in cluster mode")
 	case n < 0 || n >= int64(s.e.Store.DBs()):
 		c.Error(command.ErrDBIndex)

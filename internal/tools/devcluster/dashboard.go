@@ -64,7 +64,7 @@ func (c *Cluster) serveDashboard(ctx context.Context, l net.Listener) string {
 	crand.Read(secret)
 	token := hex.EncodeToString(secret)
 	p := dashboard.New(dashboard.Options{Watcher: b.look, Token: token, Data: &dashboard.Data{Dial: client.Dial, Proxy: b.dialProxy}, Private: func() bool { return c.auth != "" }, Actions: map[string]dashboard.Action{
-		"kill": b.signal(syscall.SIGKILL, "was killed and will be restarted"), "pause": b.signal(syscall.SIGSTOP, "is paused"),
+		"kill": b.kill, "start": b.start, "pause": b.signal(syscall.SIGSTOP, "is paused"),
 		"resume": b.signal(syscall.SIGCONT, "is running again"), "restart": b.signal(syscall.SIGTERM, "is restarting"),
 		"cut": b.cut, "join": b.join,
 		"failover": b.failover, "move": b.move, "load": b.startLoad, "quiet": b.stopLoad,
@@ -140,6 +140,28 @@ func (b *bench) signal(sig syscall.Signal, what string) dashboard.Action {
 		n.signal(sig)
 		return fmt.Sprintf("Node %d %s.", n.port, what), nil
 	}
+}
+
+func (b *bench) kill(args map[string]string) (string, error) {
+	n, err := b.node(args)
+	if err != nil {
+		return "", err
+	}
+	if !n.holdDown() {
+		return "", fmt.Errorf("node %d is not running", n.port)
+	}
+	return fmt.Sprintf("Node %d was killed, and stays down until you start it.", n.port), nil
+}
+
+func (b *bench) start(args map[string]string) (string, error) {
+	n, err := b.node(args)
+	if err != nil {
+		return "", err
+	}
+	if !n.release() {
+		return "", fmt.Errorf("node %d was not killed; if it is paused, resume it", n.port)
+	}
+	return fmt.Sprintf("Node %d is starting.", n.port), nil
 }
 
 // ask sends one command to a node.

@@ -21,13 +21,14 @@ const markerFile = ".skein-up"
 // with the given configuration, or the default one, writes.
 func nodeFiles(cfg *config.Config) *regexp.Regexp {
 	const (
-		temp    = `(\.spare|(\.sync)?\.tmp\d*|\.tmp-\d+-\d+)?`
-		rewrite = `temp-rewriteaof-(bg|bg-\d+|\d+)\.aof\d*`
+		temp        = `(\.spare|(\.sync)?\.tmp\d*|\.tmp-\d+-\d+)?`
+		definitions = `\.definitions(\.log|\.lines|\.former|\.damaged|\.deleted\.[0-9a-f]+)?`
+		rewrite     = `temp-rewriteaof-(bg|bg-\d+|\d+)\.aof\d*`
 	)
-	patterns := []string{`(node|output)\.log`, `nodes\.conf(\.shared|\.synced|\.newer)?` + temp, `temp-(repl|repl-\d+|\d+|\d+\.\d+)\.rdb`, rewrite}
+	patterns := []string{`(node|output)\.log`, `nodes\.conf(\.shared|\.synced|\.newer|\.databases|` + definitions + `)?` + temp, `temp-(repl|repl-\d+|\d+|\d+\.\d+)\.rdb`, rewrite}
 	for _, c := range []*config.Config{config.New(), cfg} {
 		dir, aof := regexp.QuoteMeta(c.AppendDirname.Get()), regexp.QuoteMeta(c.AppendFilename.Get())
-		patterns = append(patterns, regexp.QuoteMeta(c.DBFilename.Get())+`(\.stamp|\.aside(\.json|\.new)?)?`+temp, aof+`(\.lock|\.aside\.json)`+temp,
+		patterns = append(patterns, regexp.QuoteMeta(c.DBFilename.Get())+`(\.stamp|\.accepted|\.aside(\.json|\.new)?)?`+temp, aof+`(\.lock|\.aside\.json)`+temp,
 			dir+`(\.aside)?`, dir+`/`+rewrite,
 			dir+`(\.aside)?/`+aof+`(\.lock|\.manifest|\.unused|\.\d+\.(base\.rdb|base\.aof|incr\.aof))?(\.tmp\d*|\.cut-[\d.]+)?`, dir+`/temp-`+aof+`\.(manifest\d*|incr)`)
 	}

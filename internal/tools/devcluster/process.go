@@ -22,9 +22,10 @@ type node struct {
 	dir  string
 
 	mu     sync.Mutex
-	proc   *os.Process // nil while it is not running
-	proxy  string      // where the running process forwards the commands of the dashboard
-	starts int         // how often it was started
+	proc   *os.Process   // nil while it is not running
+	proxy  string        // where the running process forwards the commands of the dashboard
+	starts int           // how often it was started
+	held   chan struct{} // not nil while the user keeps it down; closed when that ends
 
 	conn *nodeConn // for Run's goroutine
 }
@@ -112,6 +113,14 @@ func (c *Cluster) keep(ctx context.Context, n *node) {
 		if ctx.Err() != nil {
 			return
 		}
+		if held := n.heldDown(); held != nil {
+			c.out.Linef("node %d was killed from the dashboard, and stays down until it is started there", n.port)
+			select {
+			case <-ctx.Done():
+			case <-held:
+			}
+			continue
+		}
 		if time.Since(began) > steady {
 			pause = minPause
 		}
@@ -172,6 +181,36 @@ func (n *node) signal(sig syscall.Signal) {
 	if n.proc != nil {
 		n.proc.Signal(sig) // an error means that it has just ended
 	}
+}
+
+// holdDown kills n's process, which then stays down until release. It reports whether the process was running.
+func (n *node) holdDown() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.proc == nil || n.held != nil {
+		return false
+	}
+	n.held = make(chan struct{})
+	n.proc.Kill() // an error means that it has just ended
+	return true
+}
+
+// release ends holdDown, and reports whether that was in force.
+func (n *node) release() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.held == nil {
+		return false
+	}
+	close(n.held)
+	n.held = nil
+	return true
+}
+
+func (n *node) heldDown() <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.held
 }
 
 // process returns the id of n's process, 0 if it is not running, and the number of starts

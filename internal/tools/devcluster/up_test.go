@@ -142,6 +142,7 @@ func TestFreshDeletesOnlyItsOwnFiles(t *testing.T) {
 	in := func(i int, name string) string { return filepath.Join(dir, strconv.Itoa(port+i), name) }
 	deleted := []string{in(0, "dump.rdb"), in(0, "dump.rdb.tmp"), in(0, "temp-repl-12.rdb"),
 		in(0, "appendonlydir/appendonly.aof.1.base.rdb"), in(1, "appendonlydir/appendonly.aof.manifest"), in(1, "output.log"), in(1, "node.log"), in(1, "nodes.conf"),
+		in(1, "nodes.conf.definitions"), in(1, "nodes.conf.definitions.log"), in(1, "nodes.conf.definitions.lines"), in(1, "nodes.conf.databases"),
 		in(2, markerFile), in(2, "dump.rdb"), filepath.Join(dir, formedFile)}
 	kept := []string{in(0, markerFile), in(0, "backup.rdb"), in(0, "dump.rdb.2024.tmp.bak"), in(0, "temp-mine.rdb"), in(0, "appendonlydir/backup.tar"),
 		in(3, "dump.rdb"), in(3, "nodes.conf"), filepath.Join(dir, "2024", "invoices.txt")}

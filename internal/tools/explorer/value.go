@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/prompt"
-	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 // ValueQuery names a key. Cursor is empty, or the Next of the page before.
@@ -135,7 +135,9 @@ func readString(l *link, v *Value, key, cursor string) error {
 		}
 		data, v.Next = data[:end], fmt.Append(nil, v.Offset+int64(end))
 	}
-	if text := terminal.EscapeLines(string(data)); text == strings.ReplaceAll(string(data), "\r\n", "\n") {
+	text := strings.ReplaceAll(string(data), "\r\n", "\n")
+	unprintable := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	if utf8.ValidString(text) && !strings.ContainsFunc(text, unprintable) {
 		v.Text = &text
 	} else {
 		v.Binary = data

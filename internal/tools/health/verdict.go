@@ -52,7 +52,7 @@ func (p *Picture) judge(flags string) {
 	p.Unsharded = p.databases()
 	e := &examination{p: p, flags: flags}
 	e.run()
-	slow := e.delays()
+	p.Slow = e.delays()
 	found := e.found
 	slices.SortStableFunc(found, func(a, b Finding) int { return int(b.severity - a.severity) })
 	p.Findings, p.Advice, p.Notes = found, nil, slices.Concat(p.gaps(), p.hiddenErrors(), p.certificates(), p.notes(), p.setAside())
@@ -70,7 +70,7 @@ func (p *Picture) judge(flags string) {
 	}
 	if len(found) == 0 {
 		p.Level, p.Verdict = OK, p.healthy()
-		if slow {
+		if p.Slow {
 			p.Verdict += " But it is slow."
 		}
 		return

@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 // origin is what is moved in: one primary, or those of a cluster.
@@ -133,7 +134,7 @@ func (o *origin) readSlots(l *link) error {
 		}
 		o.owners[slot] = by[addr]
 	}
-	o.what += fmt.Sprintf(", a cluster of %d shards", len(o.shards))
+	o.what += ", a cluster of " + terminal.Plural(len(o.shards), "shard")
 	return nil
 }
 

@@ -427,7 +427,11 @@ func (m *Mover) told(j *Job) {
 	if j.State == Failed {
 		log = m.o.Log.Warn
 	}
-	log("Slot migration is over", "name", j.Name, "operation", j.operation(), "slots", j.Slots.String(), "state", j.State.String(), "message", j.Message)
+	attrs := []any{"name", j.Name, "operation", j.operation(), "slots", j.Slots.String(), "state", j.State.String()}
+	if j.Message != "" {
+		attrs = append(attrs, "message", j.Message)
+	}
+	log("Slot migration is over", attrs...)
 }
 
 // logWaiting logs why a job waits, if the reason has changed.

@@ -46,6 +46,7 @@ onSubmit('console-form', async () => {
   } catch (err) {
     log(signal.aborted ? 'Stopped waiting. The command may have run.' : sentence(err.message), 'error');
   }
+  listed = ''; // the command may have changed keys
   clearTimeout(slow);
   $('console-stop').hidden = true;
   waiting = null;

@@ -24,7 +24,7 @@ function noteUneven() {
   const primaries = picture.shards.map(s => picture.nodes[s.primary]).filter(n => n.up), box = $('uneven');
   const found = [['memory', 'memory', 10e6], ['load', 'ops', 1000]].map(([by, field, least]) => {
     const total = primaries.reduce((sum, n) => sum + n[field], 0), top = primaries.toSorted((a, b) => b[field] - a[field])[0];
-    return top?.[field] > Math.max(least, 1.4 * total / primaries.length) && { by, text: `Primary ${name(top.addr)} has ${Math.round(100 * top[field] / total)}% of the ${by}.` };
+    return top?.[field] > Math.max(least, 1.4 * total / primaries.length) && { by, text: `Of the ${by === 'memory' ? 'data' : 'commands'} of all primaries, ${name(top.addr)} has ${Math.round(100 * top[field] / total)}%.` };
   }).find(Boolean);
   box.hidden = !found || $('heat-note').textContent !== '';
   box.firstChild.textContent = found?.text ?? '';

@@ -122,8 +122,10 @@ function series(v) {
 // Returns null if the text is not JSON. Numbers keep their digits, which a double would round.
 function jsonTree(text) {
   const asWritten = (key, value, context) => value !== null && typeof value === 'object' ? value : context?.source ?? JSON.stringify(value);
+  // Each name gets a prefix, because an object would put names that are numbers first.
+  const inOrder = text.replace(/"([^"\\]*(?:\\.[^"\\]*)*)"(\s*:)?/g, (string, name, colon) => colon ? `"_${name}":` : string);
   try {
-    return make('div', { className: 'tree' }, jsonNode('$', JSON.parse(text, asWritten), 0));
+    return make('div', { className: 'tree' }, jsonNode('$', JSON.parse(inOrder, asWritten), 0));
   } catch {
     return null;
   }
@@ -137,7 +139,7 @@ function jsonNode(label, value, depth) {
   const more = make('button', { className: 'link' }, 'More'), node = make('details', {}, make('summary', {}, head, size), more);
   more.onclick = node.ontoggle = () => {
     node.ontoggle = null;
-    more.before(...left.splice(0, 100).map(k => jsonNode(k, value[k], depth + 1)));
+    more.before(...left.splice(0, 100).map(k => jsonNode(Array.isArray(value) ? k : k.slice(1), value[k], depth + 1)));
     more.hidden = !left.length;
   };
   node.open = depth === 0 || depth === 1 && left.length <= 10;

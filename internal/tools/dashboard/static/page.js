@@ -65,7 +65,7 @@ const bytes = n => {
 const span = s => s < 90 ? `${s} s` : s < 5400 ? `${Math.round(s / 60)} min` : s < 172800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86400)} days`;
 const clock = ms => new Date(ms).toLocaleTimeString('en-GB', { hour12: false }) + '.' + String(ms % 1000).padStart(3, '0').slice(0, 1);
 
-const micros = us => us < 1000 ? `${us < 10 ? us.toFixed(1) : Math.round(us)} µs` : `${(us / 1000).toFixed(1)} ms`;
+const micros = us => us < 1000 ? `${us < 10 ? us.toFixed(1) : Math.round(us)} µs` : us < 1e6 ? `${(us / 1000).toFixed(us < 1e5 ? 1 : 0)} ms` : `${(us / 1e6).toFixed(1)} s`;
 const count = (n, noun) => `${n < 100000 ? n.toLocaleString('en') : number(n)} ${noun}${n === 1 ? '' : 's'}`;
 
 // A shard's colour follows from its place in slot order, so it survives a failover. The hues run from teal to
@@ -77,8 +77,9 @@ const hue = shard => Math.round(195 + 130 * (shard.slots.length ? picture.shards
 function draw() {
   const p = picture, verdict = $('verdict');
   if (verdict.textContent !== p.verdict) verdict.textContent = p.verdict;
-  verdict.className = p.level;
-  document.title = (p.level === 'ok' ? '' : '● ') + 'Skein';
+  verdict.className = p.slow && p.level === 'ok' ? 'warning' : p.level;
+  document.title = (verdict.className === 'ok' ? '' : '● ') + 'Skein';
+  document.body.classList.remove('stale');
   findings(p.findings || [], p.verdict);
 
   const band = $('band'), parts = [];
@@ -94,7 +95,7 @@ function draw() {
     for (const [first, last] of s.slots) {
       const i = at(first, last, `${first}-${last}: ${name(primary.addr)}${primary.state === 'ok' ? '' : ` (${primary.state})`}`);
       i.style.setProperty('--hue', hue(s));
-      i.classList.toggle('down', primary.level === 'alarm' && primary.state !== 'no access');
+      i.classList.toggle('down', health(primary) !== 'ok' && health(primary) !== 'warning' && primary.state !== 'no access');
       parts.push(i);
     }
   }
@@ -115,7 +116,7 @@ function draw() {
     const primary = p.nodes[s.primary];
     const former = replaced.filter(r => p.nodes[r.primary].succeededBy === primary.id).flatMap(r => [...r.replicas, r.primary]);
     const card = make('div', { className: 'shard' },
-      make('h2', {}, make('span', { textContent: p.cluster ? count(s.count, 'slot') : 'Standalone server' }),
+      make('h2', {}, make('span', { textContent: p.cluster ? slotsOf(s) : 'Standalone server' }),
         make('span', { textContent: primary.up ? count(primary.keys, 'key') : '' })),
       ...(p.unsharded || []).filter(d => d.node === primary.addr).map(d => make('h2', {},
         make('span', { textContent: `Unsharded database ${d.number}` }), make('span', { textContent: primary.up ? count(d.keys, 'key') : '' }))),
@@ -128,6 +129,12 @@ function draw() {
     return card;
   }));
   if (focus) box.querySelector(`[data-addr="${CSS.escape(focus)}"]`)?.focus({ preventScroll: true });
+  if ($('node').open) drawPanelHead();
+}
+
+function slotsOf({ count: n, slots }) {
+  const ranges = slots.slice(0, 3).map(([first, last]) => first === last ? first : `${first}-${last}`);
+  return count(n, 'slot') + (n ? `: ${ranges.join(', ')}${slots.length > 3 ? ', …' : ''}` : '');
 }
 
 // The list is redrawn only when it changes, so that a command stays selected for copying.
@@ -151,8 +158,16 @@ function metrics(n) {
 
 const role = n => n.replica ? 'Replica' : n.witness ? 'Witness' : n.succeededBy ? 'Former primary' : 'Primary';
 
+// An outage has one finding, at its cause. The other nodes that it keeps from serving are not healthy either.
+function health(n) {
+  if (n.state === 'down') return 'down';
+  if (n.level !== 'ok') return n.level;
+  if (n.refuses) return 'alarm';
+  return n.suspect || !['ok', 'in sync'].includes(n.state) ? 'warning' : 'ok';
+}
+
 function row(n) {
-  const state = n.state === 'down' ? 'down' : n.level === 'ok' && n.suspect ? 'warning' : n.level;
+  const state = health(n);
   const what = n.state === 'ok' ? role(n).toLowerCase() : n.state === 'in sync' && n.lag ? `${bytes(n.lag)} behind` : n.succeededBy ? 'down, was primary' : n.state;
   const b = make('button', { className: `node ${n.replica ? 'replica' : ''} ${state}`, title: `${n.addr}: ${n.kind || n.error}` },
     make('span', { className: 'dot' }), make('b', { textContent: name(n.addr) }),
@@ -213,11 +228,18 @@ function drawEvents() {
 
 // One node --------------------------------------------------------------------
 
+// Buttons that have not changed are left alone, so that they keep the focus.
+function drawPanelHead() {
+  const { addr } = $('node'), n = byId(addr), bar = $('node-buttons'), fresh = n ? buttons(n) : [], shown = JSON.stringify([addr, fresh.map(b => b.textContent)]);
+  $('node-name').textContent = `${n ? role(n) : 'Former node'} ${addr}`;
+  if (bar.shown !== shown) bar.replaceChildren(...fresh);
+  bar.shown = shown;
+}
+
 async function look(addr) {
   const n = byId(addr), box = $('node');
-  $('node-name').textContent = `${role(n)} ${addr}`;
-  $('node-buttons').replaceChildren(...buttons(n));
   box.addr = addr;
+  drawPanelHead();
   if (!box.open) box.showModal();
   const opening = ++openings, shown = () => box.open && opening === openings;
   const facts = make('div', {}, make('p', { textContent: 'Loading…' }));
@@ -287,9 +309,12 @@ if (token) {
   sessionStorage.setItem('token', token);
   history.replaceState(null, '', location.pathname + (location.hash.includes('token=') ? '' : location.hash));
 }
+// A new address that differs only in its token does not load the page by itself.
+addEventListener('hashchange', () => { if (location.hash.includes('token=')) location.reload(); });
 
 function say(text) {
   const box = $('said');
+  (document.querySelector('dialog[open]') ?? document.body).append(box); // an open panel covers all else
   box.textContent = text;
   box.className = 'on';
   clearTimeout(say.later);
@@ -302,12 +327,12 @@ async function act(args) {
 }
 
 const labels = {
-  pause: 'Pause', resume: 'Resume', cut: 'Disconnect', join: 'Reconnect', restart: 'Restart', kill: 'Kill', failover: 'Promote to primary', move: 'Move 1,000 slots here', load: 'Start test load', quiet: 'Stop test load',
+  pause: 'Pause', resume: 'Resume', cut: 'Disconnect', join: 'Reconnect', restart: 'Restart', kill: 'Kill', start: 'Start', failover: 'Promote to primary', move: 'Move 1,000 slots here', load: 'Start test load', quiet: 'Stop test load',
 };
 
 function buttons(n) {
   if (!token) return [];
-  const fits = { failover: n.replica && n.up, move: !n.replica && !n.witness && n.up && picture.cluster };
+  const fits = { start: !n.up, failover: n.replica && n.up, move: !n.replica && !n.witness && n.up && picture.cluster };
   return Object.keys(labels).filter(a => actions.includes(a) && fits[a] !== false && !['load', 'quiet'].includes(a)).map(a => {
     const b = make('button', { textContent: labels[a] });
     b.onclick = () => act({ action: a, node: n.addr });
@@ -325,7 +350,7 @@ $('node').onclick = e => { if (e.target === $('node')) $('node').close(); };
 addEventListener('DOMContentLoaded', () => {
   const live = new EventSource('live');
   live.onopen = () => { $('link').className = 'on'; events = []; slow = []; };
-  live.onerror = () => { $('link').className = ''; $('verdict').textContent = 'The dashboard\'s server does not answer. Reconnecting…'; $('verdict').className = 'alarm'; };
+  live.onerror = () => { document.body.classList.add('stale'); $('link').className = ''; $('verdict').textContent = 'The dashboard\'s server does not answer. Reconnecting…'; $('verdict').className = 'alarm'; };
   live.addEventListener('error', async () => { // if the login was replaced, a reload removes all data and asks for the new one
     if (live.readyState === EventSource.CLOSED && [401, 403].includes((await fetch('.')).status)) forgetUser();
   });

@@ -15,6 +15,12 @@ views.search = () => searchTask(async signal => {
   $('search-note').textContent = indexes.length ? '' : `Database ${searchedDB} has no search indexes. FT.CREATE makes one.`;
   $('indexes').replaceChildren(grid(['Index', 'Documents', 'Keys', 'Fields'], indexes.map(i => [i.name, i.documents, i.covers, i.error ?? i.fields?.join(', ')])));
   offer($('search-index'), indexes.map(i => [i.id, i.name]));
+  $('search-result').replaceChildren();
+});
+
+$('search-index').onchange = () => searchTask(() => {
+  $('search-result').replaceChildren();
+  $('search-note').textContent = '';
 });
 
 onSubmit('search-form', () => {

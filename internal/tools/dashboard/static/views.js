@@ -6,6 +6,7 @@ let user = null;
 
 // Sends a request as the ACL user, for the selected database.
 async function post(path, body = {}, signal) {
+  if (!/^\d{0,9}$/.test($('db').value)) throw new Error('The database must be a whole number, such as 0 or 1.');
   const answer = await fetch('data/' + path, {
     method: 'POST', signal, headers: { 'X-Skein-Session': sessionStorage.getItem('session') ?? '' }, body: JSON.stringify({ db: +$('db').value, ...body }),
   });
