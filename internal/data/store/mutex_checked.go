@@ -1,4 +1,4 @@
-//go:build !go1.27 && !skein_unchecked_go
+//go:build !go1.28 && !skein_unchecked_go
 
 package store
 

@@ -114,6 +114,28 @@ func TestHashStillSharesItsNamesAfterALoad(t *testing.T) {
 	}
 }
 
+// Once its other fields have expired, a load makes a table of this hash, so it must be one already.
+func TestMapWithALongLastingValueIsNotRepacked(t *testing.T) {
+	k := newKeyspace(t)
+	layout := func() (id store.LayoutID) {
+		k.each(func(o *store.Obj) { id = o.Layout() })
+		return id
+	}
+	k.run.do("HSET", "h", "1", strings.Repeat("v", 100), "2", "v")
+	k.run.do("HEXPIRE", "h", "1000", "FIELDS", "1", "2")
+	table := layout()
+	k.repack()
+	if layout() != table {
+		t.Error("it was repacked with the long value")
+	}
+
+	k.run.do("HSET", "h", "1", "v")
+	k.repack()
+	if layout() == table {
+		t.Error("it was not repacked without the long value")
+	}
+}
+
 // word returns a name of six letters that no other n has.
 func word(n int) string {
 	letters := make([]byte, 6)
