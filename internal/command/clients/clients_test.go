@@ -103,7 +103,15 @@ func TestKillerWaitsForTheRunningCommand(t *testing.T) {
 func TestNoKindBecomesAClientAgain(t *testing.T) {
 	for k := KindClient + 1; k < endOfKinds; k++ {
 		cl, _ := connect(newRoster())
-		if !cl.Become(k) || cl.Become(KindClient) {
+		if k == KindLane { // no connection becomes one
+			owner := cl
+			owner.Become(KindPrimary)
+			cl = new(Client)
+			cl.InitLane(owner, owner.Conn())
+		} else {
+			cl.Become(k)
+		}
+		if cl.Rule() != &kindRules[k] || cl.Become(KindClient) {
 			t.Errorf("kind %d cannot be reached, or can be left", k)
 		}
 	}
