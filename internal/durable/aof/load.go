@@ -279,6 +279,9 @@ func (a *AOF) load(m *Manifest, end *point) (done func(), err error) {
 	}
 	end.sum = l.check.sum
 	end.place(l.check.position())
+	if end.at.State == changelog.Known { // if the base has a failed round, the node has accepted that as a primary, and no full sync may follow
+		a.e.Gates.Set(gate.Diverged, false)
+	}
 	a.loadedQuiet, a.loadedOrigin = max(end.at.Offset-l.check.changed, 0), l.origin
 	if end.at.State != l.check.at.State {
 		a.o.Log.Info("The replication position in the append-only file does not match its commands and is ignored: another program has changed the file")

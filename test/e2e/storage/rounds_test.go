@@ -253,6 +253,31 @@ func TestFailedRoundStaysHiddenUntilAPromotion(t *testing.T) {
 	}
 }
 
+// The base of the log keeps its mark, although the node has made a history of that data, which needs no full sync.
+func TestFailedRoundIsAcceptedByAStartAsAPrimary(t *testing.T) {
+	t.Parallel()
+	p, r := proc.StartNode(t, proc.Skein(t)), proc.StartNode(t, proc.Skein(t), "--debug-replay-rounds", "100000", "--appendonly", "yes")
+	r.Must("REPLICAOF", "127.0.0.1", p.Port)
+	proc.WaitForSync(t, p, r)
+	awaitNoRewrite(t, r)
+	r.Must("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong") // so that no full sync repairs it
+	failInRound(t, p, r)
+	e2e.RewriteAndWait(t, r)
+	r.Kill()
+	r.Start()
+
+	heir := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", strconv.Itoa(r.Port))
+	proc.WaitForSync(t, r, heir)
+	r.Must("SET", "later", 1)
+	proc.WaitForSync(t, r, heir)
+	r.Stop()
+	heir.Must("REPLICAOF", "NO", "ONE")
+	r.Args = append(r.Args, "--replicaof", "127.0.0.1", strconv.Itoa(heir.Port))
+	r.Launch()
+	e2e.WaitLogged(t, r, "Successful partial resynchronization")
+	e2e.SayTo(t, r, "EXISTS behind later", "2")
+}
+
 func awaitNoRewrite(t *testing.T, n *proc.Node) {
 	t.Helper()
 	proc.Wait(t, proc.Patience, "the end of the rewrite", func() string {
