@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -239,6 +240,33 @@ func TestCommandsReadAheadOrNotAtAll(t *testing.T) {
 	}
 	if left := n.info("disk_values"); left != 0 {
 		t.Errorf("%d values are left", left)
+	}
+}
+
+func TestANewExpiryOrNameReadsAheadForAnIndex(t *testing.T) {
+	n := startDiskNode(t)
+	n.do("FT.CREATE", "docs", "PREFIX", "1", "doc:", "SCHEMA", "n", "NUMERIC")
+	keys := []string{"doc:1", "doc:2", "draft", "other"}
+	for _, key := range keys {
+		n.do("HSET", key, "n", "1", "text", valueOf(0))
+	}
+	n.chill(int64(len(keys)))
+
+	for _, row := range []struct {
+		command string
+		waits   bool
+	}{{"EXPIRE other 100", false}, {"EXPIRE doc:1 100", true}, {"RENAME doc:2 doc:3", true}, {"RENAME draft doc:4", true}} {
+		var reads atomic.Int32
+		n.disk.Before(func(op string) error {
+			if op == "read" {
+				reads.Add(1)
+			}
+			return nil
+		})
+		n.do(strings.Fields(row.command)...)
+		if late := n.info("disk_waits_under_lock"); late != 0 || (reads.Load() > 0) != row.waits {
+			t.Fatalf("%s: %d reads, %d under a lock", row.command, reads.Load(), late)
+		}
 	}
 }
 

@@ -16,6 +16,8 @@ type Indexer interface {
 	Commit(held store.StripeSet, share Share)
 	// Before is called before a command runs, so that running queries can keep the present values of its keys.
 	Before(c *command.Ctx)
+	// Covers reports whether Update may read the value of a key. It needs no lock.
+	Covers(db *store.DB, key []byte) bool
 
 	// Flush drops the indexes of a database, or of all if db is negative. c is the command that has emptied it, or nil.
 	Flush(c *command.Ctx, db int)

@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clients"
+	"github.com/skeindb/skein/internal/command/effects"
 	"github.com/skeindb/skein/internal/command/outage"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -53,6 +55,9 @@ func (s *Session) declineStalling(p *planned) bool {
 func (s *Session) gatherAhead(from, to int) (next int) {
 	b, first := s.plans, s.db()
 	r := aheadOf{plans: b, db: first, snapshot: s.e.Store.SnapshotRunning()}
+	if s.e.Effects.Indexed() {
+		r.indexer = s.e.Effects.Indexer
+	}
 	for next = from; next < to && !b.ahead.Full(); next++ {
 		switch p := &b.batch[next]; {
 		case p.inMemory && r.db == first:
@@ -71,6 +76,14 @@ type aheadOf struct {
 	plans    *plans
 	db       *store.DB // of the next command
 	snapshot bool
+	indexer  effects.Indexer // nil without indexes
+}
+
+// reindexes reports whether an index may read a value to which a command only gives another name or expiry.
+// It takes each argument for a key, because EachKey would allocate.
+func (r *aheadOf) reindexes(p *planned) bool {
+	covered := func(arg []byte) bool { return r.indexer.Covers(r.db, arg) }
+	return r.indexer != nil && p.hasFlag(command.KeepsValues) && slices.ContainsFunc(p.argv[1:], covered)
 }
 
 func (r *aheadOf) add(p *planned) {
@@ -85,7 +98,7 @@ func (r *aheadOf) add(p *planned) {
 	switch {
 	case !p.spec.HasKeys():
 		return
-	case p.spec.ReadsValues(p.argv):
+	case p.spec.ReadsValues(p.argv) || r.reindexes(p):
 	case r.snapshot && p.hasFlag(command.Write):
 		need = store.NeedsForSnapshot
 	default:

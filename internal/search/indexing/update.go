@@ -21,15 +21,20 @@ func (k changedKey) same(other changedKey) bool {
 
 // appendCovered appends those of the changed keys that some index covers.
 func (cat *Catalog) appendCovered(keys []changedKey, changes []command.Change) []changedKey {
-	var few [4]*Index
 	for i := range changes {
 		ch := &changes[i]
 		k := changedKey{cat.e.Store.DB(ch.DB), ch.Slot, ch.Key}
-		if !ch.OnlyEvent() && len(cat.state.Load().covering(few[:0], k.db, k.name)) > 0 {
+		if !ch.OnlyEvent() && cat.Covers(k.db, k.name) {
 			keys = append(keys, k)
 		}
 	}
 	return slices.CompactFunc(keys, changedKey.same)
+}
+
+// Covers implements effects.Indexer.
+func (cat *Catalog) Covers(db *store.DB, key []byte) bool {
+	var few [4]*Index
+	return len(cat.state.Load().covering(few[:0], db, key)) > 0
 }
 
 // Before implements effects.Indexer.
