@@ -379,6 +379,19 @@ func TestAFullFileIsFullMemory(t *testing.T) {
 	}
 }
 
+// Goal: alerts and tools, which compare two fields, see that a file is full although only two values fit into each segment.
+func TestCapacityLeavesOutTheGapsBetweenLongValues(t *testing.T) {
+	n := startDiskNode(t, "maxdisk", "64mb")
+	long := strings.Repeat("x", 700_000)
+	var err error
+	for i := 0; err == nil && i < coldKeys; i++ {
+		err = n.pipeline([]string{"SET", strconv.Itoa(i), long})[0].Err()
+	}
+	if used, capacity := n.info("disk_used_bytes"), n.info("disk_capacity_bytes"); !client.HasCode(err, "OOM") || used < capacity/10*9 {
+		t.Errorf("%v, with %d of %d bytes used", err, used, capacity)
+	}
+}
+
 func TestWhatCannotMoveFillsMemory(t *testing.T) {
 	n := startDiskNode(t)
 	var err error
