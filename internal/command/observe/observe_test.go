@@ -49,8 +49,8 @@ func TestInfoSections(t *testing.T) {
 	for _, tt := range []struct{ args, want string }{
 		{"", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Errorstats # Cluster # Keyspace"},
 		{"default", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Errorstats # Cluster # Keyspace"},
-		{"all", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Commandstats # Errorstats # Latencystats # Waitstats # Cluster # Keyspace"},
-		{"EVERYTHING", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Commandstats # Errorstats # Latencystats # Waitstats # Cluster # Keyspace"},
+		{"all", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Commandstats # Errorstats # Latencystats # Waitstats # Userstats # Cluster # Keyspace"},
+		{"EVERYTHING", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Commandstats # Errorstats # Latencystats # Waitstats # Userstats # Cluster # Keyspace"},
 		{"keyspace CPU cpu", "# CPU # Keyspace"},
 		{"nosuch", ""},
 	} {
