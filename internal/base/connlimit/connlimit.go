@@ -85,6 +85,15 @@ func (b *Budget) AdmitClient() bool {
 	return b.makeRoom(nil, 0) >= 0
 }
 
+// AdmitExtra is AdmitClient for a connection to a full client port, such as a health check. A few of those may use the reserve.
+func (b *Budget) AdmitExtra() bool {
+	if b == nil {
+		return true
+	}
+	_, strangers := b.room()
+	return b.makeRoom(nil, 0)+strangers/4 >= 0
+}
+
 // Enter counts a new connection as a stranger. The budget closes conn if it needs the place, or if
 // the timeout passes before a call of Served, Admit or Leave.
 func (b *Budget) Enter(conn io.Closer) *Ticket {

@@ -105,6 +105,10 @@ func (h *echo) run(args [][]byte) {
 		h.w.Int(h.world.next.Add(1))
 	case "STALL":
 		<-h.world.stall
+	case "OVER":
+		<-h.world.stall
+		over, _ := h.c.OverLimit()
+		h.w.Simple(strconv.FormatBool(over))
 	case "HOLD":
 		<-h.world.hold
 	case "FLUSH":
@@ -972,6 +976,19 @@ func TestMaxClients(t *testing.T) {
 	if n := w.s.Stats().Rejected; n != 1 {
 		t.Errorf("Rejected = %d, want 1", n)
 	}
+}
+
+// A handler asks more than once about a command. If the answer changed, it could refuse a SELECT or MULTI and then run what follows.
+func TestPlaceIsTakenOnlyBetweenFeeds(t *testing.T) {
+	w := start(t, Options{Settings: func() Settings { return Settings{MaxClients: 1} }})
+	a, extra := w.dial(), w.dial()
+	extra.send("OVER")
+	poll(t, "stalled", func() bool { return extra.h.c.reads.Load() == 2 && extra.h.c.feeding.Load() })
+	a.want("+OK", "QUIT")
+	poll(t, "a place is free", func() bool { return w.s.Connections() == 1 })
+	close(w.stall)
+	extra.want("+true")
+	extra.want("+false", "OVER")
 }
 
 // Only normal clients that wait for nothing are idle.

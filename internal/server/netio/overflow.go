@@ -32,14 +32,9 @@ type overLimit struct {
 	element *list.Element
 }
 
-// OverLimit reports whether the connection has no place among MaxClients, and if so whether it is in the reserve. It takes a
-// place if one is free. Like the next three methods, only its Handler calls it.
+// OverLimit reports whether the connection has no place among MaxClients, and if so whether it is in the reserve. A place that
+// becomes free changes the answer only between two calls of Feed. Like the next three methods, only its Handler calls it.
 func (c *Conn) OverLimit() (over, reserved bool) {
-	if c.over != nil && c.s.hasRoom(int64(c.s.CountedConnections())+1) {
-		c.endOverflow()
-		c.uncounted = false
-		c.s.uncounted.Add(-1)
-	}
 	return c.over != nil, c.over != nil && c.over.since.IsZero()
 }
 
@@ -107,7 +102,7 @@ func (c *Conn) endOverflow() {
 
 // mayTry reports whether there is room for one more trial, if need be at the cost of the oldest.
 func (s *Server) mayTry() bool {
-	hasFiles := s.opt.Budget.AdmitClient()
+	hasFiles := s.opt.Budget.AdmitExtra()
 	s.mu.Lock()
 	trials := &s.overflow.trials
 	if fits := hasFiles && trials.Len() < maxTrials; fits || trials.Len() == 0 {
@@ -129,8 +124,13 @@ func (c *Conn) limitTrial() {
 	c.over.since, c.over.timer = time.Now(), time.AfterFunc(greetingTime, c.Kick)
 }
 
-// checkTrial refuses a connection whose trial has lasted too long, and then returns false.
+// checkTrial gives a connection over the limit a place if one is free. It refuses one whose trial has lasted too long, and then returns false.
 func (c *Conn) checkTrial() bool {
+	if c.s.hasRoom(int64(c.s.CountedConnections()) + 1) {
+		c.endOverflow()
+		c.uncounted = false
+		c.s.uncounted.Add(-1)
+	}
 	if over, reserved := c.OverLimit(); !over || reserved {
 		return true
 	}

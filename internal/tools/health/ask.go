@@ -24,6 +24,8 @@ type source struct {
 	err        string // why it did not answer; "": it did
 	cause      error  // err with its type
 	rejected   bool   // err is an error reply, so the node runs; refusals explains it
+	full       bool   // it has no place for another client
+	turnedAway bool   // it has refused a connection of this look for lack of room
 	info       map[string]string
 	cluster    map[string]string // of CLUSTER INFO
 	table      client.Table      // nil in standalone mode
@@ -85,7 +87,13 @@ func (s *source) hangUp() {
 
 // ask asks the node for its present state.
 func (s *source) ask(ctx context.Context, o *Options) {
+	s.turnedAway = false
 	err := s.questions(ctx, o)
+	if client.Is(err, client.TooManyClients) { // a full node of Skein still answers questions about itself
+		s.hangUp()
+		s.turnedAway = true
+		err = s.questions(ctx, o)
+	}
 	s.err, s.cause, s.rejected = "", err, false
 	if err == nil {
 		return

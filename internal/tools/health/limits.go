@@ -68,7 +68,7 @@ const buffersAdvice = "End the client with CLIENT KILL, and set maxmemory-client
 
 // askUsers adds section Userstats to s.info if the node is near maxclients. Only Skein has it.
 func (s *source) askUsers() error {
-	if s.info["skein_version"] == "" || !nearMaxClients(s.info) {
+	if crowded := s.full || nearMaxClients(s.info); !crowded || s.info["skein_version"] == "" {
 		return nil
 	}
 	v, err := s.tell("INFO", "userstats")

@@ -90,21 +90,23 @@ func (s *source) askRefusals() error {
 	s.refusals, s.recovering = nil, false
 	// A connection that has just been accepted is about to be free again.
 	limit, clients := number(s.info["maxclients"]), number(s.info["connected_clients"])
-	isFull := limit > 0 && (clients > limit || (clients == limit && s.reused))
-	if isFull {
+	taken := clients + number(s.info["connected_slaves"])
+	atLimit := taken > limit || (taken == limit && s.reused)
+	s.full = limit > 0 && (atLimit || s.turnedAway) // the limit on open files may allow fewer
+	if s.full {
 		s.refuse(*full(max(limit, clients)))
 	}
 	s.notePause()
 	if s.paused() || s.loading() {
 		return nil
 	}
-	if isFull { // Skein answers PING beyond maxclients only after an administrator's command
+	if s.full { // Skein answers PING beyond maxclients only after an administrator's command
 		if allowed, err := s.setting("maxclients"); err != nil || allowed == "" {
 			return err
 		}
 	}
 	_, err := s.do("PING")
-	if client.Refused(err) {
+	if client.Refused(err) && !client.Is(err, client.TooManyClients) {
 		s.notePing(err)
 	} else if err != nil {
 		return err

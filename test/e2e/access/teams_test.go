@@ -82,6 +82,39 @@ func TestLeakOfConnectionsKeepsOutNoCheckAndNoAdministrator(t *testing.T) {
 	administrator.WantReply(t, "DBSIZE", "0")
 }
 
+// Replicas take places too, but connected_clients leaves them out.
+func TestStatusSeesANodeThatIsFullWithItsReplicas(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--maxclients", "10")
+	for range 2 {
+		proc.WaitForSync(t, n, proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(n.Port)))
+	}
+	for range 20 {
+		dialTeam(t, n.Addr()).Do("PING")
+	}
+	e2e.AwaitSkein(t, 2, "CONFIG SET maxclients 20\n", "status", n.Addr())
+}
+
+// Under a low limit on open files, the node lowers maxclients until its clients can use up all descriptors.
+func TestCheckGetsInWhenClientsHaveAllFileDescriptors(t *testing.T) {
+	t.Parallel()
+	limited := proc.Skein(t)
+	limited.Path, limited.Args = "sh", append([]string{"-c", `ulimit -n 256; exec "$0" "$@"`, limited.Path}, limited.Args...)
+	n := proc.StartNode(t, limited)
+	for dialTeam(t, n.Addr()).Do("PING") == "PONG" {
+	}
+	for range 20 {
+		e2e.AwaitText(t, "connected_clients", func() string { return dialTeam(t, n.Addr()).Do("INFO clients") })
+	}
+
+	// Now INFO does not show that the node is full.
+	e2e.AwaitText(t, "OK", func() string { return dialTeam(t, n.Addr()).Do("CONFIG SET maxclients 1000") })
+	for range 10 {
+		dialTeam(t, n.Addr()).Do("PING")
+	}
+	e2e.AwaitSkein(t, 2, "refuses new connections", "status", n.Addr())
+}
+
 func TestChangesAreLoggedWithTheirUserAndAddress(t *testing.T) {
 	t.Parallel()
 	primary, replica := sharedShard(t)
@@ -112,6 +145,15 @@ func TestChangesAreLoggedWithTheirUserAndAddress(t *testing.T) {
 	if strings.Contains(replica.Log(), "ran FLUSH") {
 		t.Error("the replica names a user for what it has only repeated")
 	}
+}
+
+func TestFailoverThroughSentinelIsLogged(t *testing.T) {
+	t.Parallel()
+	primary, replica := sharedShard(t)
+	proc.WaitForSync(t, primary, replica)
+	conn := dialTeam(t, primary.Addr(), "ann")
+	e2e.AwaitText(t, "OK", func() string { return conn.Do("SENTINEL FAILOVER mymaster") })
+	e2e.AwaitText(t, fmt.Sprintf("User ann at %s ran SENTINEL FAILOVER mymaster", conn.LocalAddr()), primary.Log)
 }
 
 func TestUsageStaysWithItsUser(t *testing.T) {
@@ -149,7 +191,9 @@ func TestMonitorThatDoesNotReadIsDisconnected(t *testing.T) {
 	n.Must("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0")
 	for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
 		n.Must("CONFIG", "RESETSTAT")
-		dialTeam(t, addr).WantReply(t, "MONITOR", "OK")
+		monitor := dialTeam(t, addr)
+		monitor.WantReply(t, "MONITOR", "OK")
+		monitor.WantReply(t, "UNSUBSCRIBE", "0") // which must not take the limit away
 		for sent := 0; n.InfoInt("stats", "client_output_buffer_limit_disconnections") == 0; sent++ {
 			n.Must("EXISTS", strings.Repeat("k", 100_000))
 			if sent == 1000 {

@@ -95,7 +95,7 @@ func Spec(cl *commands.Cluster, cfg *config.Config) *command.Spec {
 		if sub.admin {
 			flags |= command.Admin
 		}
-		spec.Subs = append(spec.Subs, &command.Spec{Name: sub.name, Group: command.Cluster, Since: "2.8.4", Arity: sub.arity(), Flags: flags,
+		one := &command.Spec{Name: sub.name, Group: command.Cluster, Since: "2.8.4", Arity: sub.arity(), Flags: flags,
 			Syntax: sub.syntax, Summary: sub.summary, Complexity: "O(N) with the number of nodes", Run: func(c *command.Ctx) {
 				engine.SessionOf(c).Client.SetAskedSentinel()
 				conn := engine.SessionOf(c).Client.Conn()
@@ -106,7 +106,11 @@ func Spec(cl *commands.Cluster, cfg *config.Config) *command.Spec {
 					cl.Admin(c, cmd)
 				}
 				q.answer(sub, string(c.Arg(sub.arity()-1)))
-			}})
+			}}
+		if sub.admin {
+			one.Audited(command.AllArgs)
+		}
+		spec.Subs = append(spec.Subs, one)
 	}
 	return spec
 }
