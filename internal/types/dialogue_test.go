@@ -28,7 +28,7 @@ import (
 // describes their format. Each file starts with empty databases. The marks of a request are:
 //
 //	>~ SMEMBERS s    the order of the elements (pairs) is not fixed: they are sorted
-//	>! BITCOUNT k x  redis-server 7.0 answers otherwise: 7.2 differs
+//	>! BITCOUNT k x  redis-server 7.0 answers otherwise: 7.2 differs, or the reply depends on its clock
 //	>+ GETDEL k      the next lines are what is propagated ("=>" lines) and the
 //	                 keyspace events ("=!" lines), which no reference server tells
 //
