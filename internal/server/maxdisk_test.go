@@ -442,6 +442,12 @@ func TestLoadsStayWithinTheLimit(t *testing.T) {
 	digest := primary.do("DEBUG", "DIGEST").Text()
 	check := func(n diskNode, when string, load func()) {
 		t.Helper()
+		n.disk.Before(func(op string) error { // the load is faster than the disk
+			if op == "write" {
+				time.Sleep(20 * time.Millisecond)
+			}
+			return nil
+		})
 		var peak int64
 		var watcher sync.WaitGroup
 		done := make(chan struct{})

@@ -296,6 +296,9 @@ func (l *recordLoader) load(s *source, v *Value, k *Key, slot uint16, hash uint6
 		return fmt.Errorf("key %q: %w", clip(k.Name), err)
 	}
 	second := uint32(o.NowMs / 1000)
+	if file := l.st.Disk(); file != nil { // a value that stays in memory now may not move until the load is over
+		file.AwaitBuffer()
+	}
 	l.st.Lock(slot)
 	defer l.st.Unlock(slot)
 	db := l.st.DB(k.DB)

@@ -21,6 +21,7 @@ type writer struct {
 	closing chan struct{}
 	done    sync.WaitGroup
 	failing atomic.Bool
+	hangs   atomic.Bool // AwaitBuffer has waited in vain for the write that is under way
 }
 
 func (f *File) startWriter() {
@@ -84,6 +85,20 @@ func (f *File) Flush() {
 
 // Wrote gets a signal after each write of a segment. One goroutine may wait for it.
 func (f *File) Wrote() <-chan struct{} { return f.writer.wrote }
+
+// AwaitBuffer waits until the next value will not find the file Busy, unless the disk fails or hangs. Any number of goroutines may call it.
+func (f *File) AwaitBuffer() {
+	const pause, patience = 200 * time.Microsecond, 5 * time.Second
+	w := &f.writer
+	if len(w.spare) > 0 {
+		return
+	}
+	for began := time.Now(); len(w.spare) == 0 && !f.Failing() && !w.hangs.Load(); time.Sleep(pause) {
+		if time.Since(began) > patience {
+			w.hangs.Store(true)
+		}
+	}
+}
 
 // Failing reports whether the last write has failed. Its values stay in memory, and it is repeated each second.
 func (f *File) Failing() bool { return f.writer.failing.Load() }
@@ -192,5 +207,6 @@ func (f *File) write(i int) {
 	w.spare <- f.segment(i).buffer.Swap(0) - 1
 	f.mu.Unlock()
 	f.release(i, 1)
+	w.hangs.Store(false)
 	signal(w.wrote)
 }
