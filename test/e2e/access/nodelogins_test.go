@@ -187,10 +187,12 @@ func TestFullClientPortMakesRoom(t *testing.T) {
 	for range 30 {
 		e2e.ConnectAndSend(t, n.Port, "")
 	}
+	const admitted = "+OK\r\n+PONG\r\n" // a login alone succeeds beyond the limit too
 	var clients []net.Conn
 	logIn := func() string {
-		conn, reply := e2e.ConnectAndSend(t, n.Port, "AUTH the-password\r\n"), make([]byte, 5)
-		if io.ReadFull(conn, reply); string(reply) == "+OK\r\n" {
+		conn, reply := e2e.ConnectAndSend(t, n.Port, "AUTH the-password\r\nPING\r\n"), make([]byte, len(admitted))
+		io.ReadFull(conn, reply)
+		if string(reply) == admitted {
 			clients = append(clients, conn)
 		} else {
 			conn.Close()
@@ -198,7 +200,7 @@ func TestFullClientPortMakesRoom(t *testing.T) {
 		return string(reply)
 	}
 	for range 15 {
-		e2e.AwaitText(t, "+OK", logIn)
+		e2e.AwaitText(t, admitted, logIn)
 	}
 	for range 15 {
 		logIn()
