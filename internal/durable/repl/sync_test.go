@@ -76,7 +76,7 @@ func TestFullSyncDuringWrites(t *testing.T) {
 	a.client().want("REPLICAOF 127.0.0.1 "+strconv.Itoa(p.port), "+OK Already connected to specified master")
 }
 
-// attach makes replicas of p and waits until they are in step.
+// attach makes replicas of p and waits until they are in sync.
 func attach(t testing.TB, p *node, replicas ...*node) {
 	t.Helper()
 	for _, r := range replicas {

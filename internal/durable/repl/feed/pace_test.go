@@ -54,7 +54,7 @@ func TestDrainRateGetsBelowTheSoftLimit(t *testing.T) {
 		}
 	}
 	if rate := drainRate(soft/4, hard, soft, softTime, 1000); !math.IsInf(rate, 1) {
-		t.Errorf("writers are slowed to %v for a replica that is in step", rate)
+		t.Errorf("writers are slowed to %v for a replica that is in sync", rate)
 	}
 	if rate := drainRate(1<<40, 0, 0, 0, 1000); !math.IsInf(rate, 1) {
 		t.Errorf("writers are slowed to %v without limits", rate)
