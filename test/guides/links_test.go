@@ -109,26 +109,45 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}
 }
 
+var (
+	runbook   = regexp.MustCompile(`runbook: ([^#\s]+)`)
+	alertName = regexp.MustCompile("`(\\w+)`")
+)
+
+// The page that an alert links to names the alert, and no table of alerts has a row for any other.
 func TestEveryAlertHasARunbook(t *testing.T) {
 	t.Parallel()
-	const page = "docs/guides/alerts.md"
 	rules := strings.Split(readFile(t, root+"/deploy/alerts.yml")+readFile(t, root+"/deploy/chart/files/release-alerts.yml"), "- alert: ")[1:]
-	var alerts, runbooks []string
+	if len(rules) == 0 {
+		t.Fatal("there are no alerts")
+	}
+	pageOf := map[string]string{}
 	for _, rule := range rules {
 		name, _, _ := strings.Cut(rule, "\n")
-		if !slices.Contains(alerts, name) {
-			alerts = append(alerts, name)
+		m := runbook.FindStringSubmatch(rule)
+		if m == nil {
+			t.Errorf("alert %s has no runbook", name)
+			continue
 		}
-		if want := page + "#" + anchor(name) + "\n"; !strings.Contains(rule, want) {
-			t.Errorf("alert %s does not link to %s", name, want)
-		}
-	}
-	for _, e := range parseMarkdown(readFile(t, root+"/"+page)) {
-		if level, title := e.heading(); level == 2 {
-			runbooks = append(runbooks, title)
+		pageOf[name] = filepath.Join(root, m[1])
+		if !strings.Contains(readFile(t, pageOf[name]), "`"+name+"`") {
+			t.Errorf("alert %s links to %s, which does not name it", name, m[1])
 		}
 	}
-	if len(alerts) == 0 || !slices.Equal(alerts, runbooks) {
-		t.Errorf("the alerts are %v, but %s has runbooks for %v", alerts, page, runbooks)
+
+	for _, path := range sourceFiles(t) {
+		if filepath.Ext(path) != ".md" {
+			continue
+		}
+		_, table, _ := strings.Cut(readFile(t, path), "\n| Alert |")
+		table, _, _ = strings.Cut(table, "\n\n")
+		for row := range strings.Lines(table) {
+			firstCell, _, _ := strings.Cut(row, " | ")
+			for _, m := range alertName.FindAllStringSubmatch(firstCell, -1) {
+				if pageOf[m[1]] != path {
+					t.Errorf("%s has a row for %s, but no such alert links to that page", path, m[1])
+				}
+			}
+		}
 	}
 }

@@ -13,7 +13,7 @@ groups:
         annotations:
           summary: "The pod {{ $labels.pod }} does not start"
           description: "`kubectl describe pod` says why."
-          runbook: docs/guides/alerts.md#podpending
+          runbook: docs/oncall/node-down.md
   - name: skein-nodes
     rules:
       - alert: AllPodsMissing
@@ -26,7 +26,7 @@ groups:
         annotations:
           summary: No node of RELEASE has a running pod
           description: Run `kubectl get pods -n NAMESPACE`.
-          runbook: docs/guides/alerts.md#allpodsmissing
+          runbook: docs/oncall/node-down.md
   - name: skein-backup
     rules:
       - alert: BackupPodMissing
@@ -36,4 +36,4 @@ groups:
         annotations:
           summary: The backup of RELEASE cannot be checked, because its pod does not run
           description: Run `kubectl get pods -n NAMESPACE`.
-          runbook: docs/guides/alerts.md#backuppodmissing
+          runbook: docs/oncall/backup-fails.md

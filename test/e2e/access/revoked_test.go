@@ -211,7 +211,7 @@ func (o *operator) lockOut() {
 	o.revoked[access{user: "default", password: "forgotten"}] = true
 }
 
-// getBackIn follows "Undo a setting that locks you out" in docs/guides/recover.md.
+// getBackIn follows "Undo a setting that locks you out" in docs/oncall/recover.md.
 func (o *operator) getBackIn() {
 	o.password = o.fresh()
 	o.template.password, o.rescuer = o.password, "rescue-"+o.fresh()
