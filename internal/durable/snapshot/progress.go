@@ -100,6 +100,7 @@ func (p *Progress) Track(total int64) rdb.Progress {
 		defer p.mu.Unlock()
 		p.active = false
 		if st != nil {
+			p.e.Env.SourceVersion.Store(int32(st.Version))
 			p.keys, p.expired, p.modules = st.Keys, st.Expired, st.Modules+st.ModuleAux
 		}
 	}}

@@ -193,20 +193,23 @@ func TestSketchesOfRedis812(t *testing.T) {
 	}
 }
 
-// Earlier releases let a counter stop at its highest count, and have logged the command as it was.
-func TestOverflowInAnOlderLogStillSaturates(t *testing.T) {
-	n, run := start(t, skeintest.Settings{"appendonly": "yes"})
-	dir := run.do("CONFIG", "GET", "dir").Elems[1].Text()
-	n.Kill()
-	var log []byte
-	for _, line := range []string{"CMS.INITBYDIM k 10 1", "CMS.INCRBY k a 4000000000", "CMS.INCRBY k a 4000000000"} {
-		log = resp.AppendCommandStrings(log, strings.Fields(line)...)
-	}
-	err := errors.Join(os.RemoveAll(filepath.Join(dir, "appendonlydir")), os.WriteFile(filepath.Join(dir, "appendonly.aof"), log, 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
+// Earlier releases let a counter stop at its highest count, and Redis 8.12 skips the item. Both log the command as it was.
+func TestOverflowInALogHasTheEffectOfItsWriter(t *testing.T) {
+	const emptyFile = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	for base, want := range map[string]string{"": "[4294967295]", "REDIS0014" + emptyFile: "[4294967295]", "REDIS0017" + emptyFile: "[4000000000]"} {
+		n := skeintest.Server(t, commonSettings(t), skeintest.Settings{"appendonly": "yes"})
+		dir := connect(t, n).do("CONFIG", "GET", "dir").Elems[1].Text()
+		n.Kill()
+		log := []byte(base)
+		for _, line := range []string{"CMS.INITBYDIM k 10 1", "CMS.INCRBY k a 4000000000", "CMS.INCRBY k a 4000000000"} {
+			log = resp.AppendCommandStrings(log, strings.Fields(line)...)
+		}
+		err := errors.Join(os.RemoveAll(filepath.Join(dir, "appendonlydir")), os.WriteFile(filepath.Join(dir, "appendonly.aof"), log, 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
 
-	n.Restart()
-	talk(t, n).want(t, "[4294967295]", "CMS.QUERY k a")
+		n.Restart()
+		talk(t, n).want(t, want, "CMS.QUERY k a")
+	}
 }
