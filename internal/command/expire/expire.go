@@ -48,6 +48,7 @@ type sweep struct {
 	db      *store.DB
 	slot    uint16
 	flushes int64
+	passed  bool // over a key whose value is on its way from the disk
 }
 
 // Cycle deletes expired keys and hash fields in all databases until it has visited
@@ -185,7 +186,7 @@ func (x *Expirer) sweepStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 	if !underWay || s.db.NextExpiry(s.slot) == 0 || !x.mayExpire(s.slot) {
 		*s = sweep{db: db, slot: slot, flushes: e.Flushes()}
 	}
-	deleted, done = x.expireStep(c, s.db, s.slot, now, &s.within, most)
+	deleted, done = x.expireStep(c, s, now, most)
 	return deleted, done && s.db == db && s.slot == slot
 }
 
@@ -197,16 +198,22 @@ func (x *Expirer) mayExpire(slot uint16) bool {
 
 // expireStep deletes some of the keys of a slot whose time has come, and reports whether
 // none is left. The caller holds the slot's lock.
-func (x *Expirer) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64, within *store.ExpireCursor, most int) (deleted int64, done bool) {
-	e := x.engine
+func (x *Expirer) expireStep(c *command.Ctx, s *sweep, now int64, most int) (deleted int64, done bool) {
+	e, db, slot := x.engine, s.db, s.slot
 	c.Reset(nil, nil)
 	c.Now, c.LogOn = now, e.Effects.LogOn()
-	done = db.ExpireStep(slot, now, within, most, c.ExpireDue)
+	done = db.ExpireStep(slot, now, &s.within, most, func(o *store.Obj) {
+		if o.ExpiryAwaitsDisk(now) {
+			s.passed = true
+		} else {
+			c.ExpireDue(o)
+		}
+	})
 	if len(c.Effects) > 0 {
 		e.Effects.Propagate(db.Index(), c.Effects)
 	}
-	// If a hash has many expired fields, some are left for the next step. Those that wait for room must not hold up other slots.
-	done = done && (!db.DueSlot(slot, now) || e.Store.Heap.Exhausted())
+	// If a hash has many expired fields, some are left for the next step. Those that wait for room or for the disk must not hold up other slots.
+	done = done && (!db.DueSlot(slot, now) || s.passed || e.Store.Heap.Exhausted())
 	e.Store.Publish(slot)
 	if gone := e.View().Gone; gone != nil && gone(slot) { // the new owner sends the events
 		for i := range c.Changes {
@@ -233,7 +240,7 @@ func (x *Expirer) Awaited() {
 			continue // left to the expiry cycle
 		}
 		if x.mayExpire(at.Slot) { // else they are deleted later, or by the primary
-			x.expireStep(&c, e.Store.DB(at.DB), at.Slot, e.Locks.ExpiryTime(e.Now()), new(store.ExpireCursor), expireBatch)
+			x.expireStep(&c, &sweep{db: e.Store.DB(at.DB), slot: at.Slot}, e.Locks.ExpiryTime(e.Now()), expireBatch)
 		}
 		e.Store.Unlock(at.Slot)
 	}

@@ -87,6 +87,16 @@ func (st *Store) addPeeked(a *valuefile.Ahead, rec []byte, keyLen int, need Need
 	}
 }
 
+// ExpiryAwaitsDisk reports whether deleting the key, or else its expired fields, would wait for the disk. If so, it begins that read.
+func (o *Obj) ExpiryAwaitsDisk(now int64) bool {
+	if !o.OnDisk() {
+		return false
+	}
+	snapshot := o.db.st.snap.cur.Load()
+	reads := !o.Expired(now) || (snapshot != nil && snapshot.lacks(o))
+	return reads && !o.db.st.Disk().Fetch(o.place())
+}
+
 // A step of a walk ends after so many keys, or bytes of values on the disk.
 const aheadKeys, aheadBytes = 64, 256 << 10
 

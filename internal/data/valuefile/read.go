@@ -192,6 +192,36 @@ func (f *File) Slow() bool {
 	}
 }
 
+// Fetch is for a caller that must not wait at all, and comes back later. It reports whether Read would find a value in memory.
+// If not, the value is read in the background.
+func (f *File) Fetch(p Place) (ready bool) {
+	var a Ahead
+	a.Add(p)
+	if waits := f.Start(&a); !waits {
+		return true
+	}
+	select {
+	case f.handover.wanted <- p:
+	default:
+	}
+	return false
+}
+
+func (f *File) runFetcher() {
+	var a Ahead
+	for {
+		select {
+		case <-f.writer.closing:
+			return
+		case p := <-f.handover.wanted:
+			a.Add(p)
+		}
+		if waits := f.Start(&a); waits {
+			f.Await(&a)
+		}
+	}
+}
+
 const (
 	chunkBytes  = 64 << 10
 	chunksAhead = 2
@@ -267,6 +297,7 @@ type handover struct {
 	bytes   atomic.Int64
 	sweeps  atomic.Uint32
 	overdue atomic.Pointer[chan struct{}] // see Slow
+	wanted  chan Place                    // see Fetch; more would not fit into entries
 
 	// These limit the threads that wait for the disk. Each keeps a processor from other clients for a while, so one is
 	// enough if the reads are under way without it.
@@ -281,7 +312,9 @@ type fetched struct {
 	sweep  uint32
 }
 
-func (h *handover) init() { h.hinted, h.unhinted = make(chan struct{}, 1), make(chan struct{}, 16) }
+func (h *handover) init() {
+	h.hinted, h.unhinted, h.wanted = make(chan struct{}, 1), make(chan struct{}, 16), make(chan Place, handoverEntries/2)
+}
 
 // pair returns the two entries that may hold a value.
 func (h *handover) pair(p Place) []atomic.Pointer[fetched] {
