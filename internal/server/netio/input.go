@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/bits"
 	"sync"
+	"sync/atomic"
 )
 
 // A socket of a loop borrows its input buffer for one read, so that all connections work with a few buffers
@@ -18,6 +19,8 @@ const (
 	mostLent    = keepBuffer << (lentSizes - 1)
 	mostTrusted = 1<<20 + keepBuffer // a request of up to this size gets its room when it is announced
 	smallReads  = 64                 // this many reads of less than a quarter shrink a big buffer
+
+	roomForOptions = 256 // behind a big argument, which would otherwise double the buffer
 )
 
 // inputPools hold a server's buffers that are not lent, as *[]byte.
@@ -40,6 +43,8 @@ type input struct {
 	lent  *[]byte // in, if that is borrowed
 	next  int     // the size to borrow
 	small int     // successive reads that would have fitted in a quarter of the buffer
+
+	also *atomic.Int64 // see CountInputIn
 }
 
 // resize moves what is not yet used to the front of a buffer of at least size bytes; 0: none.
@@ -94,7 +99,7 @@ func (c *Conn) grow() {
 	case c.wanted() > 8*size: // the length is only a claim
 		c.resize(min(max(c.wanted()/8+1, 2*size), 8*size)) // no more than the last step needs
 	case c.wanted() > size+size/4:
-		c.resize(c.wanted())
+		c.resize(c.wanted() + roomForOptions)
 	default:
 		// What is missing of a small argument says nothing about those that follow, and each growth copies.
 		// The buffer stops at the query limit, where the handler can still refuse the request with an error.
@@ -169,6 +174,15 @@ func (c *Conn) giveBack() {
 func (c *Conn) setCap(n int) {
 	if was := c.inCap.Load(); int64(n) != was {
 		c.s.input.Add(int64(n) - was)
+		if c.also != nil {
+			c.also.Add(int64(n) - was)
+		}
 		c.inCap.Store(int64(n))
 	}
+}
+
+// CountInputIn adds the size of the input buffer to a total from now on, besides Server.Input. Call it at most once, during Feed.
+func (c *Conn) CountInputIn(total *atomic.Int64) {
+	c.also = total
+	total.Add(c.inCap.Load())
 }
