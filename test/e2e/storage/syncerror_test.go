@@ -112,3 +112,29 @@ func TestOutageOfAReplicaIsNoFailedSync(t *testing.T) {
 		t.Errorf("the primary reports: %s", text)
 	}
 }
+
+// Goal: outside a cluster, the primary's address is enough to find a replica that cannot sync, but not one that has been removed.
+func TestStatusFindsAStandaloneReplicaWithoutALink(t *testing.T) {
+	t.Parallel()
+	primary := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "0")
+	var replicas []*proc.Node
+	for range 3 {
+		replica := proc.StartNode(t, proc.Skein(t))
+		replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
+		proc.WaitForSync(t, primary, replica)
+		replicas = append(replicas, replica)
+	}
+	replicas[0].Kill()
+	replicas[1].Must("REPLICAOF", "NO", "ONE")
+	proc.Wait(t, proc.Patience, "two links to end", func() string {
+		if former := primary.Info("replication")["former_replicas"]; len(strings.Fields(former)) != 2 {
+			return "former_replicas: " + former
+		}
+		return ""
+	})
+	e2e.AwaitSkein(t, 0, "Healthy", "status", primary.Addr())
+
+	replicas[2].Must("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+	replicas[2].Must("CLIENT", "KILL", "TYPE", "master")
+	e2e.AwaitSkein(t, 1, "Replica "+replicas[2].Addr()+" has", "status", primary.Addr())
+}

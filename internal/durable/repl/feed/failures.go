@@ -1,39 +1,60 @@
 package feed
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/durable/repl/local"
 )
 
-// droppedReplicas lists the replicas whose last link this node has ended because of an error, oldest first.
-// Replicas.mu guards it.
+// droppedReplicas lists the replicas whose last link has ended, oldest first. Replicas.mu guards it.
 type droppedReplicas []droppedReplica
 
 type droppedReplica struct {
-	name    string // its node ID, or else its address
-	failure *local.Failure
+	name    string         // its node ID, or else its address
+	failure *local.Failure // nil unless this node has ended the link because of an error
+	ended   time.Time      // zero for a member of a cluster, which is known without this list
 }
 
 // maxDropped bounds that list, since a replica may never return.
 const maxDropped = 16
 
-// note replaces what is known of a replica. A nil failure removes it.
-func (d *droppedReplicas) note(name string, failure *local.Failure) {
+// awaitedFor is how long a replica without a link is listed. One that still follows this node tries again sooner.
+const awaitedFor = refuseMost + 5*time.Minute
+
+func (d *droppedReplicas) forget(name string) {
 	*d = slices.DeleteFunc(*d, func(old droppedReplica) bool { return old.name == name })
-	if failure != nil {
-		*d = append((*d)[max(len(*d)+1-maxDropped, 0):], droppedReplica{name, failure})
+}
+
+// note replaces what is known of a replica.
+func (d *droppedReplicas) note(replica droppedReplica) {
+	d.forget(replica.name)
+	if replica.failure != nil || !replica.ended.IsZero() {
+		*d = append((*d)[max(len(*d)+1-maxDropped, 0):], replica)
 	}
 }
 
-func (d droppedReplicas) collect(s *stats.Set) {
-	for i, replica := range d {
-		prefix := fmt.Sprintf("dropped_replica%d_", i)
-		s.Text(prefix+"name", replica.name)
-		replica.failure.CollectAs(s, prefix)
+func (d droppedReplicas) collect(s *stats.Set, now time.Time) {
+	var recent []string
+	failures := 0
+	for _, replica := range d {
+		if !replica.ended.IsZero() && now.Sub(replica.ended) < awaitedFor {
+			recent = append(recent, replica.name)
+		}
+		if replica.failure != nil {
+			prefix := fmt.Sprintf("dropped_replica%d_", failures)
+			s.Text(prefix+"name", replica.name)
+			replica.failure.CollectAs(s, prefix)
+			failures++
+		}
+	}
+	if len(recent) > 0 {
+		s.Text("former_replicas", strings.Join(recent, " "))
 	}
 }
 
@@ -54,13 +75,25 @@ func (p *peer) failLocked(err error) {
 	}
 }
 
-// noteOutcomeLocked is called when a replica has come online, and when its link has ended. The caller holds r.mu.
-func (p *peer) noteOutcomeLocked() {
-	switch {
-	case p.observer, p.rdbOnly, p.isSide:
-	case p.nodeID != "":
-		p.r.dropped.note(local.Printable(p.nodeID), p.failure)
-	default:
-		p.r.dropped.note(local.Printable(p.nameLocked()), p.failure)
+// identityLocked returns the name of a replica among the droppedReplicas, or "" for a link that is no replica's. The caller holds r.mu.
+func (p *peer) identityLocked() string {
+	if p.observer || p.rdbOnly || p.isSide {
+		return ""
 	}
+	return local.Printable(cmp.Or(p.nodeID, p.nameLocked()))
+}
+
+// noteOnlineLocked is called when a replica has come online. The caller holds r.mu.
+func (p *peer) noteOnlineLocked() { p.r.dropped.forget(p.identityLocked()) }
+
+// noteEndLocked is called when a replica's link has ended. The caller holds r.mu.
+func (p *peer) noteEndLocked() {
+	replica := droppedReplica{name: p.identityLocked(), failure: p.failure}
+	if replica.name == "" {
+		return
+	}
+	if p.port != 0 && !p.r.e.View().Cluster {
+		replica.ended = p.r.clock.Now()
+	}
+	p.r.dropped.note(replica)
 }
