@@ -184,8 +184,8 @@ func (p processFS) awaitSync(path string) {
 // slowestRead bounds the delay of a read from the file of maxdisk, because the checks expect a node with a slow disk to serve reads.
 const slowestRead = 2 * time.Millisecond
 
-// openScratch makes the file of maxdisk, which is as slow and as faulty as the machine's other files. Reads never fail, because
-// that would end the process of the test.
+// openScratch makes the file of maxdisk, which is as slow and as faulty as the machine's other files. While those fail, so does
+// the first read at each offset. A second failure would end the process of the test.
 func (p processFS) openScratch(string) (disk.Scratch, error) {
 	file := new(disktest.Scratch)
 	file.Before(func(op string) error {
@@ -199,7 +199,22 @@ func (p processFS) openScratch(string) (disk.Scratch, error) {
 		}
 		return nil
 	})
-	return file, nil
+	return &flakyScratch{Scratch: file, p: p}, nil
+}
+
+type flakyScratch struct {
+	disk.Scratch
+	p      processFS
+	failed sync.Map // offsets
+}
+
+func (s *flakyScratch) Read(b []byte, at int64) error {
+	if diskFailures[s.p.failure] != nil {
+		if _, before := s.failed.LoadOrStore(at, true); !before {
+			return syscall.EIO
+		}
+	}
+	return s.Scratch.Read(b, at)
 }
 
 func (p processFS) Rename(from, to string) error                 { return p.fs().Rename(from, to) }
