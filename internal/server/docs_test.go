@@ -39,7 +39,7 @@ func TestDocsAgree(t *testing.T) {
 // ownCommands are the commands that neither Redis nor Valkey has.
 var ownCommands = []string{"acl|sync", "cluster|acceptdata", "cluster|acceptid", "cluster|events", "cluster|standby", "cluster|voters", "latency|hotkeys",
 	"cluster|caller", "cluster|copies", "cluster|definitions", "cluster|deliver", "cluster|exchange", "cluster|forward", "cluster|refusecopies",
-	"cluster|searchshard", "cluster|unshard", "ft._deletedocs", "ft._dump", "ft._merge", "pindb"}
+	"cluster|searchshard", "cluster|unshard", "ft._deletedocs", "ft._dump", "ft._merge", "memory|unmovable", "pindb"}
 
 const skeinOnly = " **Skein only.**"
 

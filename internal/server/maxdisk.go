@@ -113,12 +113,13 @@ func (s *Server) warnOfDisk(growth int64) {
 	}
 }
 
-// warnOfLoad says at the start of a load that its data, which has taken some bytes elsewhere, probably does not fit. It lets
-// the load go on, because the figure is rough. Redis, for one, needs up to twice the memory for the same data.
+// warnOfLoad says at the start of a load that its data has taken more bytes elsewhere than this node has room for. It lets
+// the load go on, because the data may be smaller here.
 func (s *Server) warnOfLoad(bytes int64) {
 	limit, size := s.memoryAsPrimary().Limit, s.Config.MaxDisk.Get()
-	if room := limit + valuefile.Capacity(size); limit > 0 && bytes > 2*room+1<<20 {
-		s.Log.Warn("The data that is being loaded probably does not fit into this node. Raise its memory limit or maxdisk, or give it the settings of the node that has written the data",
+	room := limit + valuefile.Capacity(size)
+	if buffers := room/10 + 1<<20; limit > 0 && bytes > room+buffers { // Redis counts those too
+		s.Log.Warn("The data that is being loaded may not fit, because it has taken more memory than this node has room for. Raise its memory limit or maxdisk, or give it the settings of the node that has written the data",
 			"data_mb", bytes>>20, "memory_limit_mb", limit>>20, "maxdisk_mb", size>>20)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 )
@@ -164,7 +165,10 @@ func (n diskNode) awaitWaiters(want int) {
 func TestNothingMovesWhileMemoryHasRoom(t *testing.T) {
 	n := startDiskNode(t)
 	n.fill(0, diskNodeMemory/2/valueBytes)
-	n.await("the hand has looked", func() bool { return n.info("disk_unmovable_bytes") > 0 })
+	for range 3 { // the hand takes a tick when it has done the work of the last
+		n.spiller.Tick()
+		time.Sleep(10 * time.Millisecond)
+	}
 	if moved := n.info("disk_values"); moved != 0 {
 		t.Errorf("%d values have moved", moved)
 	}
@@ -213,13 +217,20 @@ func TestCommandsReadAheadOrNotAtAll(t *testing.T) {
 	n.do("XADD", "stream", "1-1", "f", "v")
 	n.pipeline([]string{"SELECT", "1"}, []string{"SET", "other", valueOf(1)}, []string{"SELECT", "0"})
 	n.chill(keys + 3)
+	var diskReads atomic.Int64 // disk_reads leaves out what was read ahead in vain
+	n.disk.Before(func(op string) error {
+		if op == "read" {
+			diskReads.Add(1)
+		}
+		return nil
+	})
 
 	for _, row := range []struct {
 		commands string
 		reads    int64
 	}{
 		{"SET 0 x; SET 1 x EX 100; SETNX 2 x; MSET 3 x 4 x; DEL 5; UNLINK 6; RENAME 7 new", 0},
-		{"EXPIRE 8 100; TTL 8; PERSIST 8; EXISTS 8; TYPE 8; STRLEN 8; HLEN hash; OBJECT ENCODING hash; MEMORY USAGE 8; SCAN 0 COUNT 100", 0},
+		{"EXPIRE 8 100; TTL 8; PERSIST 8; EXISTS 8; TYPE 8; STRLEN 8; HLEN hash; OBJECT ENCODING hash; MEMORY USAGE 8; MEMORY UNMOVABLE 8; SCAN 0 COUNT 100", 0},
 		{"GET 9", 1}, {"MGET 10 11 12", 3}, {"SET 13 x GET", 1}, {"APPEND 14 x", 1}, {"GETDEL 15", 1}, {"HGET hash title", 1},
 		{"MULTI; GET 16; GET 17; EXEC", 2}, {"EVAL return(redis.call('GET',KEYS[1])) 1 18", 1}, {"ZUNIONSTORE sum 1 zset", 1},
 		{"SELECT 1; GET other; SELECT 0", 1}, {"FLUSHALL", 0},
@@ -228,13 +239,13 @@ func TestCommandsReadAheadOrNotAtAll(t *testing.T) {
 		for command := range strings.SplitSeq(row.commands, ";") {
 			commands = append(commands, strings.Fields(command))
 		}
-		before := n.info("disk_reads")
+		before := diskReads.Load()
 		for _, reply := range n.pipeline(commands...) {
 			if reply.Err() != nil {
 				t.Errorf("%s: %v", row.commands, reply.Err())
 			}
 		}
-		if reads, late := n.info("disk_reads")-before, n.info("disk_waits_under_lock"); reads != row.reads || late != 0 {
+		if reads, late := diskReads.Load()-before, n.info("disk_waits_under_lock"); reads != row.reads || late != 0 {
 			t.Fatalf("%s: %d reads, want %d; %d under a lock", row.commands, reads, row.reads, late)
 		}
 	}
@@ -323,6 +334,30 @@ func TestASlowDiskDelaysOnlyThoseWhoNeedIt(t *testing.T) {
 	waiters.Wait()
 }
 
+// Goal: while the disk hangs, expiry passes over the keys whose values it needs, and keeps no lock. It catches up afterwards.
+func TestExpiryDoesNotWaitForTheDisk(t *testing.T) {
+	n := startDiskNode(t)
+	n.do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
+	const hashes = 100
+	for i := range hashes {
+		key := fmt.Sprint("{k}", i)
+		n.pipeline([]string{"HSET", key, "stays", strings.Repeat("v", 60), "goes", "v"}, []string{"HPEXPIRE", key, "1", "FIELDS", "1", "goes"})
+	}
+	n.do("SET", "{k}saved", valueOf(1))
+	n.chill(hashes + 1)
+	release := n.hold("read")
+	n.do("PEXPIRE", "{k}saved", "1")
+	n.do("BGSAVE")
+	n.do("DEBUG", "SET-ACTIVE-EXPIRE", "1")
+
+	for i := range int64(3) {
+		n.do("SET", "{k}short", "v", "PX", "1")
+		n.await("a key in memory expires", func() bool { return n.info("expired_keys") == i+1 })
+	}
+	release()
+	n.await("the others expire", func() bool { return n.info("expired_subkeys") == hashes && n.info("expired_keys") == 4 })
+}
+
 func TestWritersWaitForASlowDiskWhileReadersGoOn(t *testing.T) {
 	n := startDiskNode(t)
 	release := n.hold("write")
@@ -404,6 +439,24 @@ func TestWhatCannotMoveFillsMemory(t *testing.T) {
 	n.do("DEL", "queue")
 	n.await("the list is freed", func() bool { return n.info("used_memory") < diskNodeMemory/2 })
 	n.fillAll()
+}
+
+// Goal: a slow command on the slot that has the values does not make the node believe that nothing can move.
+func TestALockedSlotIsNoSignOfFullMemory(t *testing.T) {
+	n := startDiskNode(t, "maxmemory", "1gb")
+	for i := range 1000 {
+		n.do("SET", fmt.Sprint("{k}", i), valueOf(i))
+	}
+	slot := hashslot.Slot([]byte("k"))
+	n.store.Lock(slot)
+	defer n.store.Unlock(slot)
+
+	collect := func(field string) int64 { return client.Number(client.Fields(n.do("INFO", "memory").Text()), field) }
+	n.do("CONFIG", "SET", "maxmemory", strconv.FormatInt(collect("used_memory")*100/94, 10))
+	n.await("the hand has gone round", func() bool { return collect("disk_rounds") > 3 })
+	if collect("disk_nothing_to_move") != 0 {
+		t.Error("the node says that nothing can move")
+	}
 }
 
 func TestTheFileFollowsTheData(t *testing.T) {

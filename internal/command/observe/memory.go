@@ -45,6 +45,15 @@ func memoryUsage(c *command.Ctx) {
 	c.Int(int64(o.SizeSampled(samples)))
 }
 
+func memoryUnmovable(c *command.Ctx) {
+	o := c.Obj(0)
+	if !c.Peek(2, o) {
+		c.Null()
+		return
+	}
+	c.Int(int64(o.UnmovableBytes()))
+}
+
 func (ob *Observer) memoryStats(c *command.Ctx) {
 	u, info := ob.usage(), ob.collectOthers([]stats.Section{stats.Memory}, c.Global)
 	keys := 0
@@ -197,6 +206,8 @@ func memoryHelp(c *command.Ctx) {
 		"    Return free memory to the operating system.",
 		"STATS",
 		"    Return a breakdown of the memory use.",
+		"UNMOVABLE <key>",
+		"    Return the bytes of <key> and its value that stay in memory with maxdisk.",
 		"USAGE <key> [SAMPLES <count>]",
 		"    Return the bytes used by <key> and its value. For a list or stream, <count> nodes",
 		"    are sampled (default: 5, 0: all). For other types the result is exact.")

@@ -206,7 +206,6 @@ var metricNames = []struct{ field, name string }{
 	{"disk_used_bytes", "disk_used_bytes"},
 	{"disk_capacity_bytes", "disk_capacity_bytes"},
 	{"disk_file_bytes", "disk_file_bytes"},
-	{"disk_unmovable_bytes", "disk_unmovable_bytes"},
 	{"disk_write_failing", "disk_write_failing"},
 	{"disk_nothing_to_move", "disk_nothing_to_move"},
 	{"disk_moved_values", "disk_moved_values_total"},

@@ -14,8 +14,7 @@ const (
 	// The work under one lock ends after so many keys, or bytes of values.
 	stepKeys, stepBytes = 64, 64 << 10
 	// Unless it is in a hurry, the hand rests until the next tick when it has passed so many keys in vain.
-	dryKeys    = 2048
-	sampleKeys = 256
+	dryKeys = 2048
 	// recentSec is the coldness up to which a value has just been used.
 	recentSec = 1
 )
@@ -48,7 +47,6 @@ type hand struct {
 	db, slot int
 	pos      uint64
 
-	sampled  time.Time
 	pressure pressure
 	medians  [2]median // without and with store.AccessUses
 
@@ -78,37 +76,8 @@ func (s *Spiller) Run(ctx context.Context) {
 		h.file = s.file()
 		if h.file != nil {
 			h.work(ctx)
-			h.sample()
 		}
 	}
-}
-
-// sample estimates, about once a second, how much of the data can never move. The tools need that for their checks for room.
-func (h *hand) sample() {
-	if time.Since(h.sampled) < time.Second {
-		return
-	}
-	h.sampled = time.Now()
-
-	st := h.engine.Store
-	var draws [store.MaxDraws]store.Draw
-	var o store.Obj
-	var found, bytes, keys int64
-	for i := 0; i < sampleKeys && st.Draw(draws[:], func(int) (ok, volatile bool) { return true, false }); i += len(draws) {
-		for _, d := range draws {
-			if !st.TryLock(d.Slot) {
-				continue
-			}
-			if st.DB(d.DB).Random(d.Slot, d.Rnd, &o) {
-				found, bytes = found+1, bytes+int64(o.UnmovableBytes())
-			}
-			st.Unlock(d.Slot)
-		}
-	}
-	for _, db := range st.AllDBs() {
-		keys += int64(db.Keys())
-	}
-	h.unmovable.Store(min(bytes/max(found, 1)*keys, st.Heap.Booked()))
 }
 
 // work takes steps for as long as they are of use.
@@ -191,6 +160,9 @@ func (h *hand) step(ctx context.Context, moves, empties bool) {
 	slot := uint16(h.slot)
 	if !st.LockUnless(slot, func() bool { return true }) { // one slow command must not stop all writers
 		h.searched-- // it has not seen this slot
+		if h.matters(db, slot) {
+			h.searched = -1
+		}
 		h.advance(h.slot + 1)
 		time.Sleep(time.Millisecond) // all locks may be taken
 		return
@@ -214,6 +186,15 @@ func (h *hand) step(ctx context.Context, moves, empties bool) {
 	if done {
 		h.advance(h.slot + 1)
 	}
+}
+
+// matters reports whether a slot has so many of the keys that a round without it cannot tell whether the hand is stuck.
+func (h *hand) matters(db *store.DB, slot uint16) bool {
+	all := 0
+	for _, db := range h.engine.Store.AllDBs() {
+		all += int(db.Keys())
+	}
+	return db.SlotLen(slot) > all/32
 }
 
 func (h *hand) advance(slot int) {

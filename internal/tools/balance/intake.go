@@ -18,6 +18,7 @@ type Intake struct {
 	Limit        int64 // 0: none
 	Added, Freed int64 // bytes
 	Unmovable    int64 // the part of Added that is known to be unable to move to a disk
+	ownUnmovable int64 // the same for the node's own keys that stay; all its memory until they are measured
 	// Keys are those from which the node may evict, as far as its policies allow, by database.
 	Keys   map[int]Size
 	Policy func(db int) config.EvictionPolicy
@@ -39,7 +40,7 @@ func (s Size) Evictable(policy config.EvictionPolicy) int64 {
 
 // NewIntake returns a node with its present limit and policies.
 func NewIntake(n *health.Node) Intake {
-	return Intake{Node: n, Limit: n.MemoryLimit(), Keys: map[int]Size{}, Policy: n.Policy}
+	return Intake{Node: n, Limit: n.MemoryLimit(), ownUnmovable: n.CountedMemory(), Keys: map[int]Size{}, Policy: n.Policy}
 }
 
 // Excess returns by how many bytes the node would exceed its limit. It is negative if there is room.
@@ -49,8 +50,7 @@ func (in *Intake) Excess() int64 {
 	if !n.UsesDisk() {
 		return excess
 	}
-	kept := 1 - float64(in.Freed)/float64(max(n.DataSize(), in.Freed, 1))
-	return max(excess, int64(kept*float64(n.Unmovable()))+in.Unmovable-in.Limit)
+	return max(excess, in.ownUnmovable+in.Unmovable-in.Limit)
 }
 
 // Shortage returns the excess, and what the node can evict.
@@ -69,7 +69,7 @@ func (in *Intake) Shortage() Shortage {
 // The node estimates a large value from a few elements, unless exact, which may be nil, reports its key.
 func (in *Intake) Weigh(ctx context.Context, connect Connect, exact, goes func(db int, key []byte) bool) error {
 	const staying, going = 0, 1 // in place of slots
-	pr := &probe{node: in.Node, ttls: true, exact: exact, slotOf: func(db int, key []byte) uint16 {
+	pr := &probe{node: in.Node, ttls: true, unmovable: in.Node.UsesDisk(), exact: exact, slotOf: func(db int, key []byte) uint16 {
 		if goes(db, key) {
 			return going
 		}
@@ -78,15 +78,18 @@ func (in *Intake) Weigh(ctx context.Context, connect Connect, exact, goes func(d
 	if err := pr.run(ctx, connect, Memory); err != nil {
 		return fmt.Errorf("cannot measure the keys of %s: %w", in.Node.Addr, err)
 	}
+	in.ownUnmovable = 0
 	for db, u := range pr.usage {
+		in.ownUnmovable += int64(u.unmovable[staying])
 		in.Freed += int64(u.all[going])
 		in.addKeys(db, u.all[staying], u.expiring[staying])
 	}
 	return nil
 }
 
-// Guess takes the place of Weigh at a node that refuses it. All keys count as equally large.
+// Guess takes the place of Weigh at a node that refuses it. All keys count as equally large, and as able to move to a disk.
 func (in *Intake) Guess(goes func(db int) bool) {
+	in.ownUnmovable = 0
 	keys, expiring := in.Node.Keyspace()
 	var total int64
 	for _, n := range keys {

@@ -1,5 +1,5 @@
 // Package balance estimates the keys, memory or load of each slot (measure.go, usage.go), plans the moves
-// that even them out (plan.go), and finds targets without room (intake.go, room.go, compression.go, idle.go, names.go).
+// that even them out (plan.go), and finds targets without room (intake.go, room.go, compression.go, idle.go, names.go, maxdisk.go).
 // It only reads: the dashboard shows a plan, and
 // "skein cluster rebalance" carries one out.
 package balance
@@ -110,7 +110,8 @@ type probe struct {
 	slots   []int
 	weights []float64 // in the order of slots
 
-	readOnly bool // READONLY has been sent
+	readOnly  bool // READONLY has been sent
+	unmovable bool // find out what cannot move to a disk
 
 	unpacks   bool    // some of its keys go to a node that does not pack hashes
 	hashBytes float64 // the memory of its hashes, if unpacks is set
@@ -207,6 +208,11 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 			u.add(slot, key.Str, replies[i].Int, 1)
 			if ttls && replies[len(keys)+i].Int >= 0 {
 				u.expiring[slot] += float64(replies[i].Int)
+			}
+		}
+		if p.unmovable {
+			if err := p.addUnmovable(db, keys, replies); err != nil {
+				return err
 			}
 		}
 		if u.strings != nil {

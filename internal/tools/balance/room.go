@@ -30,13 +30,15 @@ func (s Shortage) String() string {
 		s.Node.Addr, terminal.Size(s.Node.DataSize()), added, DescribeLimit(s.Node, s.Node.MemoryLimit()))
 }
 
-// overfilled returns the targets that have no room for moves of the given sizes.
-func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all []Shortage) {
+// overfilled returns the targets that have no room for moves. size returns the bytes of a move, and how many of them cannot move
+// to a disk. own returns the latter for the keys that a target has.
+func overfilled(p *health.Picture, moves []Move, size func(Move) (bytes, unmovable float64), own func(*health.Node) int64) (all []Shortage) {
 	added, unmovable, lacks := map[string]int64{}, map[string]int64{}, map[string]string{}
 	for _, m := range moves {
-		from, to, bytes := p.ByID(m.From), p.ByID(m.To), size(m)
+		from, to := p.ByID(m.From), p.ByID(m.To)
+		bytes, fixed := size(m)
 		added[m.To] += int64(bytes)
-		unmovable[m.To] += int64(bytes * float64(from.Unmovable()) / float64(max(from.DataSize(), 1)))
+		unmovable[m.To] += int64(fixed)
 		if expands(from, to) {
 			lacks[m.To] = "string-compression"
 		} else if expandsIdle(from, to) {
@@ -45,7 +47,7 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all [
 	}
 	for _, n := range p.Nodes {
 		in := NewIntake(n)
-		in.Added, in.Unmovable = added[n.ID], unmovable[n.ID]
+		in.Added, in.Unmovable, in.ownUnmovable = added[n.ID], unmovable[n.ID], own(n)
 		if in.Added > 0 && in.Limit > 0 && in.Excess() > 0 {
 			s := in.Shortage()
 			s.lacks = lacks[n.ID]
@@ -57,11 +59,15 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) float64) (all [
 
 // SurelyFits reports whether the targets have room even for all that their sources hold.
 func SurelyFits(p *health.Picture, moves []Move) bool {
-	return len(overfilled(p, moves, func(m Move) float64 { return float64(p.ByID(m.From).DataSize()) * meanGrowth(p, m) })) == 0
+	whole := func(m Move) (bytes, unmovable float64) {
+		from, growth := p.ByID(m.From), meanGrowth(p, m)
+		return float64(from.DataSize()) * growth, float64(from.CountedMemory()) * growth
+	}
+	return len(overfilled(p, moves, whole, (*health.Node).CountedMemory)) == 0
 }
 
 // CheckRoom returns an error if the moves would take a node past its memory limit, where it would evict
-// keys or refuse writes. memory is called only if there is a doubt.
+// keys or refuse writes. memory is called only if there is a doubt. Unlike Shortages, it takes all values to be able to move to a disk.
 func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) error {
 	if SurelyFits(p, plan.Moves) {
 		return nil
@@ -70,7 +76,8 @@ func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) e
 	if err != nil {
 		return err
 	}
-	if all := overfilled(p, plan.Moves, func(m Move) float64 { return bytes.sum(m.Slots) * meanGrowth(p, m) }); len(all) > 0 {
+	size := func(m Move) (_, unmovable float64) { return bytes.sum(m.Slots) * meanGrowth(p, m), 0 }
+	if all := overfilled(p, plan.Moves, size, func(*health.Node) int64 { return 0 }); len(all) > 0 {
 		var texts []string
 		for _, s := range all {
 			texts = append(texts, s.String())
@@ -80,24 +87,21 @@ func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) e
 	return nil
 }
 
-// Shortages measures every key of the sources. It returns the targets that lack room, with what they could evict.
+// Shortages measures every key of the sources, and of the targets with maxdisk. It returns the targets that lack room, with what they could evict.
 // If only field names cannot be measured, it returns those targets and an error.
 func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []Move) ([]Shortage, error) {
 	s := survey{p: p, connect: connect, moves: moves, probes: map[string]*probe{}}
-	var sources, targets []string
+	var first, targets []string
 	for _, m := range moves {
-		sources = append(sources, m.From)
+		first = append(first, m.From)
+		if p.ByID(m.To).UsesDisk() {
+			first = append(first, m.To)
+		}
 	}
-	if err := s.add(ctx, sources); err != nil {
+	if err := s.add(ctx, first); err != nil {
 		return nil, err
 	}
-	all := overfilled(p, moves, func(m Move) (bytes float64) {
-		for _, u := range s.probes[m.From].usage {
-			size, _ := u.arriving(p, m, s.probes[m.From])
-			bytes += size
-		}
-		return bytes
-	})
+	all := overfilled(p, moves, s.size, func(n *health.Node) int64 { return s.probes[n.ID].unmovableBytes() })
 	for _, one := range all {
 		targets = append(targets, one.Node.ID)
 	}
@@ -118,6 +122,15 @@ type survey struct {
 	probes  map[string]*probe // by node ID
 }
 
+// size returns the bytes that a move adds to its target, and how many of them cannot move to a disk.
+func (s *survey) size(m Move) (bytes, unmovable float64) {
+	for _, u := range s.probes[m.From].usage {
+		all, _ := u.arriving(s.p, m, s.probes[m.From])
+		bytes, unmovable = bytes+all, unmovable+u.unmovable.sum(m.Slots)
+	}
+	return bytes, unmovable
+}
+
 // add measures those of the nodes that are new to it, all at the same time.
 func (s *survey) add(ctx context.Context, ids []string) error {
 	errs := make([]error, len(ids))
@@ -128,7 +141,9 @@ func (s *survey) add(ctx context.Context, ids []string) error {
 		}
 		pr := &probe{node: s.p.ByID(id), slotOf: s.p.Pins().Slot, ttls: true, expanding: map[int]bool{}}
 		for _, m := range s.moves {
-			if to := s.p.ByID(m.To); m.From == id {
+			to := s.p.ByID(m.To)
+			pr.unmovable = pr.unmovable || (to.UsesDisk() && (m.From == id || m.To == id))
+			if m.From == id {
 				pr.expands = pr.expands || expands(pr.node, to)
 				if expandsIdle(pr.node, to) {
 					for _, slot := range m.Slots {

@@ -11,6 +11,7 @@ import (
 // usage is the memory of one database of a node.
 type usage struct {
 	all, expiring Weights // expiring is known only with probe.ttls
+	unmovable     Weights // the part of all that cannot move to a disk; known only with probe.unmovable
 	indexes       []*searchIndex
 	strings       *stringUsage // only if values may change their size at a target
 	names         *nameUsage   // only with probe.names
@@ -74,6 +75,7 @@ func (p *probe) addIndexes() {
 		for slot, size := range &u.all {
 			if size > 0 {
 				growth := 1 + memory*share[slot]/total/size
+				u.unmovable[slot] += size * (growth - 1)
 				u.all[slot] *= growth
 				u.expiring[slot] *= growth
 			}

@@ -24,8 +24,8 @@ func (n *Node) DiskRoom() int64 {
 	return capacity - min(n.MemoryLimit()/16, capacity/2)
 }
 
-// Unmovable returns about how much of DataSize cannot move to a disk, or 0 if the node does not know.
-func (n *Node) Unmovable() int64 { return number(n.info["disk_unmovable_bytes"]) }
+// KnowsMaxDisk reports whether the server has that directive, and with it MEMORY UNMOVABLE.
+func (n *Node) KnowsMaxDisk() bool { return n.info["maxdisk"] != "" }
 
 const (
 	moreDiskAdvice    = "Delete keys, add a shard or, if the disks of its shard have the room, put this limit into their configuration files and"
@@ -71,7 +71,7 @@ func (e *examination) lacksDisk(replica *Node) bool {
 		level = atRisk
 		text += fmt.Sprintf(". The data takes about %s, and the replica has room for %s", terminal.Size(primary.DataSize()), terminal.Size(limit))
 	}
-	if replica.info["maxdisk"] == "" {
+	if !replica.KnowsMaxDisk() {
 		e.add(level, replica, text, "That server cannot keep values on a disk. Give it enough memory for all the data, or upgrade it.", "")
 	} else {
 		e.add(level, replica, text, "To make the data fit on both nodes", e.cli(replica, fmt.Sprint("CONFIG SET maxdisk ", primary.MaxDisk())))

@@ -67,6 +67,15 @@ func TestToolsKnowAboutMaxDisk(t *testing.T) {
 	b.Must("CONFIG", "SET", "maxdisk", "0")
 	skeinSays(t, false, "which exceeds its maxmemory", move...)
 	b.Must("CONFIG", "SET", "maxdisk", "128mb")
+	pushQueue := func(n *proc.Node, key string, pages int) {
+		for i := range pages {
+			n.Must("RPUSH", key, page(i))
+		}
+	}
+	pushQueue(a, "{b}queue", 600) // one key among thousands, which fits into the target only without its own queue
+	pushQueue(b, "{a}queue", 600)
+	skeinSays(t, false, "for keys and large collections", move...)
+	b.Must("DEL", "{a}queue")
 	skeinSays(t, true, "", move...)
 	checkPages(t, b)
 }
