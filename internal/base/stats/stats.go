@@ -47,6 +47,7 @@ const (
 	LatencyStats Section = "latencystats"
 	WaitStats    Section = "waitstats"
 	UserStats    Section = "userstats"
+	AppStats     Section = "appstats"
 	Cluster      Section = "cluster"
 	Keyspace     Section = "keyspace"
 	Debug        Section = "debug"

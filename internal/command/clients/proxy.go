@@ -42,6 +42,8 @@ type DispatchOptions struct {
 	Caching   tracking.Remote
 	Fence     Fence    // may be nil
 	Receipts  Receipts // may be nil
+	// IsNamed compares the name that Port.Origin would return, without allocating. It is nil unless Forwarded.
+	IsNamed func(name string) bool
 }
 
 // Fence keeps a session from acting for another node that no longer expects it to. Its methods do not block.

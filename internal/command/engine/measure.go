@@ -83,6 +83,20 @@ func (s *Session) publishCounts() {
 	}
 }
 
+// noteDashboard tells the meter whether the next commands are a dashboard's. A link may carry those between others.
+func (s *Session) noteDashboard() {
+	var dashboard bool
+	if p := s.Client.Proxy(); p != nil && p.IsNamed != nil {
+		dashboard = p.IsNamed(resp.DashboardName)
+	} else {
+		dashboard = s.Client.Name() == resp.DashboardName
+	}
+	if dashboard != s.meter.Dashboard() {
+		s.publishCounts()
+		s.meter.SetDashboard(dashboard)
+	}
+}
+
 // countCost counts the command that has run for HOTKEYS. mark is where its reply begins.
 func (s *Session) countCost(costs *hotkeys.Costs, argv [][]byte, mark replyMark, nanos int64) {
 	costs.Add(s.ctx.Keys, argv, nanos, int64(resp.CommandSize(argv))+max(s.replies.since(mark), 0))

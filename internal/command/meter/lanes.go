@@ -51,7 +51,7 @@ type CommandStats struct {
 }
 
 func NewStats(t *command.Table, dbs int) *Stats {
-	st := &Stats{specs: t.All(), lanes: make([]Lane, min(2*procs.Count(), MaxLanes)), errorKinds: map[string]bool{}}
+	st := &Stats{specs: t.All(), lanes: make([]Lane, min(2*procs.Count(), MaxLanes)+1), errorKinds: map[string]bool{}}
 	for i := range st.lanes {
 		l := &st.lanes[i]
 		l.perDB = make([]dbCounters, dbs)
@@ -60,8 +60,11 @@ func NewStats(t *command.Table, dbs int) *Stats {
 	return st
 }
 
-// NextLane returns the numbers of the lanes in turn.
-func (st *Stats) NextLane() uint8 { return uint8(st.lastLane.Add(1) % uint32(len(st.lanes))) }
+// appLanes returns all lanes but the last, which counts for dashboards.
+func (st *Stats) appLanes() []Lane { return st.lanes[:len(st.lanes)-1] }
+
+// NextLane returns the numbers of those lanes in turn.
+func (st *Stats) NextLane() uint8 { return uint8(st.lastLane.Add(1) % uint32(len(st.appLanes()))) }
 
 // CountEvicted counts an evicted key, which is also a change, in a lane from NextLane.
 func (st *Stats) CountEvicted(lane uint8, db int) {
@@ -91,9 +94,11 @@ func (l *Lane) command(spec *command.Spec) *commandCounters {
 	return p.Load()
 }
 
-func (st *Stats) sum(counter func(*Lane) *atomic.Int64) (n int64) {
-	for i := range st.lanes {
-		n += counter(&st.lanes[i]).Load()
+func (st *Stats) sum(counter func(*Lane) *atomic.Int64) int64 { return sumOver(st.lanes, counter) }
+
+func sumOver(lanes []Lane, counter func(*Lane) *atomic.Int64) (n int64) {
+	for i := range lanes {
+		n += counter(&lanes[i]).Load()
 	}
 	return n
 }
@@ -120,9 +125,11 @@ func (st *Stats) used(id int) bool {
 }
 
 // Command returns the counters of a command.
-func (st *Stats) Command(spec *command.Spec) (sum CommandStats) {
-	for i := range st.lanes {
-		if c := st.lanes[i].perCmd[spec.ID].Load(); c != nil {
+func (st *Stats) Command(spec *command.Spec) CommandStats { return commandOver(st.lanes, spec) }
+
+func commandOver(lanes []Lane, spec *command.Spec) (sum CommandStats) {
+	for i := range lanes {
+		if c := lanes[i].perCmd[spec.ID].Load(); c != nil {
 			sum.Nanos += c.nanos.Load()
 			sum.Rejected += c.rejected.Load()
 			sum.Failed += c.failed.Load()

@@ -1,7 +1,7 @@
 // Package meter times commands and counts them. Each session has a Meter, which keeps its counts for a batch and then adds
 // them to the server's Stats. It also keeps waits out of a command's run time, and reports them to package waits.
 //
-// Read meter.go, lanes.go, stats.go and slots.go.
+// Read meter.go, lanes.go, stats.go, apps.go and slots.go.
 //
 // Invariants:
 //
@@ -64,6 +64,8 @@ type Meter struct {
 	contended bool
 	// evicting says that the session is evicting keys.
 	evicting bool
+	// dashboard says that the commands are a dashboard's (apps.go).
+	dashboard bool
 	// batch is the number of commands whose replies the waits in tab delay.
 	batch uint16
 }
@@ -206,7 +208,14 @@ func (m *Meter) EndCommand() (counts bool) {
 
 func (m *Meter) UseLane(index uint8) { m.laneIndex = index }
 
-func (m *Meter) Lane() *Lane { return &m.shared.Stats.lanes[m.laneIndex] }
+// Lane returns the lane that gets the counts.
+func (m *Meter) Lane() *Lane {
+	lanes := m.shared.Stats.lanes
+	if m.dashboard {
+		return &lanes[len(lanes)-1]
+	}
+	return &lanes[m.laneIndex]
+}
 
 // TurnTo makes t ready for a call of a command. If t holds the counts of another command, those go to the lane first.
 func (m *Meter) TurnTo(t *Counts, spec *command.Spec) {
@@ -340,7 +349,7 @@ func (m *Meter) TimeWait(l *waits.Ledger, cause waits.Cause, slot int, block fun
 	m.contended = m.contended || cause == waits.Lock
 	began := m.Lap()
 	ran := m.RanAt(began)
-	if cause == waits.None || m.openTab(l).Waiting() {
+	if cause == waits.None || m.dashboard || m.openTab(l).Waiting() {
 		block()
 		m.resume(m.Lap(), ran)
 		return

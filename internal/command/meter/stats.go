@@ -15,7 +15,7 @@ import (
 // counts once for each batch.
 type Stats struct {
 	specs []*command.Spec
-	lanes []Lane // the counters that every batch writes
+	lanes []Lane // the counters that every batch writes; see apps.go for the last
 
 	LongestBatch, LargestBatch atomic.Int64 // nanoseconds; commands. Every batch reads them.
 	_                          [64]byte

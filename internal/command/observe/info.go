@@ -42,6 +42,7 @@ var infoSections = []struct {
 	{stats.LatencyStats, "Latencystats", inAll},
 	{stats.WaitStats, "Waitstats", inAll},
 	{stats.UserStats, "Userstats", inAll},
+	{stats.AppStats, "Appstats", byNameOnly}, // it mostly repeats Commandstats
 	{stats.Cluster, "Cluster", inDefault},
 	{stats.Keyspace, "Keyspace", inDefault},
 	{stats.Debug, "Debug", byNameOnly},
@@ -89,6 +90,7 @@ func (ob *Observer) askSources(s *stats.Set) {
 	ob.collectModules(s)
 	ob.collectWaits(s)
 	ob.collectUsers(s)
+	ob.collectApps(s)
 	compat.CollectConstants(s)
 }
 

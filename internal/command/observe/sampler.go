@@ -41,7 +41,7 @@ type sampler struct {
 	mu                                       sync.Mutex
 	at                                       time.Time
 	commands, netIn, netOut, replIn, replOut series
-	cycles, cycleNanos                       series
+	appCommands, cycles, cycleNanos          series
 	ticks                                    atomic.Int64
 }
 
@@ -51,7 +51,7 @@ func (ob *Observer) Tick() {
 	ob.hot.tick()
 	ob.notePeak(ob.used(ob.buffers()))
 	t := ob.traffic()
-	commands := ob.o.Engine.Stats.Commands()
+	commands, appCommands := ob.o.Engine.Stats.Commands(), ob.o.Engine.Stats.AppCommands()
 	s := &ob.sample
 	s.ticks.Add(1)
 	cycles, nanos, _ := ob.cycles(t.Reads)
@@ -67,7 +67,7 @@ func (ob *Observer) Tick() {
 		s   *series
 		now int64
 	}{{&s.commands, commands}, {&s.netIn, t.BytesIn}, {&s.netOut, t.BytesOut}, {&s.replIn, t.ReplIn}, {&s.replOut, t.ReplOut},
-		{&s.cycles, cycles}, {&s.cycleNanos, nanos}} {
+		{&s.appCommands, appCommands}, {&s.cycles, cycles}, {&s.cycleNanos, nanos}} {
 		if first {
 			x.s.last = x.now
 		} else {
@@ -93,10 +93,10 @@ func (ob *Observer) notePeak(used int64) int64 {
 func (s *sampler) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, x := range []*series{&s.commands, &s.netIn, &s.netOut, &s.replIn, &s.replOut, &s.cycles, &s.cycleNanos} {
+	for _, x := range []*series{&s.commands, &s.appCommands, &s.netIn, &s.netOut, &s.replIn, &s.replOut, &s.cycles, &s.cycleNanos} {
 		*x = series{last: x.last}
 	}
-	s.commands.last = 0
+	s.commands.last, s.appCommands.last = 0, 0
 	s.ticks.Store(0)
 }
 

@@ -46,15 +46,19 @@ func addWaits(s *stats.Set, cause string, t waits.Totals) {
 	s.Row("waitstat_", cause, stats.Col("calls", stats.Int(t.Calls)), stats.Col("usec", stats.Micros(t.Micros)),
 		stats.Col("usec_per_call", stats.Float(ratio(t.Micros, t.Calls), 2)), stats.Col("waiting", stats.Int(t.Waiting)))
 
-	var buckets []stats.Column
-	for i, n := range t.Hist {
-		if n > 0 {
-			buckets = append(buckets, stats.Col(strconv.FormatInt(1<<i, 10), stats.Int(n)))
-		}
-	}
-	if buckets != nil {
+	if buckets := bucketColumns(t.Hist[:]); buckets != nil {
 		s.Row("waithist_", cause, buckets...)
 	}
+}
+
+// bucketColumns returns a column for each bucket that has calls. Bucket i holds those under 2^i microseconds.
+func bucketColumns(hist []int64) (columns []stats.Column) {
+	for i, n := range hist {
+		if n > 0 {
+			columns = append(columns, stats.Col(strconv.FormatInt(1<<i, 10), stats.Int(n)))
+		}
+	}
+	return columns
 }
 
 // waitMetrics returns the same for /metrics.

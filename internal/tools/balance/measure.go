@@ -352,7 +352,10 @@ func (p *probe) load(ctx context.Context) error {
 }
 
 func (p *probe) calls() (int64, error) {
-	v, err := p.conn.Ask(replyTime, "INFO", "commandstats")
+	v, err := p.conn.Ask(replyTime, "INFO", "appstats")
+	if err == nil && !health.HasAppStats(client.Fields(v.Text())) {
+		v, err = p.conn.Ask(replyTime, "INFO", "commandstats")
+	}
 	calls, _ := health.CommandTotals(client.Fields(v.Text()))
 	return calls, err
 }

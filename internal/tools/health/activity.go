@@ -27,12 +27,17 @@ type activity struct {
 	spent                          timeSpent
 }
 
-// askActivity reads the counters for a point of the history.
-func (s *source) askActivity(calls int64, spent timeSpent) error {
+// askActivity reads the counters for a point of the history. fields are those that askMetrics has got.
+func (s *source) askActivity(fields map[string]string, calls int64, spent timeSpent) error {
 	now := counters{runID: strings.Clone(s.runID), at: time.Now(), calls: calls, spent: spent,
 		hits: number(s.info["keyspace_hits"]), misses: number(s.info["keyspace_misses"]), evictions: number(s.info["evicted_keys"])}
 	now.latency = s.counters.latency
-	if !s.noHistogram {
+	if HasAppStats(fields) {
+		now.latency = histogram{}
+		for _, row := range commandRows(fields, "apphist_") {
+			now.latency.addRow(row)
+		}
+	} else if !s.noHistogram {
 		switch v, err := s.do("LATENCY", "HISTOGRAM"); {
 		case err == nil:
 			now.latency = histogramOf(v)
@@ -89,6 +94,15 @@ func histogramOf(v resp.Reply) (h histogram) {
 		}
 	}
 	return h
+}
+
+// addRow adds a row of INFO whose columns are named after the ends of their buckets.
+func (h *histogram) addRow(row map[string]string) {
+	for end, calls := range row {
+		if micros := number(end); micros > 0 {
+			h[min(bits.Len64(uint64(micros)), len(h))-1] += float64(number(calls))
+		}
+	}
 }
 
 func (h *histogram) count() (n float64) {

@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,32 +36,53 @@ func housekeeping(command string) bool {
 		"slowlog", "latency", "memory", "randomkey", "readonly", "role", "dbsize", "select"}, name)
 }
 
-// askMetrics updates the hit rate and the mean latency of commands.
+// askMetrics updates the rate, the hit rate and the mean latency of commands.
 func (s *source) askMetrics() error {
-	hits := number(s.info["keyspace_hits"])
-	s.hitRate.update(hits, hits+number(s.info["keyspace_misses"]))
 	request := []string{"INFO", "commandstats"}
 	if s.info["skein_version"] != "" { // Redis before 7 takes only one section
-		request = append(request, "waitstats")
+		request = append(request, "waitstats", "appstats")
 	}
 	v, err := s.tell(request...)
 	fields := client.Fields(v.Text())
+	if HasAppStats(fields) {
+		s.info["instantaneous_ops_per_sec"] = fields["app_ops_per_sec"]
+		s.info["keyspace_hits"], s.info["keyspace_misses"] = fields["app_keyspace_hits"], fields["app_keyspace_misses"]
+	}
+	hits := number(s.info["keyspace_hits"])
+	s.hitRate.update(hits, hits+number(s.info["keyspace_misses"]))
 	calls, micros := CommandTotals(fields)
 	spent := timeSpentOf(fields, micros)
 	s.latency.update(int64(spent.atThisNode()), calls)
 	if err != nil || !s.pointDue {
 		return err
 	}
-	return s.askActivity(calls, spent)
+	return s.askActivity(fields, calls, spent)
 }
 
-// CommandTotals adds up the commands of applications in the fields of INFO commandstats.
-func CommandTotals(info map[string]string) (calls, micros int64) {
-	for name, value := range info {
-		if command, ok := strings.CutPrefix(name, "cmdstat_"); ok && !housekeeping(command) {
-			f := client.Pairs(value)
-			micros, calls = micros+number(f["usec"]), calls+number(f["calls"])
+// HasAppStats reports whether fields of INFO include section Appstats, which leaves out the commands of dashboards. Other
+// servers cannot tell those from the commands of applications.
+func HasAppStats(info map[string]string) bool { return info["app_ops_per_sec"] != "" }
+
+// commandRows yields the command and the columns of each row of a family, unless the command is housekeeping.
+func commandRows(info map[string]string, family string) iter.Seq2[string, map[string]string] {
+	return func(yield func(string, map[string]string) bool) {
+		for name, value := range info {
+			command, ok := strings.CutPrefix(name, family)
+			if ok && !housekeeping(command) && !yield(command, client.Pairs(value)) {
+				return
+			}
 		}
+	}
+}
+
+// CommandTotals adds up the commands of applications in the fields of INFO appstats, or else of INFO commandstats.
+func CommandTotals(info map[string]string) (calls, micros int64) {
+	family := "cmdstat_"
+	if HasAppStats(info) {
+		family = "appstat_"
+	}
+	for _, row := range commandRows(info, family) {
+		micros, calls = micros+number(row["usec"]), calls+number(row["calls"])
 	}
 	return calls, micros
 }
@@ -75,13 +97,19 @@ type Latency struct {
 }
 
 func (d *Details) latencies(s *source) error {
-	v, err := s.tell("INFO", "latencystats")
-	for name, value := range client.Fields(v.Text()) {
-		if command, ok := strings.CutPrefix(name, "latency_percentiles_usec_"); ok && !housekeeping(command) {
-			f := client.Pairs(value)
-			get := func(name string) float64 { x, _ := strconv.ParseFloat(f[name], 64); return x }
-			d.Latency = append(d.Latency, Latency{command, get("p50"), get("p99"), get("p99.9")})
-		}
+	v, err := s.tell("INFO", "appstats")
+	if err == nil && !HasAppStats(client.Fields(v.Text())) {
+		v, err = s.tell("INFO", "latencystats")
+	}
+	fields := client.Fields(v.Text())
+	for command, row := range commandRows(fields, "apphist_") {
+		var h histogram
+		h.addRow(row)
+		d.Latency = append(d.Latency, Latency{command, h.quantile(0.5), h.quantile(0.99), h.quantile(0.999)})
+	}
+	for command, row := range commandRows(fields, "latency_percentiles_usec_") {
+		get := func(name string) float64 { x, _ := strconv.ParseFloat(row[name], 64); return x }
+		d.Latency = append(d.Latency, Latency{command, get("p50"), get("p99"), get("p99.9")})
 	}
 	slices.SortFunc(d.Latency, func(a, b Latency) int { return cmp.Or(cmp.Compare(b.P99, a.P99), cmp.Compare(a.Command, b.Command)) })
 	d.Latency = d.Latency[:min(len(d.Latency), showMost)]

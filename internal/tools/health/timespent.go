@@ -2,7 +2,6 @@ package health
 
 import (
 	"math"
-	"math/bits"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/command/waits"
@@ -21,11 +20,7 @@ func timeSpentOf(info map[string]string, runMicros int64) timeSpent {
 	for c := range waits.Causes {
 		t.waited[c] = float64(number(client.Pairs(info["waitstat_"+c.String()])["usec"]))
 	}
-	for end, calls := range client.Pairs(info["waithist_all"]) {
-		if micros := number(end); micros > 0 {
-			t.waits[min(bits.Len64(uint64(micros)), len(t.waits))-1] += float64(number(calls))
-		}
-	}
+	t.waits.addRow(client.Pairs(info["waithist_all"]))
 	return t
 }
 
