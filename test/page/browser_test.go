@@ -15,8 +15,9 @@ import (
 // browser has the dashboard open. Its methods poll, so each condition must stay true until the test's
 // next step. A passing state, such as the alarm before an election, can be missed.
 type browser struct {
-	t   *testing.T
-	ctx context.Context
+	t      *testing.T
+	ctx    context.Context
+	server *os.Process // of the dashboard
 }
 
 // open runs "skein up" with args, and opens its dashboard. It also returns the first node's port.
@@ -26,14 +27,14 @@ func open(t *testing.T, args ...string) (*browser, int) {
 	if err != nil {
 		t.Skip("there is no chromium: make tools installs it")
 	}
-	url, port := up(t, args...)
+	url, port, server := up(t, args...)
 	ctx, cancel := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.WSURLReadTimeout(patience))...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
 	ctx, cancel = context.WithTimeout(ctx, 4*patience)
 	t.Cleanup(cancel)
-	b := &browser{t, ctx}
+	b := &browser{t, ctx, server}
 	b.do(chromedp.EmulateViewport(1280, 900), chromedp.Navigate(url))
 	return b, port
 }

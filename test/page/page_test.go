@@ -21,16 +21,19 @@ import (
 // patience is how long anything may take on a slow machine.
 const patience = 60 * time.Second
 
-// up runs a cluster and returns the address of its page and the port of its first node.
-func up(t *testing.T, args ...string) (url string, port int) {
+// proxyOffset is the distance from a node's port to its proxy port.
+const proxyOffset = 6
+
+// up runs a cluster and returns the address of its page, the port of its first node, and the process that serves the page.
+func up(t *testing.T, args ...string) (url string, port int, server *os.Process) {
 	t.Helper()
 	bin := os.Getenv("SKEIN_BIN")
 	if bin == "" {
 		t.Skip("SKEIN_BIN names no program: make page")
 	}
-	port = freePorts(t, 6)
+	port = freePorts(t, 2*proxyOffset)
 	dir := t.TempDir()
-	cmd := exec.Command(bin, append([]string{"up", "--port", fmt.Sprint(port), "--dir", dir}, args...)...)
+	cmd := exec.Command(bin, append([]string{"up", "--port", fmt.Sprint(port), "--proxy-port", fmt.Sprint(port + proxyOffset), "--dir", dir}, args...)...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -40,6 +43,7 @@ func up(t *testing.T, args ...string) (url string, port int) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		cmd.Process.Signal(syscall.SIGCONT)
 		cmd.Process.Signal(syscall.SIGINT)
 		cmd.Wait()
 	})
@@ -51,14 +55,14 @@ func up(t *testing.T, args ...string) (url string, port int) {
 		}
 	}
 	go io.Copy(io.Discard, out)
-	return regexp.MustCompile(`http://\S+`).FindString(text), port
+	return regexp.MustCompile(`http://\S+`).FindString(text), port, cmd.Process
 }
 
 // freePorts returns the first of n free ports, whose bus ports are free, too. All are below 32768, from
 // where outgoing connections take their ports.
 func freePorts(t *testing.T, n int) int {
 	t.Helper()
-	for first := 19000 + os.Getpid()%500*6; first < 22700; first += n {
+	for first := 19000 + os.Getpid()%250*n; first < 22700; first += n {
 		free := true
 		for p := first; p < first+n && free; p++ {
 			for _, port := range []int{p, p + 10000} {
@@ -115,7 +119,8 @@ func TestButtons(t *testing.T) {
 	b.wait("a button without its token is refused", `(await fetch('do', {method: 'POST', body: '{"action": "quiet"}'})).status === 403`)
 }
 
-// The panel of a node stays open while that is killed, replaced and started again. Then a whole shard is lost.
+// The panel of a node stays open while that is killed, replaced and started again. Then a whole shard is lost,
+// and then the server of the page.
 func TestPageShowsNoOldState(t *testing.T) {
 	b, port := open(t, "--", "--cluster-node-timeout", "2000")
 	b.see("#verdict", "^Healthy: 3 shards, 6 nodes")
@@ -138,10 +143,25 @@ func TestPageShowsNoOldState(t *testing.T) {
 		b.press("#close", "")
 	}
 	b.see(node(1)+".alarm", "refusing")
+	b.wait("no green node while none can serve", `[...document.querySelectorAll(".dot")].map(e => getComputedStyle(e)).every(s => ![s.backgroundColor, s.borderColor].includes(colour("ok")))`)
 	b.do(chromedp.EmulateViewport(320, 800))
 	b.wait("whole names on a small phone", `[...document.querySelectorAll(".node b")].every(e => e.scrollWidth <= e.clientWidth)`)
 	b.wait("short labels", `[999_900, 1e6, 59e6].every(us => micros(us).length <= 7)`)
 
 	b.wait("a new token in the address", `(location.hash = "token=new", true)`)
 	b.wait("its use", `token === "new"`)
+
+	const grey = `["band", "shards", "charts", "advice"].map(id => { for (let e = $(id); e; e = e.parentElement) if (getComputedStyle(e).filter.includes("grayscale(1)")) return true })`
+	b.see(node(1), "")
+	b.server.Signal(syscall.SIGSTOP) // it closes no connection, like a machine that has lost its power
+	b.see("#verdict.alarm", "server does not answer")
+	b.wait("a grey page", grey+".every(Boolean)")
+	b.server.Signal(syscall.SIGCONT)
+	b.wait("the colours again", "!"+grey+`.some(Boolean) && !$("verdict").textContent.includes("server does not answer")`)
+
+	b.press(node(1), "")
+	b.server.Signal(syscall.SIGINT)
+	b.wait("a grey page", grey+".every(Boolean)")
+	b.press("#node-buttons button", "Pause")
+	b.see("#node #said", "server does not answer")
 }

@@ -86,7 +86,7 @@ func NewPlan(p *health.Picture, weights *Weights, by Metric) (plan Plan) {
 	for _, s := range pl.shards {
 		for _, slot := range s.owned {
 			if weights[slot] > mean*(1+tolerance) {
-				plan.Notes = append(plan.Notes, fmt.Sprintf("Slot %d alone has %.0f%% of the %s, and a slot cannot be split.", slot, 100*weights[slot]/pl.total, by))
+				plan.Notes = append(plan.Notes, fmt.Sprintf("Slot %d alone has %.0f%% of the cluster's %s, and a slot cannot be split.", slot, 100*weights[slot]/pl.total, by))
 			}
 			switch {
 			case slices.Contains(pinned, uint16(slot)):

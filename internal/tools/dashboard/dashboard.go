@@ -183,7 +183,7 @@ func (p *Page) live(w http.ResponseWriter, r *http.Request) {
 	io.WriteString(w, send("actions", names))
 	p.o.Watcher.Refresh(r.Context())
 	last, seen := "", int64(0)
-	beat := time.NewTicker(15 * time.Second) // so that a dead connection is noticed
+	beat := time.NewTicker(2 * time.Second) // so that both ends notice a dead connection
 	defer beat.Stop()
 	for {
 		changed := p.o.Watcher.Changed()
@@ -209,7 +209,7 @@ func (p *Page) live(w http.ResponseWriter, r *http.Request) {
 		case <-r.Context().Done():
 			return
 		case <-beat.C:
-			if _, err := io.WriteString(w, ": still here\n\n"); err != nil {
+			if _, err := io.WriteString(w, send("beat", nil)); err != nil {
 				return
 			}
 		case <-changed:

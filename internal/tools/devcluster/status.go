@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/tools/health"
 )
 
 // The time between two status lines, on a terminal and elsewhere.
@@ -41,12 +42,9 @@ type sample struct {
 	ok       bool // cluster_state
 	slots    int  // that have an owner, as far as this node knows
 	primary  bool
-	commands int64 // processed since it started
+	commands int64 // of applications, since it started
 	rate     float64
 }
-
-// The number of commands that one sample needs, which are not the user's.
-const sampleCommands = 2
 
 // take replaces s with what n says now.
 func (s *sample) take(c *Cluster, n *node) {
@@ -57,7 +55,11 @@ func (s *sample) take(c *Cluster, n *node) {
 	if err != nil {
 		return
 	}
-	info, err := c.do(n, "INFO")
+	request := []string{"INFO", "all"} // Redis before 7 takes only one section
+	if c.opts.OwnServer {
+		request = []string{"INFO", "replication", "appstats"}
+	}
+	info, err := c.do(n, request...)
 	if err != nil {
 		return
 	}
@@ -67,9 +69,9 @@ func (s *sample) take(c *Cluster, n *node) {
 	s.slots, _ = strconv.Atoi(f["cluster_slots_ok"])
 	f = client.Fields(info)
 	s.primary = f["role"] == "master"
-	s.commands, _ = strconv.ParseInt(f["total_commands_processed"], 10, 64)
+	s.commands, _ = health.CommandTotals(f)
 	if dt := s.at.Sub(old.at).Seconds(); old.up && old.starts == s.starts && dt > 0 {
-		s.rate = max(0, float64(s.commands-old.commands-sampleCommands)/dt)
+		s.rate = max(0, float64(s.commands-old.commands)/dt)
 	}
 }
 
@@ -97,5 +99,9 @@ func (c *Cluster) status(seen []sample) string {
 	if up == 0 {
 		state, covered = "down", 0
 	}
-	return fmt.Sprintf("state %s | slots %d/%d | %d/%d nodes up, %d primaries | %.0f ops/s", state, covered, slots, up, len(c.nodes), primaries, rate)
+	noun := "primaries"
+	if primaries == 1 {
+		noun = "primary"
+	}
+	return fmt.Sprintf("state %s | slots %d/%d | %d/%d nodes up, %d %s | %.0f ops/s", state, covered, slots, up, len(c.nodes), primaries, noun, rate)
 }

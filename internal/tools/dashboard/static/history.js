@@ -18,10 +18,10 @@ const timeOfDay = seconds => new Date(1000 * seconds).toLocaleTimeString('en-GB'
 const tickLabel = (seconds, step) => step >= 86400 ? new Date(1000 * seconds).toLocaleDateString('en-CA')
   : step < 1 ? clock(Math.round(1000 * seconds)) : timeOfDay(seconds).slice(0, step < 60 ? 8 : 5);
 
-// Returns a chart of up to eight lines. It shows the values under the pointer, or else the latest. The
+// Returns a chart of up to nine lines. It shows the values under the pointer, or else the latest. The
 // arrow keys move the pointer. If it is sparse, the lines after the first appear only if they are above zero somewhere.
 function chart({ title, labels, format, axisFormat = format, height = 112, range, sync, sparse, when = timeOfDay }) {
-  const readout = make('div', { className: 'readout' }), inks = ['accent', 'second', 'warning', 'alarm', 'ok', 'teal', 'text', 'soft'];
+  const readout = make('div', { className: 'readout' }), inks = ['accent', 'second', 'warning', 'alarm', 'ok', 'teal', 'text', 'soft', 'pink'];
   const element = make('div', { className: 'chart', tabIndex: 0, role: 'group', ariaLabel: title }, readout);
   let marks = [];
   const index = u => Math.min(u.cursor.idx ?? Infinity, u.data[0].length - 1);

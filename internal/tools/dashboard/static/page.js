@@ -79,7 +79,6 @@ function draw() {
   if (verdict.textContent !== p.verdict) verdict.textContent = p.verdict;
   verdict.className = p.slow && p.level === 'ok' ? 'warning' : p.level;
   document.title = (verdict.className === 'ok' ? '' : '● ') + 'Skein';
-  document.body.classList.remove('stale');
   findings(p.findings || [], p.verdict);
 
   const band = $('band'), parts = [];
@@ -322,8 +321,8 @@ function say(text) {
 }
 
 async function act(args) {
-  const answer = await fetch('do', { method: 'POST', headers: { 'X-Skein-Token': token }, body: JSON.stringify(args) });
-  say(answer.ok ? await answer.json() : await answer.text());
+  const answer = await fetch('do', { method: 'POST', headers: { 'X-Skein-Token': token }, body: JSON.stringify(args) }).catch(() => null);
+  say(!answer ? 'The dashboard\'s server does not answer.' : answer.ok ? await answer.json() : await answer.text());
 }
 
 const labels = {
@@ -346,11 +345,31 @@ $('node').onclick = e => { if (e.target === $('node')) $('node').close(); };
 
 // Live ------------------------------------------------------------------------
 
+// A server that hangs, or whose machine is gone, closes no connection. It only misses its beats, which come every 2 s.
+function heard() {
+  document.body.classList.remove('stale');
+  $('link').className = 'on';
+  clearTimeout(heard.later);
+  heard.later = setTimeout(lost, 5000);
+}
+
+function lost() {
+  document.body.classList.add('stale');
+  document.title = '● Skein';
+  $('link').className = '';
+  $('verdict').textContent = 'The dashboard\'s server does not answer. Reconnecting…';
+  $('verdict').className = 'alarm';
+}
+
 // This calls the other scripts, so it waits until they have run.
 addEventListener('DOMContentLoaded', () => {
   const live = new EventSource('live');
-  live.onopen = () => { $('link').className = 'on'; events = []; slow = []; };
-  live.onerror = () => { document.body.classList.add('stale'); $('link').className = ''; $('verdict').textContent = 'The dashboard\'s server does not answer. Reconnecting…'; $('verdict').className = 'alarm'; };
+  live.onopen = () => { events = []; slow = []; };
+  live.onerror = lost;
+  live.addEventListener('beat', () => {
+    if (picture && document.body.classList.contains('stale')) draw();
+    heard();
+  });
   live.addEventListener('error', async () => { // if the login was replaced, a reload removes all data and asks for the new one
     if (live.readyState === EventSource.CLOSED && [401, 403].includes((await fetch('.')).status)) forgetUser();
   });
@@ -368,6 +387,7 @@ addEventListener('DOMContentLoaded', () => {
   live.addEventListener('picture', e => {
     const first = !picture;
     picture = JSON.parse(e.data);
+    heard();
     draw();
     noteUneven();
     offerShards();
