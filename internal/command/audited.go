@@ -16,12 +16,19 @@ func FirstArgs(n int) Shown {
 func Audited(shown Shown, run func(*Ctx)) func(*Ctx) {
 	return func(c *Ctx) {
 		run(c)
-		if c.Failed || c.Env.Audit == nil {
+		if c.Failed {
 			return
 		}
 		if argv := shown(c.Argv); argv != nil {
-			c.Env.Audit(c, argv)
+			c.Audit(argv)
 		}
+	}
+}
+
+// Audit is Audited for a command that may fail, or end the node, after it has taken effect. Call it once the effect is certain.
+func (c *Ctx) Audit(shown [][]byte) {
+	if c.Env.Audit != nil {
+		c.Env.Audit(c, shown)
 	}
 }
 

@@ -21,5 +21,7 @@ func (s *Server) noteAudited(c *command.Ctx, shown [][]byte) {
 	if c.Spec.Flags&command.OnDatabase != 0 {
 		call.DB = c.SelectedDB()
 	}
-	s.trail.Add(s.env.Clock.Now(), call)
+	s.addToTrail(call)
 }
+
+func (s *Server) addToTrail(call audit.Call) { s.trail.Add(s.env.Clock.Now(), call) }

@@ -75,6 +75,7 @@ func (cs Commands) serve(c *command.Ctx) error {
 	if err != nil {
 		return replyError(err)
 	}
+	audit(c)
 	c.Simple("LOCAL")
 	return nil
 }
@@ -255,12 +256,16 @@ func (cs Commands) change(c *command.Ctx, run func() ([]key, error)) error {
 	if err != nil {
 		return replyError(err)
 	}
+	audit(c)
 	err = cs.spread(ctx, cs.Catalog.newsOf(changed))
 	if err == nil {
 		c.OK()
 	}
 	return err
 }
+
+// audit logs a change with its action, kind and name. The value may be a secret.
+func audit(c *command.Ctx) { c.Audit(c.Argv[:5]) }
 
 func replyError(err error) error {
 	if errors.Is(err, ErrLater) {

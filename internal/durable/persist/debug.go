@@ -13,7 +13,7 @@ import (
 func (s *Saver) DebugSubcommands(exclusive func(load func() error) error, replacing func()) []command.DebugSubcommand {
 	return []command.DebugSubcommand{{Name: "RELOAD", Syntax: "[NOSAVE|NOFLUSH|MERGE ...]",
 		Help: "Save the data set and load it again. NOSAVE loads the existing file, NOFLUSH\nkeeps the present keys, and MERGE lets the file's keys replace them.",
-		Run:  func(c *command.Ctx) { s.debugReload(c, exclusive, replacing) }}}
+		Run:  command.Audited(command.AllArgs, func(c *command.Ctx) { s.debugReload(c, exclusive, replacing) })}}
 }
 
 func (s *Saver) debugReload(c *command.Ctx, exclusive func(load func() error) error, replacing func()) {

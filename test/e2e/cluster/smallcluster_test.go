@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -228,6 +229,9 @@ func TestSentinelPort(t *testing.T) {
 		t.Errorf("the announcement: %v, %v", got, err)
 	}
 	e2e.Settle(t, db, "SET", "k", 2)
+	if line := regexp.MustCompile(`User default at 127\.0\.0\.1:\d+ ran SENTINEL FAILOVER mymaster\n`); !line.MatchString(nodes[1].Log()) {
+		t.Error("the log does not say who has asked for the failover")
+	}
 
 	// Without a password of its own, the port does not let strangers move the primary of a private node.
 	nodes[1].Must("CONFIG", "SET", "cluster-sentinel-password", "", "requirepass", "private")

@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command/audit"
 )
 
 const (
@@ -230,21 +231,27 @@ func (c *client) sentinel(args []string) {
 	case subcommands[i].admin && !c.gavePassword && !c.AnyoneMayFailOver():
 		c.Error("NOPERM This node does not let anonymous clients start a failover. Set cluster-sentinel-password and log in with it, or send the command to the client port")
 	default:
-		c.query().answer(subcommands[i], args[len(args)-1])
+		q, name := c.query(), args[len(args)-1]
+		q.admin = func(cmd model.Command) { c.admin(cmd, subcommands[i], name) }
+		q.answer(subcommands[i], name)
 	}
+}
+
+// admin carries out a subcommand that changes the cluster. The only user of this port is "default".
+func (c *client) admin(cmd model.Command, sub subcommand, arg string) {
+	_, err := c.Cluster.Bus().Admin(cmd)
+	if err != nil {
+		c.Error(err.Error())
+		return
+	}
+	c.Audit(audit.Call{User: "default", Addr: c.raw.RemoteAddr().String(), Name: "sentinel|" + sub.name, Args: [][]byte{[]byte(arg)}, DB: audit.NoDB})
+	c.OK()
 }
 
 func (c *client) query() query {
 	localIP, _, _ := net.SplitHostPort(c.raw.LocalAddr().String())
 	q := newQuery(c, c.Cluster, c.Config, localIP, c.secure)
 	q.onPort = true
-	q.admin = func(cmd model.Command) {
-		if _, err := c.Cluster.Bus().Admin(cmd); err != nil {
-			c.Error(err.Error())
-		} else {
-			c.OK()
-		}
-	}
 	return q
 }
 

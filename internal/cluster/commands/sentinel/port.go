@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/commands"
+	"github.com/skeindb/skein/internal/command/audit"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -37,6 +38,8 @@ type Options struct {
 	Protected func() bool
 	// AnyoneMayFailOver reports whether the client port allows SENTINEL FAILOVER without a login.
 	AnyoneMayFailOver func() bool
+	// Audit records a command that has changed the cluster.
+	Audit func(audit.Call)
 }
 
 // Port serves cluster-sentinel-port. It has its own few commands and no access to the data, so its

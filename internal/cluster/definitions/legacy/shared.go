@@ -38,7 +38,7 @@ func (o *Node) parseShared(text string) (cluster uint64, t definitions.Table, er
 func (o *Node) Spec() *command.Spec {
 	return &command.Spec{Name: "sync", Group: command.Server, Since: "7.2.4", Arity: 2, Complexity: "O(N), N being the number of users, functions and settings.",
 		Summary: "Copies the users, functions and shared settings of this node to all nodes of the cluster.",
-		Flags:   command.Session | command.Admin | command.NoScript | command.NoMulti | command.Stale | command.SkipMonitor | command.SkipSlowlog, Run: o.sync}
+		Flags:   command.Session | command.Admin | command.NoScript | command.NoMulti | command.Stale | command.SkipMonitor | command.SkipSlowlog, Run: command.Audited(command.AllArgs, o.sync)}
 }
 
 func (o *Node) sync(c *command.Ctx) {
