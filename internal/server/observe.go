@@ -20,6 +20,7 @@ func (s *Server) newObserver() *observe.Observer {
 		SlotsPaused: func() bool { return s.mover != nil && s.mover.Pauses() },
 		Membership:  s.membership,
 		Connections: func() int { return s.net.CountedConnections() },
+		FileRoom:    func() int { return s.net.FileRoom() },
 		Container:   s.memory.Cgroup,
 		Counted:     s.memory.Used,
 		Buffers: func() observe.Buffers {

@@ -17,6 +17,7 @@ package connlimit
 import (
 	"container/list"
 	"io"
+	"math"
 	"sync"
 	"time"
 
@@ -75,6 +76,18 @@ func (b *Budget) room() (connections, strangers int) {
 	limit := b.o.Limit()
 	r := ReserveFor(limit, b.o.Nodes())
 	return limit - b.o.Pollers - r.Total, r.Strangers
+}
+
+// Free returns for how many more clients there are descriptors. It is negative if connections use the reserve.
+func (b *Budget) Free() int {
+	if b == nil {
+		return math.MaxInt32
+	}
+	free, _ := b.room()
+	free -= b.o.Clients()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return free - b.admitted
 }
 
 // AdmitClient reports whether there is room for a new client, which Options.Clients counts already.

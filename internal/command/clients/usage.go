@@ -7,7 +7,7 @@ import (
 
 // Usage is what one or more clients have used of a node.
 type Usage struct {
-	Connections       int64 // that are open
+	Connections       int64 // that are open, and have a place among maxclients
 	Commands, Nanos   int64
 	BytesIn, BytesOut int64
 }
@@ -25,7 +25,8 @@ func (cl *Client) Usage() (user string, u Usage, ok bool) {
 		return "", u, false
 	}
 	u.Commands, u.Nanos = cl.Shown.Ran.Load(), cl.Shown.RunTime.Load()
-	if !cl.Rule().Shared && !cl.Forwarded() {
+	limited, ok := cl.conn.(interface{ Counted() bool })
+	if hasPlace := !ok || limited.Counted(); hasPlace && !cl.Rule().Shared && !cl.Forwarded() {
 		u.Connections = 1
 	}
 	if t, ok := cl.conn.(interface{ Traffic() (in, out int64) }); ok {

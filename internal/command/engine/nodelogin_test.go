@@ -46,6 +46,7 @@ func TestInternalConnection(t *testing.T) {
 type fakePeers string
 
 func (fakePeers) LogInNode(c *command.Ctx, _ []byte) { c.Error("ERR not supported") }
+func (fakePeers) Granted(cl *clients.Client) bool    { return cl.IsInternal() }
 func (fakePeers) LoggedOut(*clients.Client) bool     { return false }
 
 func (p fakePeers) LogInInternal(c *command.Ctx, secret []byte) {

@@ -37,7 +37,7 @@ func (s *Session) stoppedByLimit(spec *command.Spec) bool {
 	case !over:
 		s.Client.Special &^= clients.SpecialOverLimit
 		return false
-	case s.Client.Login.Peer: // it is exempt once its login is complete
+	case s.Client.Login.Peer && s.e.Peers.Granted(&s.Client): // it may be about to become a link, which is exempt
 		return false
 	case spec == nil:
 		return !reserved

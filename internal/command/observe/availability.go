@@ -40,7 +40,7 @@ func (ob *Observer) availability() []sampled {
 		{"BUSY", gates&gate.Busy != 0},
 		{"STUCK", gates&gate.Stuck != 0},
 		{"paused", gates.LogPaused()},
-		{"maxclients", ob.o.Connections != nil && int64(ob.o.Connections()) >= int64(ob.o.Config.MaxClients.Get())},
+		{"maxclients", ob.o.Connections != nil && int64(ob.o.Connections()) >= min(ob.o.Config.MaxClients.Get(), int64(ob.o.FileRoom()))},
 	} {
 		refusing.samples = append(refusing.samples, fmt.Sprintf("{reason=%q} %s", r.reason, number(stats.Flag(responsible && r.applies))))
 	}

@@ -43,6 +43,7 @@ type Options struct {
 	SlotsPaused func() bool
 	Membership  func() (m Membership, inCluster bool)
 	Connections func() int // those that maxclients limits
+	FileRoom    func() int // how many of those the limit on open files allows; set with Connections
 }
 
 // Traffic holds the totals from which the observer computes rates.

@@ -23,7 +23,7 @@ var fieldOrder = map[stats.Section]string{
 	stats.Clients: `
 		connected_clients cluster_connections maxclients client_recent_max_input_buffer client_recent_max_output_buffer
 		blocked_clients tracking_clients pubsub_clients watching_clients total_watched_keys clients_in_timeout_table
-		total_blocking_keys total_blocking_keys_on_nokey paused_reason paused_actions paused_timeout_milliseconds`,
+		total_blocking_keys total_blocking_keys_on_nokey paused_reason paused_actions paused_timeout_milliseconds skein_maxclients_by_files`,
 	stats.Memory: `
 		used_memory used_memory_rss used_memory_peak used_memory_peak_perc used_memory_overhead used_memory_startup
 		used_memory_dataset used_memory_dataset_perc allocator_allocated allocator_active allocator_resident allocator_muzzy

@@ -174,6 +174,9 @@ func (ob *Observer) clients(s *stats.Set) {
 	m := ob.clientMemory()
 	s.Gauge("connected_clients", stats.Int(m.Clients), "Connections of clients, without replicas.")
 	s.Gauge("maxclients", stats.Int(ob.o.Config.MaxClients.Get()), "The value of maxclients.")
+	if ob.o.FileRoom != nil {
+		s.Gauge("skein_maxclients_by_files", stats.Int(ob.o.FileRoom()), "The number of clients for which the limit on open files has room. The lower of this and maxclients applies.")
+	}
 	s.Gauge("client_recent_max_input_buffer", stats.Bytes(m.in), "Largest input buffer.")
 	s.Gauge("client_recent_max_output_buffer", stats.Bytes(m.out), "Largest output buffer.")
 	s.Gauge("pubsub_clients", stats.Int(m.Subscribers), "Clients that have subscriptions.")

@@ -47,8 +47,9 @@ type Conn struct {
 	eof   bool // the client has closed its side
 
 	// See overflow.go.
-	uncounted, fromNode bool
-	over                *overLimit
+	uncounted atomic.Bool // any goroutine may read it
+	fromNode  bool
+	over      *overLimit
 
 	// The read deadline of nc, which Kick and the goroutine both set.
 	dl struct {

@@ -68,9 +68,12 @@ func (c *Conn) Exempt() {
 	c.fromNode = true
 }
 
+// Counted reports whether the connection has a place among MaxClients. Any goroutine may call it.
+func (c *Conn) Counted() bool { return !c.uncounted.Load() }
+
 func (c *Conn) uncount() {
-	if !c.uncounted {
-		c.uncounted = true
+	if c.Counted() {
+		c.uncounted.Store(true)
 		c.s.uncounted.Add(1)
 	}
 }
@@ -128,7 +131,7 @@ func (c *Conn) limitTrial() {
 func (c *Conn) checkTrial() bool {
 	if c.s.hasRoom(int64(c.s.CountedConnections()) + 1) {
 		c.endOverflow()
-		c.uncounted = false
+		c.uncounted.Store(false)
 		c.s.uncounted.Add(-1)
 	}
 	if over, reserved := c.OverLimit(); !over || reserved {

@@ -26,6 +26,15 @@ func (s *Server) hasRoom(n int64) bool {
 	return s.opt.Budget.AdmitClient()
 }
 
+// FileRoom returns for how many CountedConnections the limit on open files has room, besides the links of other nodes and
+// the connections to other ports.
+func (s *Server) FileRoom() int {
+	s.mu.Lock()
+	over := s.overflow.trials.Len() + s.overflow.reserve.Len()
+	s.mu.Unlock()
+	return max(s.CountedConnections()+over+s.opt.Budget.Free(), 1)
+}
+
 // listStrangers notes which of the connections may be displaced.
 func (s *Server) listStrangers(conns []*Conn) {
 	var list []*Conn

@@ -477,7 +477,7 @@ func (s *Server) forget(c *Conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.live.Add(-1)
-	if c.uncounted {
+	if !c.Counted() {
 		s.uncounted.Add(-1)
 	}
 	if ended := s.displaced[c]; ended != nil {

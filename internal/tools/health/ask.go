@@ -88,13 +88,7 @@ func (s *source) hangUp() {
 
 // ask asks the node for its present state.
 func (s *source) ask(ctx context.Context, o *Options) {
-	s.turnedAway = false
-	err := s.questions(ctx, o)
-	if client.Is(err, client.TooManyClients) { // a full node of Skein still answers questions about itself
-		s.hangUp()
-		s.turnedAway = true
-		err = s.questions(ctx, o)
-	}
+	err := s.insist(ctx, o)
 	s.err, s.cause, s.rejected = "", err, false
 	if err == nil {
 		return
@@ -104,6 +98,18 @@ func (s *source) ask(ctx context.Context, o *Options) {
 		s.rejected, s.refusals = true, []refusal{*r}
 	}
 	s.hangUp()
+}
+
+// insist is questions with a second attempt if the node is full, because Skein then still answers questions about itself.
+func (s *source) insist(ctx context.Context, o *Options) error {
+	s.turnedAway = false
+	err := s.questions(ctx, o)
+	if client.Is(err, client.TooManyClients) {
+		s.hangUp()
+		s.turnedAway = true
+		err = s.questions(ctx, o)
+	}
+	return err
 }
 
 func (s *source) questions(ctx context.Context, o *Options) error {

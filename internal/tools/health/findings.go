@@ -465,8 +465,8 @@ func (e *examination) resources(n *Node) {
 	case !n.Replica && n.MaxMemory > 0 && n.Memory > n.MaxMemory/10*9 && nothingToEvict(n.info):
 		e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of maxmemory and cannot evict keys", n.title(), 100*n.Memory/n.MaxMemory), moreMemoryAdvice, e.raiseInShard(n, moreMemory(n.Memory)))
 	}
-	if limit := number(n.info["maxclients"]); nearMaxClients(n.info) && !refused(maxClientsCode) {
-		e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit)+n.mostConnections(), moreClientsAdvice, e.raiseInShard(n, full(limit).raise))
+	if nearMaxClients(n.info) && !refused(maxClientsCode) {
+		e.nearlyFull(n)
 	}
 	if n.unsaved {
 		e.add(degraded, n, n.title()+" cannot save nodes.conf, so it takes no part in elections and failovers can fail", n.diskAdvice(snapshotAdvice), e.cli(n, "CLUSTER SAVECONFIG"))

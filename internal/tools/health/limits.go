@@ -1,8 +1,10 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -29,7 +31,8 @@ func (r raise) command() string {
 
 const (
 	moreMemoryAdvice  = "Delete keys or, if the machines of its shard have the memory, put this limit into their configuration files and"
-	moreClientsAdvice = "Look for a client that leaks connections. To raise the limit, put it into the configuration files of the shard and"
+	leakAdvice        = "Look for a client that leaks connections. "
+	moreClientsAdvice = leakAdvice + "To raise the limit, put it into the configuration files of the shard and"
 )
 
 func moreMemory(used int64) raise { return raise{"maxmemory", (used*3/2/megabyte + 1) * megabyte} }
@@ -76,9 +79,47 @@ func (s *source) askUsers() error {
 	return err
 }
 
+// clientLimits are the two limits on a node's connections.
+type clientLimits struct {
+	setting int64 // maxclients
+	files   int64 // for how many the limit on open files has room
+}
+
+// clientLimitsOf reads them from INFO. Other servers do not tell the second, but refuse a maxclients beyond it.
+func clientLimitsOf(info map[string]string) clientLimits {
+	return clientLimits{number(info["maxclients"]), cmp.Or(number(info["skein_maxclients_by_files"]), math.MaxInt32)}
+}
+
+func (l clientLimits) lowest() int64 { return min(l.setting, l.files) }
+
+// filesBind reports whether a higher maxclients would leave a node with so many clients at or near its limit.
+func (l clientLimits) filesBind(clients int64) bool { return l.files < max(l.lowest(), clients)*5/4 }
+
+// remedy says how a node with so many clients can take more. There is no command if that needs more open files.
+func (l clientLimits) remedy(clients int64) (advice string, r raise) {
+	wanted := 2 * max(l.lowest(), clients)
+	if !l.filesBind(clients) {
+		return moreClientsAdvice, raise{"maxclients", min(wanted, l.files)}
+	}
+	const leastFiles = 1024
+	wanted = max(wanted, l.setting)
+	return fmt.Sprintf(leakAdvice+"A higher maxclients alone does not help. For more clients, restart the nodes of the shard one by one, with maxclients %d "+
+		"and a limit of %d open files (LimitNOFILE for systemd, or ulimit -n).", wanted, max(2*wanted, leastFiles)), raise{}
+}
+
 func nearMaxClients(info map[string]string) bool {
-	limit := number(info["maxclients"])
+	limit := clientLimitsOf(info).lowest()
 	return limit > 0 && number(info["connected_clients"])*10 > limit*9
+}
+
+// nearlyFull reports a node that has few connections left.
+func (e *examination) nearlyFull(n *Node) {
+	limits, command := clientLimitsOf(n.info), ""
+	advice, r := limits.remedy(n.Clients)
+	if r != (raise{}) {
+		command = e.raiseInShard(n, r)
+	}
+	e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limits.lowest())+n.mostConnections(), advice, command)
 }
 
 // mostConnections returns a sentence, with a full stop before it, about the user who has the most connections, if that is known.

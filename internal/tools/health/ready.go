@@ -15,15 +15,16 @@ type Tolerance struct {
 
 // Ready returns nil if the node at addr serves clients, and otherwise why it does not. It asks no
 // other node. A replica must be in sync with its primary, and a node in cluster mode must be a
-// member of a cluster.
+// member of a cluster. A node at maxclients is ready: it serves the clients that it has, and to take it out of
+// service would pass the lack of connections on to other nodes.
 func Ready(ctx context.Context, o Options, addr string, allow Tolerance) error {
 	s := &source{addr: addr, brief: true}
 	defer s.hangUp()
-	if err := s.questions(ctx, &o); err != nil {
+	if err := s.insist(ctx, &o); err != nil {
 		return err
 	}
 	for _, r := range s.refusals {
-		if !r.writes || !allow.ReadOnly {
+		if tolerated := r.code == maxClientsCode || (r.writes && allow.ReadOnly); !tolerated {
 			return errors.New("the node " + r.text)
 		}
 	}

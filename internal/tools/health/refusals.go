@@ -42,7 +42,7 @@ func rejection(err error) *refusal {
 	case code == "STUCK":
 		return stuck()
 	case client.Is(err, client.TooManyClients):
-		r := full(defaultMaxClients)
+		r := full(clientLimitsOf(nil), defaultMaxClients)
 		r.advice = "Stop one client to free a connection. Then, to raise the limit"
 		return r
 	case code == "DENIED":
@@ -78,9 +78,13 @@ func stuck() *refusal {
 		advice: "If no slow command explains that, send it SIGALRM, which logs what it is doing. Then fail over to a replica or restart it, and report the log."}
 }
 
-func full(limit int64) *refusal {
-	return &refusal{code: maxClientsCode, state: "max clients", text: "refuses new connections: it has reached maxclients",
-		advice: moreClientsAdvice, raise: raise{"maxclients", 2 * limit}}
+func full(limits clientLimits, clients int64) *refusal {
+	r := &refusal{code: maxClientsCode, state: "max clients", text: "refuses new connections: it has reached maxclients"}
+	if limits.files <= limits.setting {
+		r.text = "refuses new connections: its limit on open files has room for only " + terminal.Plural(int(limits.files), "client")
+	}
+	r.advice, r.raise = limits.remedy(clients)
+	return r
 }
 
 // askRefusals finds out why the node refuses clients, without sending a write: that would wait
@@ -89,33 +93,40 @@ func full(limit int64) *refusal {
 func (s *source) askRefusals() error {
 	s.refusals, s.recovering = nil, false
 	// A connection that has just been accepted is about to be free again.
-	limit, clients := number(s.info["maxclients"]), number(s.info["connected_clients"])
+	limits := clientLimitsOf(s.info)
+	limit, clients := limits.lowest(), number(s.info["connected_clients"])
 	taken := clients + number(s.info["connected_slaves"])
 	atLimit := taken > limit || (taken == limit && s.reused)
-	s.full = limit > 0 && (atLimit || s.turnedAway) // the limit on open files may allow fewer
+	s.full = limit > 0 && (atLimit || s.turnedAway)
 	if s.full {
-		s.refuse(*full(max(limit, clients)))
+		s.refuse(*full(limits, clients))
 	}
 	s.notePause()
 	if s.paused() || s.loading() {
 		return nil
 	}
+	err := s.askPing()
+	if err != nil || s.info["role"] != "master" {
+		return err
+	}
+	s.noteMemory()
+	return s.askMinReplicas()
+}
+
+// askPing notes why the node refuses PING, if it does.
+func (s *source) askPing() error {
 	if s.full { // Skein answers PING beyond maxclients only after an administrator's command
-		if allowed, err := s.setting("maxclients"); err != nil || allowed == "" {
+		allowed, err := s.setting("maxclients")
+		if err != nil || allowed == "" {
 			return err
 		}
 	}
 	_, err := s.do("PING")
 	if client.Refused(err) && !client.Is(err, client.TooManyClients) {
 		s.notePing(err)
-	} else if err != nil {
-		return err
-	}
-	if s.info["role"] != "master" {
 		return nil
 	}
-	s.noteMemory()
-	return s.askMinReplicas()
+	return err
 }
 
 // noteMemory notes that a primary refuses writes with OOM, and which limit it has reached. Skein

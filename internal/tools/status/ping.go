@@ -40,7 +40,8 @@ stuck lock does not.
 
 With --ready the node must also serve clients. Its data must be loaded, a primary
 must accept reads and writes, and a replica must be in sync. In cluster mode the
-node must be a member of a cluster and report cluster_state:ok. Only --ready
+node must be a member of a cluster and report cluster_state:ok. A Skein node
+at maxclients stays ready, because it serves the clients that it has. Only --ready
 needs --user and --pass.
 
 With --proxy-port, the node's proxy port must be able to serve too. A replica then

@@ -2,10 +2,13 @@ package access
 
 import (
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
@@ -31,8 +34,8 @@ func dialTeam(t *testing.T, addr string, login ...string) e2e.Conn {
 	return conn
 }
 
-func sharedShard(t *testing.T) (primary, replica *proc.Node) {
-	c := proc.FormShards(t, []int{1}, "--proxy-port", proc.OwnProxyPort, "--cluster-secret", strings.Repeat("s", 32))
+func sharedShard(t *testing.T, args ...string) (primary, replica *proc.Node) {
+	c := proc.FormShards(t, []int{1}, append(args, "--proxy-port", proc.OwnProxyPort, "--cluster-secret", strings.Repeat("s", 32))...)
 	for _, n := range c.Nodes {
 		n.Must("ACL", "SETUSER", "ann", "on", ">secret", "~*", "+@all")
 		n.Must("ACL", "SETUSER", "batch", "on", ">secret", "~*", "+@all", "-@dangerous")
@@ -49,6 +52,11 @@ func TestLeakOfConnectionsKeepsOutNoCheckAndNoAdministrator(t *testing.T) {
 	}
 	inside.WantReply(t, "CONFIG SET maxclients 10", "OK")
 	e2e.AwaitSkein(t, 1, "User batch has 20 of its connections", "status", n.Addr())
+	stranger := dialTeam(t, n.Addr())
+	stranger.WantReply(t, `AUTH "node login" nonsense`, "NODELOGIN")
+	stranger.WantReply(t, "GET k", errFull)
+	dialTeam(t, n.Addr(), "batch")
+	inside.WantReply(t, "INFO userstats", "userstat_batch:connections=20,")
 	inside.WantReply(t, "ACL SETUSER default resetpass >secret", "OK")
 
 	for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
@@ -82,6 +90,24 @@ func TestLeakOfConnectionsKeepsOutNoCheckAndNoAdministrator(t *testing.T) {
 	administrator.WantReply(t, "DBSIZE", "0")
 }
 
+// The probe's user may not run CONFIG GET, so it gets no answer to PING.
+func TestFullNodeIsReadyUnlessItHasAnotherFault(t *testing.T) {
+	t.Parallel()
+	n, _ := sharedShard(t)
+	inside := dialTeam(t, n.Addr(), "ann")
+	inside.WantReply(t, "ACL SETUSER probe on >secret +info +ping +cluster|info +cluster|nodes", "OK")
+	inside.WantReply(t, "CONFIG SET maxclients 1", "OK")
+	_, proxyPort, _ := net.SplitHostPort(n.ProxyAddr())
+	probe := func(exit int, want string) {
+		for _, user := range []string{"ann", "probe"} {
+			e2e.AwaitSkein(t, exit, want, "ping", "--ready", "--proxy-port", proxyPort, "--user", user, "--pass", "secret", n.Addr())
+		}
+	}
+	probe(0, "PONG")
+	inside.WantReply(t, "CONFIG SET maxmemory 1", "OK")
+	probe(1, "OOM")
+}
+
 // Replicas take places too, but connected_clients leaves them out.
 func TestStatusSeesANodeThatIsFullWithItsReplicas(t *testing.T) {
 	t.Parallel()
@@ -98,21 +124,33 @@ func TestStatusSeesANodeThatIsFullWithItsReplicas(t *testing.T) {
 // Under a low limit on open files, the node lowers maxclients until its clients can use up all descriptors.
 func TestCheckGetsInWhenClientsHaveAllFileDescriptors(t *testing.T) {
 	t.Parallel()
-	limited := proc.Skein(t)
-	limited.Path, limited.Args = "sh", append([]string{"-c", `ulimit -n 256; exec "$0" "$@"`, limited.Path}, limited.Args...)
-	n := proc.StartNode(t, limited)
+	withFiles := func(files string, args ...string) *proc.Node {
+		limited := proc.Skein(t)
+		limited.Path, limited.Args = "sh", append([]string{"-c", "ulimit -n " + files + `; exec "$0" "$@"`, limited.Path}, limited.Args...)
+		return proc.StartNode(t, limited, args...)
+	}
+	n := withFiles("256")
 	for dialTeam(t, n.Addr()).Do("PING") == "PONG" {
 	}
 	for range 20 {
 		e2e.AwaitText(t, "connected_clients", func() string { return dialTeam(t, n.Addr()).Do("INFO clients") })
 	}
 
-	// Now INFO does not show that the node is full.
-	e2e.AwaitText(t, "OK", func() string { return dialTeam(t, n.Addr()).Do("CONFIG SET maxclients 1000") })
+	// A higher maxclients makes no room.
+	e2e.AwaitText(t, "OK", func() string { return dialTeam(t, n.Addr()).Do("CONFIG SET maxclients 300") })
 	for range 10 {
 		dialTeam(t, n.Addr()).Do("PING")
 	}
-	e2e.AwaitSkein(t, 2, "refuses new connections", "status", n.Addr())
+	e2e.AwaitSkein(t, 0, "PONG", "ping", "--ready", n.Addr())
+	report := e2e.AwaitSkein(t, 2, "refuses new connections: its limit on open files has room for only", "status", n.Addr())
+	advised := regexp.MustCompile(`with maxclients (\d+) and a limit of (\d+) open files`).FindStringSubmatch(report)
+	if advised == nil || strings.Contains(report, "run: ") {
+		t.Fatalf("the advice does not say what works:\n%s", report)
+	}
+	restarted := withFiles(advised[2], "--maxclients", advised[1])
+	for range 300 {
+		dialTeam(t, restarted.Addr()).WantReply(t, "PING", "PONG")
+	}
 }
 
 func TestChangesAreLoggedWithTheirUserAndAddress(t *testing.T) {
@@ -120,6 +158,14 @@ func TestChangesAreLoggedWithTheirUserAndAddress(t *testing.T) {
 	primary, replica := sharedShard(t)
 	conn := dialTeam(t, replica.ProxyAddr(), "ann")
 	conn.WantReply(t, "CONFIG SET maxmemory-policy nonsense", "ERR")
+	conn.WantReply(t, "FT.DROPINDEX nonsense DD", "Unknown")
+	for _, drop := range []string{"FT.DROPINDEX kept", "FT.DROPINDEX books DD", "FT.DROP films"} { // the first deletes no keys
+		conn.WantReply(t, "FT.CREATE "+strings.Fields(drop)[1]+" SCHEMA title TEXT", "OK")
+		conn.WantReply(t, drop, "OK")
+	}
+	for _, drop := range []string{"FT.DROPINDEX books DD", "FT.DROP films"} {
+		e2e.AwaitText(t, fmt.Sprintf("User ann at %s ran %s in database 0\n", conn.LocalAddr(), drop), primary.Log)
+	}
 	for command, logged := range map[string]string{
 		"FLUSHALL":                     "FLUSHALL",
 		"FLUSHDB ASYNC":                "FLUSHDB ASYNC in database 0",
@@ -139,11 +185,32 @@ func TestChangesAreLoggedWithTheirUserAndAddress(t *testing.T) {
 	}
 
 	proc.WaitForSync(t, primary, replica)
-	if found := regexp.MustCompile(`.*(hush|nonsense).*`).FindString(primary.Log() + replica.Log()); found != "" {
+	if found := regexp.MustCompile(`.*(hush|nonsense|DROPINDEX kept).*`).FindString(primary.Log() + replica.Log()); found != "" {
 		t.Errorf("a log has %q", found)
 	}
 	if strings.Contains(replica.Log(), "ran FLUSH") {
 		t.Error("the replica names a user for what it has only repeated")
+	}
+}
+
+func TestChangesAtOneNodeAreLogged(t *testing.T) {
+	t.Parallel()
+	n, _ := sharedShard(t, "--cluster-acl-sync", "yes")
+	conn := dialTeam(t, n.Addr(), "ann")
+	conn.Do("CLUSTER DEFINITIONS SUMS")
+	for _, c := range []struct{ logged, secret string }{
+		{"CLUSTER DEFINITIONS SHARE user batch", ""},
+		{"CLUSTER DEFINITIONS SET setting slowlog-max-len", " 77777"},
+		{"CLUSTER DEFINITIONS RESET setting slowlog-max-len", ""},
+		{"ACL SYNC", ""},
+		{"DEBUG RELOAD", ""},
+		{"SHUTDOWN NOSAVE", ""},
+	} {
+		conn.Do(c.logged + c.secret)
+		e2e.AwaitText(t, fmt.Sprintf("User ann at %s ran %s\n", conn.LocalAddr(), c.logged), n.Log)
+	}
+	if strings.Contains(n.Log(), "SUMS") {
+		t.Error("the log has a command that changes nothing")
 	}
 }
 
@@ -200,5 +267,63 @@ func TestMonitorThatDoesNotReadIsDisconnected(t *testing.T) {
 				t.Fatalf("a monitor at %s is still connected after 100 MB", addr)
 			}
 		}
+	}
+}
+
+// The commands add up to many times the limit. The client sends the next only when the monitor is less than half the limit behind.
+func TestMonitorThatReadsStaysConnected(t *testing.T) {
+	t.Parallel()
+	n, _ := sharedShard(t)
+	n.Must("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0")
+	const commands, ahead = 20_000, 400
+	pipeline := strings.Repeat("EXISTS "+strings.Repeat("k", 1000)+"\r\n", ahead)
+	for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
+		monitor, load := dialTeam(t, addr), dialTeam(t, n.Addr())
+		monitor.WantReply(t, "MONITOR", "OK")
+		for seen := 0; seen < commands; {
+			io.WriteString(load, pipeline)
+			for range ahead {
+				load.Next(proc.Patience)
+			}
+			for goal := seen + ahead; seen < goal; {
+				monitor.SetReadDeadline(time.Now().Add(proc.Patience))
+				line, err := monitor.In.Next()
+				if err != nil {
+					t.Fatalf("a monitor at %s after %d commands: %v", addr, seen, err)
+				}
+				seen += strings.Count(line.Text(), "EXISTS")
+			}
+		}
+		monitor.Close()
+	}
+}
+
+func TestTeamOfTheGuideCannotChangeTheScriptsOfOthers(t *testing.T) {
+	t.Parallel()
+	guide, err := os.ReadFile("../../../docs/guides/security.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules := regexp.MustCompile(`ACL SETUSER shop on .*`).Find(guide)
+	if rules == nil {
+		t.Fatal("the guide does not create the user shop")
+	}
+
+	c := proc.FormShards(t, []int{0}, "--proxy-port", proc.OwnProxyPort)
+	n := c.Nodes[0]
+	dialTeam(t, n.Addr()).WantReply(t, string(rules)+" >secret", "OK")
+	const library = `"#!lua name=theirs\nredis.register_function('f', function() return '%s' end)"`
+	dialTeam(t, n.Addr()).WantReply(t, "FUNCTION LOAD "+fmt.Sprintf(library, "intact"), "theirs")
+	script := n.Text("SCRIPT", "LOAD", "return 'intact'")
+
+	for _, addr := range []string{n.Addr(), n.ProxyAddr()} {
+		shop := dialTeam(t, addr, "shop")
+		for _, command := range []string{"FUNCTION LOAD REPLACE " + fmt.Sprintf(library, "replaced"), "FUNCTION DELETE theirs", "FUNCTION FLUSH", "FUNCTION RESTORE payload FLUSH",
+			"FUNCTION KILL", "SCRIPT FLUSH", "SCRIPT KILL", "SCRIPT DEBUG SYNC", "ACL SETUSER shop +function"} {
+			shop.WantReply(t, command, "NOPERM")
+		}
+		shop.WantReply(t, "FCALL f 0", "intact")
+		shop.WantReply(t, "EVALSHA "+script+" 0", "intact")
+		shop.WantReply(t, `EVAL "return redis.call('SET', KEYS[1], 'v')" 1 shop:k`, "OK")
 	}
 }

@@ -55,3 +55,32 @@ func TestRemediesForTheLossOfBothReplicasLeadToWrites(t *testing.T) {
 	e2e.ResolveFinding(t, primary, "refuses writes with NOREPLICAS")
 	primary.WaitSet("k", "v")
 }
+
+// The node timeout is so long that only the advice can end the outage.
+func TestAdviceWhileAnElectionIsExpectedPromotesTheReplica(t *testing.T) {
+	t.Parallel()
+	for option, safeWrites := range map[string]string{"FORCE": "no", "TAKEOVER": "yes"} {
+		t.Run(option, func(t *testing.T) {
+			t.Parallel()
+			c := proc.FormShards(t, []int{1, 0, 0}, "--cluster-node-timeout", "600000", "--cluster-safe-writes", safeWrites, "--cluster-safe-alone", "yes")
+			primary, replica := c.Nodes[0], c.Nodes[3]
+			primary.WaitSet("{b}", "before")
+			proc.WaitForSync(t, primary, replica)
+			if safeWrites == "yes" {
+				c.WaitInSyncSets()
+			}
+			primary.Kill()
+
+			const finding = "is expected to take over"
+			report := e2e.AwaitFinding(t, replica, finding)
+			if !strings.Contains(report, "CLUSTER FAILOVER "+option) {
+				t.Fatalf("no %s in\n%s", option, report)
+			}
+			e2e.FollowAdvice(t, report, finding)
+			replica.WaitSet("{b}2", "after")
+			if got := replica.Text("GET", "{b}"); got != "before" {
+				t.Errorf("the new primary has %q", got)
+			}
+		})
+	}
+}

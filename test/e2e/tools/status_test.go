@@ -64,7 +64,11 @@ func TestStatusReportsRefusals(t *testing.T) {
 			n := proc.StartNode(t, proc.Skein(t))
 			repair := tt.cause(t, n)
 			report := e2e.AwaitSkein(t, 2, n.Addr()+" "+tt.finding, "status", n.Addr())
-			e2e.AwaitSkein(t, 1, "", "ping", "--ready", n.Addr())
+			if tt.name == "maxclients" { // it serves the clients that it has
+				e2e.AwaitSkein(t, 0, "PONG", "ping", "--ready", n.Addr())
+			} else {
+				e2e.AwaitSkein(t, 1, "", "ping", "--ready", n.Addr())
+			}
 			if tt.readable {
 				e2e.AwaitSkein(t, 0, "PONG", "ping", "--ready", "--allow-read-only", n.Addr())
 			}
