@@ -160,6 +160,7 @@ func causeWaits(t *testing.T, port int) {
 		clients = append(clients, repeat(first, "SET", "b", strings.Repeat("v", 2<<20)))
 	}
 	until(first, "throttle", clients...)
+	dial(t, first).do("SET", "b", "v") // an interval without a command has no mean, even if a wait ends in it
 	if t.Failed() {
 		t.FailNow()
 	}
