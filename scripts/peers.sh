@@ -1,9 +1,9 @@
 #!/bin/sh
 # Usage: scripts/peers.sh DIR
 # Installs the servers that Skein is tested beside into DIR, unless they are there: Valkey 9 and
-# Redis 8.0 from Debian's testing release, and Redis 6.2, Redis 8.8 and the S3 servers SeaweedFS and rclone from conda-forge.
+# Redis 8.0 from Debian's testing release, and Redis 6.2, Redis 8.8, Kvrocks and the S3 servers SeaweedFS and rclone from conda-forge.
 # DIR/host-bin, for PEERS, gets launchers that run the first two outside of DIR, redis-server-6.2,
-# redis-server-8.8, weed and rclone. Needs root, debootstrap, micromamba and 600 MB.
+# redis-server-8.8, kvrocks, weed and rclone. Needs root, debootstrap, micromamba and 600 MB.
 set -eu
 mkdir -p "${1:?usage: scripts/peers.sh DIR}"
 dir=$(cd "$1" && pwd)
@@ -46,4 +46,8 @@ fi
 if [ ! -x "$dir/host-bin/weed" ]; then
 	micromamba create -q -y -p "$dir/opt/seaweedfs" -c conda-forge seaweedfs >/dev/null
 	ln -sf "$dir/opt/seaweedfs/bin/weed" "$dir/host-bin/weed"
+fi
+if [ ! -x "$dir/host-bin/kvrocks" ]; then
+	micromamba create -q -y -p "$dir/opt/kvrocks" -c conda-forge kvrocks >/dev/null
+	ln -sf "$dir/opt/kvrocks/bin/kvrocks" "$dir/host-bin/kvrocks"
 fi

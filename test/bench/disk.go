@@ -30,52 +30,64 @@ const kvrocksScript = `while [ "$1" != --port ]; do shift; done
 exec "$0" --port "$2" --bind 127.0.0.1 --dir "$6" --workers 16 --rocksdb.block_cache_size 96 --rocksdb.compression no \
 	--rocksdb.write_options.disable_wal yes --rocksdb.write_buffer_size 16 --rocksdb.max_write_buffer_number 3`
 
-// onDisk measures a node that holds ten times its memory with maxdisk.
+// onDisk measures a node that holds ten times its memory with maxdisk, beside Kvrocks.
 func onDisk(r *rig.Rig) {
 	limitMB := r.Flags.Int("limit", 320, "megabytes of the control group")
 	length := r.Flags.Duration("time", 3*time.Second, "the length of each load")
-	kvrocks := r.Flags.String("kvrocks", "kvrocks", "the program of Kvrocks")
-	only := r.Flags.String("only", "disk,slow,memory,kvrocks", "the servers: Skein with maxdisk, the same with 100 µs added to each read, Skein without a limit, Kvrocks")
-	files := r.Flags.Bool("files", true, "also measure a snapshot and a restart")
-	r.Parse("--limit=128", "--time=300ms", "--only=disk")
-	r.PinSelf()
+	kvrocks := r.Flags.String("kvrocks", filepath.Join(os.Getenv("PEERS"), "kvrocks"), "the program of Kvrocks")
+	r.ServerCores, r.ClientCores = "", ""
+	r.Parse("--limit=128", "--time=300ms")
 	runtime.GOMAXPROCS(1)
 
 	keys := *limitMB * 10_500
-	withDisk := r.Skein.With("--maxdisk", fmt.Sprint(*limitMB*20, "mb"))
-	for name := range strings.SplitSeq(*only, ",") {
-		p, known := map[string]rig.Program{"disk": withDisk, "slow": withDisk.With("--debug-disk-delay", "100"), "memory": r.Skein,
-			"kvrocks": r.Skein.Under("sh", "-c", kvrocksScript, *kvrocks)}[name]
-		if !known {
-			rig.Check(fmt.Errorf("--only: no server is called %q", name))
+	measure := func(p rig.Program, kind diskKind) *diskRun {
+		if kind != allInMemory {
+			group := memoryGroup(int64(*limitMB) << 20)
+			defer os.Remove(group)
+			p = p.Under("sh", "-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, group)
 		}
-
-		func() {
-			if name != "memory" {
-				group := memoryGroup(int64(*limitMB) << 20)
-				defer os.Remove(group)
-				p = p.Under("sh", "-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, group)
+		d := &diskRun{s: r.Start(p), keys: keys, length: *length}
+		defer func() { d.s.Remove() }()
+		d.loads(func() {
+			if kind != otherServer {
+				d.saveAndRestart(r, p)
 			}
-			rig.Caption("Server %q with %v strings of 1,000 random bytes", name, keys)
-			rig.Header("Load", "Requests/s", "Median ms", "p99 ms", "Longest ms", "Server CPU µs")
-			d := diskRun{s: r.Start(p), keys: keys, length: *length}
-			defer func() { d.s.Remove() }()
-			usesDisk, late := name == "disk" || name == "slow", ""
-			d.loads(func() {
-				if usesDisk {
-					late = fmt.Sprintf("%s of %s reads have waited under a lock", rig.Thousands(int(d.s.Info("disk_waits_under_lock"))), rig.Thousands(int(d.s.Info("disk_reads"))))
-				}
-				if *files && name != "kvrocks" {
-					d.saveAndRestart(r, p)
-				}
-			})
-			if usesDisk {
-				rig.Caption("%s", late)
-				d.figures()
-			}
-		}()
+		})
+		if kind == withMaxDisk {
+			d.weigh()
+		}
+		return d
 	}
+	withDisk := r.Skein.With("--maxdisk", fmt.Sprint(*limitMB*20, "mb"))
+	skein := measure(withDisk, withMaxDisk)
+	peer := measure(r.Skein.Under("sh", "-c", kvrocksScript, *kvrocks), otherServer)
+	slow := measure(withDisk.With("--debug-disk-delay", "100"), withMaxDisk)
+	memory := measure(r.Skein, allInMemory)
+
+	rig.Caption("%v strings of %v random bytes in a control group of %v MB. Client and server share the cores, and each load runs once, for %v.", keys, diskValueBytes, *limitMB, *length)
+	rig.Header("", "Skein", "Kvrocks", "Ratio", "Skein, 100 µs more for each read", "Skein, all in memory")
+	for i, row := range skein.rows {
+		results, others := []float64{row.result, peer.rows[i].result}, rig.Numbers(slow.rows[i].result, memory.rows[i].result)
+		if row.latency {
+			rig.Lower(row.name+", p99 ms", results, others...)
+		} else {
+			rig.Higher(row.name+", thousands a second ↑", results, others...)
+		}
+	}
+	rig.Header("Seconds", "Skein", "Skein, 100 µs more for each read", "Skein, all in memory")
+	rig.Figures("`BGSAVE`", skein.saveSec, slow.saveSec, memory.saveSec)
+	rig.Figures("Restart", skein.restartSec, slow.restartSec, memory.restartSec)
+	rig.Caption("A key of 16 bytes whose value is on the disk takes %.0f bytes of memory.", skein.coldKeyBytes)
 }
+
+// diskKind says where a server keeps its values.
+type diskKind uint8
+
+const (
+	withMaxDisk diskKind = iota
+	allInMemory
+	otherServer
+)
 
 // memoryGroup makes a control group below that of this process, and returns its folder.
 func memoryGroup(limit int64) (dir string) {
@@ -103,6 +115,16 @@ type diskRun struct {
 	s      *rig.Server
 	keys   int
 	length time.Duration
+
+	rows                              []diskRow
+	saveSec, restartSec, coldKeyBytes float64
+}
+
+// diskRow is the rate of a load or, if that is given, its latency.
+type diskRow struct {
+	name    string
+	result  float64
+	latency bool
 }
 
 // diskLoad is some clients that each send pipelines of one depth.
@@ -124,7 +146,7 @@ func (d *diskRun) loads(files func()) {
 	}
 
 	made := 0
-	d.run(time.Hour, diskLoad{name: "New keys, a pipeline of 500", clients: 1, depth: 500, next: func() (int, bool) {
+	d.run(time.Hour, diskLoad{name: "New keys, pipelined", clients: 1, depth: 500, next: func() (int, bool) {
 		if made == d.keys {
 			return -1, false
 		}
@@ -132,21 +154,21 @@ func (d *diskRun) loads(files func()) {
 		return made - 1, true
 	}})
 	d.run(d.length/2, diskLoad{clients: 8, depth: 32, next: hot})
-	d.run(d.length, diskLoad{name: "Hot GET, 50 clients", clients: 50, depth: 1, next: hot})
-	d.run(d.length, diskLoad{name: "Hot GET, 8 pipelines of 32", clients: 8, depth: 32, next: hot})
-	d.run(d.length, diskLoad{name: "Cold GET, one client", clients: 1, depth: 1, next: cold})
-	most := d.run(d.length, diskLoad{name: "Cold GET, 50 clients", clients: 50, depth: 1, next: cold})
-	d.run(d.length, diskLoad{name: "Cold GET, 8 pipelines of 32", clients: 8, depth: 32, next: cold})
-	d.run(d.length, diskLoad{name: "Hot GET beside a third of the cold rate", clients: 1, depth: 1, next: hot, perSecond: 1000},
+	d.run(d.length, diskLoad{name: "Hot `GET`, 50 clients", clients: 50, depth: 1, next: hot})
+	d.run(d.length, diskLoad{name: "Hot `GET`, 8 pipelines of 32", clients: 8, depth: 32, next: hot})
+	d.run(d.length, diskLoad{name: "Cold `GET`, one client", clients: 1, depth: 1, next: cold})
+	most := d.run(d.length, diskLoad{name: "Cold `GET`, 50 clients", clients: 50, depth: 1, next: cold})
+	d.run(d.length, diskLoad{name: "Cold `GET`, 8 pipelines of 32", clients: 8, depth: 32, next: cold})
+	d.run(d.length, diskLoad{name: "Hot `GET` beside a third of the cold rate", clients: 1, depth: 1, next: hot, perSecond: 1000},
 		diskLoad{clients: 10, depth: 1, next: cold, perSecond: most / 3})
 	d.run(d.length, diskLoad{clients: 8, depth: 32, next: zipf})
-	d.run(d.length, diskLoad{name: "Zipf 0.99 with 5% SET, 50 clients", clients: 50, depth: 1, next: zipf})
+	d.run(d.length, diskLoad{name: "Zipf 0.99 with 5 % `SET`, 50 clients", clients: 50, depth: 1, next: zipf})
 	files()
-	d.run(d.length, diskLoad{name: "Cold SET, 50 clients", clients: 50, depth: 1, next: coldSet})
-	d.run(d.length, diskLoad{name: "Cold SET, 8 pipelines of 32", clients: 8, depth: 32, next: coldSet})
+	d.run(d.length, diskLoad{name: "Cold `SET`, 50 clients", clients: 50, depth: 1, next: coldSet})
+	d.run(d.length, diskLoad{name: "Cold `SET`, 8 pipelines of 32", clients: 8, depth: 32, next: coldSet})
 }
 
-// run runs loads side by side, prints the results of the first if that has a name, and returns its rate.
+// run runs loads side by side, records the result of the first if that has a name, and returns its rate.
 func (d *diskRun) run(length time.Duration, loads ...diskLoad) (perSecond float64) {
 	var clients []*diskClient
 	for _, load := range loads {
@@ -154,9 +176,9 @@ func (d *diskRun) run(length time.Duration, loads ...diskLoad) (perSecond float6
 			clients = append(clients, &diskClient{load: load, conn: rig.Must(net.Dial("tcp", d.s.Addr()))})
 		}
 	}
-	began, cpu := time.Now(), d.s.CPUNanos()
+	began := time.Now()
 	rig.Together(clients, func(_ int, c *diskClient) { c.run(began, length) })
-	seconds, cpu := time.Since(began).Seconds(), d.s.CPUNanos()-cpu
+	seconds := time.Since(began).Seconds()
 
 	var millis []float64
 	for _, c := range clients[:loads[0].clients] {
@@ -165,11 +187,12 @@ func (d *diskRun) run(length time.Duration, loads ...diskLoad) (perSecond float6
 	slices.Sort(millis)
 	n := len(millis)
 	requests := float64(n * loads[0].depth)
-	if len(loads) > 1 {
-		cpu = 0
-	}
-	if loads[0].name != "" {
-		rig.Figures(loads[0].name, requests/seconds, millis[n/2], millis[n*99/100], millis[n-1], cpu/1000/requests)
+	switch first := loads[0]; {
+	case first.name == "":
+	case first.perSecond > 0:
+		d.rows = append(d.rows, diskRow{first.name, millis[n*99/100], true})
+	default:
+		d.rows = append(d.rows, diskRow{first.name, requests / seconds / 1000, false})
 	}
 	return requests / seconds
 }
@@ -236,23 +259,22 @@ func (d *diskRun) saveAndRestart(r *rig.Rig, p rig.Program) {
 	began := time.Now()
 	d.s.Do("BGSAVE")
 	d.s.AwaitText("rdb_bgsave_in_progress:0", "INFO", "persistence")
-	rig.Row("BGSAVE", fmt.Sprintf("%.1f s", time.Since(began).Seconds()), "", "", "", "")
+	d.saveSec = time.Since(began).Seconds()
 
 	d.s.Shutdown()
 	began = time.Now()
 	d.s = r.Start(p, "--dir", dir)
-	rig.Row("Restart", fmt.Sprintf("%.1f s", time.Since(began).Seconds()), "", "", "", "")
+	d.restartSec = time.Since(began).Seconds()
 	if keys := d.s.Do("DBSIZE").Int; keys != int64(d.keys) {
 		rig.Check(fmt.Errorf("%d of %d keys are left after the restart", keys, d.keys))
 	}
 	rig.Check(os.Remove(filepath.Join(dir, "dump.rdb")))
 }
 
-// figures prints the state of the file, and then moves all values there to weigh the keys.
-func (d *diskRun) figures() {
+// weigh moves all values to the disk, and measures the keys.
+func (d *diskRun) weigh() {
 	s := d.s
-	rig.Caption("The file takes %.2f times its values", s.Info("disk_file_bytes")/s.Info("disk_used_bytes"))
 	s.Do("CONFIG", "SET", "maxmemory", fmt.Sprint(40*d.keys))
 	rig.Await("all values are on the disk", func() bool { return s.Info("disk_values") == float64(d.keys) })
-	rig.Caption("A cold key of 16 bytes takes %.1f bytes of memory", (s.Info("used_memory")-s.Info("used_memory_startup"))/float64(d.keys))
+	d.coldKeyBytes = (s.Info("used_memory") - s.Info("used_memory_startup")) / float64(d.keys)
 }

@@ -47,8 +47,8 @@ func Lower(name string, results []float64, more ...string) {
 }
 
 // Higher is Lower for a row in which more is better.
-func Higher(name string, results []float64) {
-	Row(slices.Concat([]string{name}, Numbers(results...), []string{ratio(results, true)})...)
+func Higher(name string, results []float64, more ...string) {
+	Row(slices.Concat([]string{name}, Numbers(results...), []string{ratio(results, true)}, more)...)
 }
 
 // ratio divides the first result by the best of the others. It is bold unless the first one leads.
