@@ -13,7 +13,7 @@ import (
 
 // Version is the version of Skein that this source becomes, for builds that know no better:
 // see Release.
-const Version = "0.10.0"
+const Version = "0.11.0"
 
 // RedisVersion returns the version that a program of this name reports without a configuration:
 // valkey-server and valkey-cli report the one that Valkey does.
