@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/bits"
 
+	"github.com/skeindb/skein/internal/base/bitvec"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -50,6 +51,10 @@ func (r *bitRange) each(b []byte, visit func(offset int64) (more bool)) {
 	first, last, ok := r.span(int64(len(b)))
 	n := int64(0)
 	for i := first >> 3; ok && i <= last>>3 && n < r.limit; i++ {
+		if b[i] == r.flip {
+			i += int64(bitvec.Run(b[i:last>>3+1], r.flip)) - 1
+			continue
+		}
 		for rest := b[i] ^ r.flip; rest != 0 && (n < r.limit || !r.inBits); {
 			bit := bits.LeadingZeros8(rest)
 			rest &^= 0x80 >> bit
