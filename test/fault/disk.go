@@ -165,9 +165,9 @@ func (p processFS) fs() *disktest.FS {
 
 // awaitSync takes the time of an fsync. A long one ends within a second of the disk's repair.
 func (p processFS) awaitSync(path string) {
-	if strings.Contains(path, aofDir) {
+	if p.aofSyncs.counts(path) {
 		p.aofSyncs.begin()
-		defer p.aofSyncs.end()
+		defer p.aofSyncs.end(path)
 	}
 	left := syncTime
 	if !p.onlyAOF || strings.HasSuffix(path, ".aof") || strings.HasSuffix(path, ".incr") { // after a full sync, it was opened under a temporary name
