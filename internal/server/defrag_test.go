@@ -16,3 +16,18 @@ func TestDefragmenter(t *testing.T) {
 		INFO stats => active_defrag_key_hits:[1-9]
 		EVAL 'local n = 0 for i = 10, 20000, 10 do if redis.call("GET", i) == string.rep("s", 500) .. i and redis.call("HGET", "h", i) == string.rep("h", 900) .. i then n = n + 1 end end return n' 0 => ^:2000`)
 }
+
+// Goal: the documents that outlast the others of their size do not keep the holes around them.
+func TestDefragmenterMovesIndexes(t *testing.T) {
+	start(t, serverCommand, "--activedefrag", "no", "--active-defrag-ignore-bytes", "1mb", "--active-defrag-cycle-min", "99",
+		"--active-defrag-cycle-max", "99").expect(t, `
+		DBSIZE ~> :0
+		FT.CREATE i SCHEMA text TEXT SORTABLE => OK
+		EVAL 'for i = 1, 10000 do redis.call("HSET", i, "text", string.rep("s", 2000)) end' 0
+		FT.SEARCH i * LIMIT 0 0 => :10000
+		EVAL 'for i = 1, 10000 do if i % 5 == 0 then redis.call("HSET", i, "other", 1) else redis.call("HSET", i, "text", "short") end end' 0
+		INFO memory => allocator_frag_ratio:[3-9]\.
+		CONFIG SET activedefrag yes => OK
+		INFO memory ~> allocator_frag_ratio:1\.[0-4]
+		FT.SEARCH i ss* LIMIT 0 0 => :2000`)
+}

@@ -1,4 +1,4 @@
-// Package defrag returns the holes in the heap to the system. It walks the keyspace in the background
+// Package defrag returns the holes in the heap to the system. It walks the keyspace and the search indexes in the background
 // and moves data out of sparse spans (mem.Compact), one slot and a bounded amount of work at a time.
 package defrag
 
@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
+	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -21,8 +22,9 @@ type Defragmenter struct {
 	config *config.Config
 	wake   chan struct{}
 
-	// Urgency must be set before Run and Tick.
+	// Urgency must be set before Run and Tick, and Indexes before Run.
 	Urgency Urgency
+	Indexes func() []Index
 
 	percent                          atomic.Int64 // of one processor that the walk may use; 0 between walks
 	hits, misses, keyHits, keyMisses atomic.Int64
@@ -38,6 +40,12 @@ type Urgency interface {
 	Progress(done float64)
 	// Ended is called after an urgent walk. whole says that it was urgent from its start.
 	Ended(whole bool)
+}
+
+// Index is data outside the keyspace. It takes its own locks, and may have been freed.
+type Index interface {
+	// Relocate works until m's budget is spent, and reports whether it has offered all allocations.
+	Relocate(m *ds.Mover) (done bool)
 }
 
 // New returns a Defragmenter. Its owner calls Run once and Tick regularly.
@@ -120,7 +128,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// walk visits every slot of every database once, and returns how many bytes it has moved.
+// walk visits every slot of every database and every index once, and returns how many bytes it has moved.
 func (d *Defragmenter) walk(ctx context.Context, percent int64, urgent bool) (moved int64) {
 	e, began := d.engine, time.Now()
 	d.percent.Store(percent)
@@ -145,13 +153,20 @@ func (d *Defragmenter) walk(ctx context.Context, percent int64, urgent bool) (mo
 			e.Store.Unlock(0)
 		}
 		for slot := e.Store.DB(i).NextOccupied(0); slot < store.Slots; {
-			if ctx.Err() != nil || !d.allowed() && p.keysLeft == 0 {
+			if p.stopped(ctx) {
 				return at.Bytes
 			}
 			if d.step(i, uint16(slot), &at) {
 				slot = e.Store.DB(i).NextOccupied(slot + 1)
 			}
 			p.pause(ctx, &at)
+		}
+	}
+
+	for _, x := range d.Indexes() {
+		at.Begin()
+		for done := false; !done && !p.stopped(ctx); p.pause(ctx, &at) {
+			done = d.stepIndex(x, &at.Mover)
 		}
 	}
 	return at.Bytes
@@ -168,7 +183,7 @@ func (d *Defragmenter) step(db int, slot uint16, at *store.Defrag) (done bool) {
 		return true
 	}
 	before := *at
-	at.Budget = int(min(d.config.ActiveDefragMaxScanFields.Get(), maxStep))
+	at.Budget = d.budget()
 	done = e.Store.DB(db).DefragStep(slot, at)
 	e.Store.Unlock(slot)
 	d.hits.Add(at.Moved - before.Moved)
@@ -176,6 +191,21 @@ func (d *Defragmenter) step(db int, slot uint16, at *store.Defrag) (done bool) {
 	d.keyHits.Add(at.KeysMoved - before.KeysMoved)
 	d.keyMisses.Add(at.KeysKept - before.KeysKept)
 	return done
+}
+
+// stepIndex works on an index and reports whether it is finished.
+func (d *Defragmenter) stepIndex(x Index, m *ds.Mover) (done bool) {
+	before := *m
+	m.Budget = d.budget()
+	m.Resume()
+	done = x.Relocate(m)
+	d.hits.Add(m.Moved - before.Moved)
+	d.misses.Add(m.Kept - before.Kept)
+	return done
+}
+
+func (d *Defragmenter) budget() int {
+	return int(min(d.config.ActiveDefragMaxScanFields.Get(), maxStep))
 }
 
 // pacer keeps a walk within its share of a processor.
@@ -187,6 +217,11 @@ type pacer struct {
 
 	// keysLeft is how many keys were still to be visited when the walk became urgent, 0 if it has not.
 	keysLeft, keysBefore int64
+}
+
+// stopped reports whether the walk must end early.
+func (p *pacer) stopped(ctx context.Context) bool {
+	return ctx.Err() != nil || (!p.d.allowed() && p.keysLeft == 0)
 }
 
 // hurry makes the rest of the walk urgent.

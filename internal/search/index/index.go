@@ -3,7 +3,7 @@
 // from any goroutine.
 //
 // Read index.go and record.go (the data), batch.go (analysis), commit.go (changes), reader.go (snapshots), search.go,
-// then the clauses in match.go, terms.go, proximity.go, numbers.go and vectors.go, score.go, pages.go and upkeep.go.
+// then the clauses in match.go, terms.go, proximity.go, numbers.go and vectors.go, score.go, pages.go, upkeep.go and relocate.go.
 //
 // # Design
 //

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
 	"github.com/skeindb/skein/internal/testkit/testseed"
@@ -177,7 +178,7 @@ func interrupt(x *Index, r *Request, write func()) (wait func()) {
 }
 
 // Random queries must find what a scan finds, although a batch of random changes is committed in the middle of
-// each. Two indexes that share the documents must give the same scores and order as one.
+// each, and a part of the index moves. Two indexes that share the documents must give the same scores and order as one.
 func TestAgainstScan(t *testing.T) {
 	m := &model{rand.New(rand.NewPCG(testseed.Get(t), 0)), map[string]*modelDoc{}}
 	whole, halves := newIndex(t, modelFields), [2]*Index{newIndex(t, modelFields), newIndex(t, modelFields)}
@@ -192,7 +193,16 @@ func TestAgainstScan(t *testing.T) {
 	if testlimit.Short() {
 		rounds = 200
 	}
+	mover := ds.Mover{Always: true}
+	move := func(budget int) {
+		mover.Resume()
+		mover.Budget = budget
+		if whole.Relocate(&mover) {
+			mover.Begin()
+		}
+	}
 	for round := range rounds {
+		move(m.IntN(4000))
 		q, matches := m.clause(m.IntN(4))
 		if m.IntN(5) == 0 {
 			q = fmt.Sprintf("(%s)=>[KNN %d @v $v]", q, m.IntN(30))
@@ -223,7 +233,10 @@ func TestAgainstScan(t *testing.T) {
 				put(halves[i%2], m.docs[key].Doc)
 			}
 		}
-		wait := interrupt(whole, r, func() { must(b.Commit()) })
+		wait := interrupt(whole, r, func() {
+			must(b.Commit())
+			move(4000)
+		})
 		got := search(whole, r)
 		if wait(); got.Total != total || !slices.Equal(keys(got), want) {
 			t.Fatalf("%s by %v:\ngot  %d %v\nwant %d %v", q, r.Order, got.Total, keys(got), total, want)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/procs"
 	"github.com/skeindb/skein/internal/base/yield"
+	"github.com/skeindb/skein/internal/command/defrag"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/store"
@@ -89,6 +90,14 @@ func (cat *Catalog) plan(ctx context.Context) []chore {
 		return scans
 	}
 	return others
+}
+
+// Movable returns all indexes, including the second ones, for the defragmenter.
+func (cat *Catalog) Movable() (all []defrag.Index) {
+	for _, x := range cat.state.Load().all {
+		all = append(all, x.Index)
+	}
+	return all
 }
 
 // deletions is what Run remembers about the size of an index.

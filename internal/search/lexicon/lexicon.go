@@ -17,6 +17,10 @@ type Lexicon struct {
 	terms  offheap.Slab[term]
 	byName offheap.Lookup
 	order  offheap.Sorted[Entry]
+
+	// Relocate goes on at this term, and at this array of its chunks.
+	movingTerm  uint32
+	movingArray int
 }
 
 // Most terms are rare, so a term and a short list are one allocation:
@@ -125,6 +129,29 @@ func (l *Lexicon) before(name []byte) func(Entry) bool {
 
 // From returns a view of some of the terms from a name on, in order. It is empty only if there are none.
 func (l *Lexicon) From(name []byte) []Entry { return offheap.From(l.Arena, &l.order, l.before(name)) }
+
+// Relocate offers the lexicon's memory to the defragmenter, as parts of m.
+func (l *Lexicon) Relocate(m *ds.Mover) (done bool) {
+	return l.byName.Relocate(l.Arena, m) && offheap.Relocate(l.Arena, &l.order, m) && m.Run(func() bool { return l.relocateTerms(m) })
+}
+
+func (l *Lexicon) relocateTerms(m *ds.Mover) (done bool) {
+	if !m.Resumed() {
+		l.movingTerm, l.movingArray = 1, 0
+	}
+	moveRun := func(c *chunk) { c.ref = l.Arena.Move(m, c.ref) }
+	for m.Budget > 0 && l.movingTerm <= l.terms.Last() {
+		t := l.terms.At(l.movingTerm)
+		if t.flags&chunked != 0 && l.movingArray < l.chunks(t).Arrays() {
+			offheap.RelocateArray(l.Arena, l.chunks(t), l.movingArray, m, moveRun)
+			l.movingArray++
+			continue
+		}
+		t.setRef(l.Arena.Move(m, t.ref()))
+		l.movingTerm, l.movingArray = l.movingTerm+1, 0
+	}
+	return l.movingTerm > l.terms.Last()
+}
 
 // Free empties the lexicon.
 func (l *Lexicon) Free() {
