@@ -92,7 +92,7 @@ func TestRecall(t *testing.T) {
 	}
 }
 
-// Writers swap the tags of pairs of documents, with and without new vectors. Every query must see each pair once.
+// Writers swap the tags of pairs of documents, with and without new vectors, and move the index's memory. Every query must see each pair once.
 func TestConcurrentBatchesAreSeenWhole(t *testing.T) {
 	const pairs = 1100
 	x := newIndex(t, "t TAG v VECTOR HNSW 8 TYPE FLOAT32 DIM 8 DISTANCE_METRIC L2 EF_CONSTRUCTION 20")
@@ -106,12 +106,17 @@ func TestConcurrentBatchesAreSeenWhole(t *testing.T) {
 	}
 	var wg sync.WaitGroup
 	var writes atomic.Int32
+	var moving sync.Mutex
 	for i := range uint64(4) {
 		wg.Go(func() {
 			for r := rand.New(rand.NewPCG(i, 0)); writes.Load() < 1000; {
 				if i%2 == 0 {
 					write(r, r.IntN(pairs))
-					writes.Add(1)
+					if writes.Add(1)%50 == 0 {
+						moving.Lock()
+						moveAll(x)
+						moving.Unlock()
+					}
 					continue
 				}
 				v, _ := randomVector(r)
