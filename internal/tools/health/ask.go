@@ -32,8 +32,7 @@ type source struct {
 	refuses    string            // why its cluster state is fail; "" if it is ok
 	recovering bool              // it has restarted, and answers LOADING until it has compared its data
 	refusals   []refusal
-	outsider   bool   // it is not a member of the cluster that is watched
-	formerlyOf string // the port of the primary that lists it as a former replica, while that is the only reason to ask it
+	outsider   bool // it is not a member of the cluster that is watched
 
 	password     bool // it requires a password
 	noMasterAuth bool // it is a replica without a link and without masterauth

@@ -74,6 +74,7 @@ func (e *examination) run() []Finding {
 			e.resources(n)
 			e.switchedOff(n)
 			e.valuesOnDisk(n)
+			e.absentReplicas(n)
 			e.compressedInUse(n)
 		}
 	}

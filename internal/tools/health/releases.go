@@ -39,14 +39,16 @@ func (e *examination) releases() {
 	}
 }
 
+// newerData says what makes a primary need a version of the RDB format that not all servers read.
+var newerData = map[int64]string{
+	12: "hash fields that expire",
+	13: "streams with idempotent producers",
+	14: "arrays, or streams that use XNACK",
+	17: "set members that expire, keys that BLESS protects, or count-min sketches with a CELL_SIZE",
+}
+
 // formats reports the replicas that cannot hold the data of their primaries.
 func (e *examination) formats() {
-	features := map[int64]string{
-		12: "hash fields that expire",
-		13: "streams with idempotent producers",
-		14: "arrays, or streams that use XNACK",
-		17: "set members that expire, keys that BLESS protects, or count-min sketches with a CELL_SIZE",
-	}
 	for _, n := range e.p.Nodes {
 		i := slices.IndexFunc(e.p.Nodes, func(other *Node) bool { return other.ID == n.Primary })
 		if !n.Replica || !n.Up || i < 0 {
@@ -55,7 +57,7 @@ func (e *examination) formats() {
 		primary := e.p.Nodes[i]
 		needed, reads := number(primary.info["rdb_version_needed"]), int64(compat.RDBVersionOf(n.info))
 		if reads != 0 && reads < needed {
-			e.add(atRisk, n, fmt.Sprintf("%s runs %s, which cannot hold all data of primary %s: that has %s", n.title(), n.Kind, primary.Addr, features[needed]),
+			e.add(atRisk, n, fmt.Sprintf("%s runs %s, which cannot hold all data of primary %s: that has %s", n.title(), n.Kind, primary.Addr, newerData[needed]),
 				"Upgrade the replica, or remove that data. Until then, the replica cannot sync.", "")
 		}
 	}

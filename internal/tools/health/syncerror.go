@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/reasons"
 )
@@ -67,4 +68,21 @@ func (e *examination) failedSync(n *Node, failure syncError) {
 		advice = failure.at.diskAdvice("Free space on the disk of " + failure.at.Addr + ". The replica tries again by itself. To see the " + side + "'s events")
 	}
 	e.add(degraded, n, text, advice, e.cli(failure.at, failure.at.diagnosis()))
+}
+
+// absentReplicas reports the replicas that keep failing to sync with a server outside a cluster, and have no link at present.
+// It does not ask them, because another server may have their address by now, and must not get the password.
+func (e *examination) absentReplicas(primary *Node) {
+	for name := range strings.FieldsSeq(primary.info["failing_replicas"]) {
+		colon := strings.LastIndexByte(name, ':') // an IPv6 address has no brackets
+		addr := net.JoinHostPort(name[:max(colon, 0)], name[colon+1:])
+		if e.p.Cluster || e.p.ByID(addr) != nil {
+			continue
+		}
+		text := fmt.Sprintf("Replica %s has failed to sync with %s, and has no link", addr, primary.Addr)
+		if data := newerData[number(primary.info["rdb_version_needed"])]; data != "" {
+			text += ". That server has " + data + ", which older servers cannot hold"
+		}
+		e.add(atRisk, primary, text, "Read the replica's log, or give its address to skein status. If you have removed it, this finding ends by itself.", "")
+	}
 }

@@ -180,9 +180,6 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 				wanted = p.buildFrom(&source{addr: w.o.Seeds[0], table: table}, w.at, asked)
 			}
 		}
-		if len(wanted) == 0 && !p.Cluster && !w.o.Brief {
-			wanted = w.formerReplicas(p, asked)
-		}
 		last = p
 	}
 	w.markSeeds(p)

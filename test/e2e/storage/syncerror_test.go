@@ -113,28 +113,18 @@ func TestOutageOfAReplicaIsNoFailedSync(t *testing.T) {
 	}
 }
 
-// Goal: outside a cluster, the primary's address is enough to find a replica that cannot sync, but not one that has been removed.
-func TestStatusFindsAStandaloneReplicaWithoutALink(t *testing.T) {
+// Goal: outside a cluster, the primary's address is enough to learn of a replica that cannot read its data, until that has synced.
+func TestStatusNamesAStandaloneReplicaThatKeepsFailing(t *testing.T) {
 	t.Parallel()
 	primary := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "0")
-	var replicas []*proc.Node
-	for range 3 {
-		replica := proc.StartNode(t, proc.Skein(t))
-		replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
-		proc.WaitForSync(t, primary, replica)
-		replicas = append(replicas, replica)
-	}
-	replicas[0].Kill()
-	replicas[1].Must("REPLICAOF", "NO", "ONE")
-	proc.Wait(t, proc.Patience, "two links to end", func() string {
-		if former := primary.Info("replication")["former_replicas"]; len(strings.Fields(former)) != 2 {
-			return "former_replicas: " + former
-		}
-		return ""
-	})
-	e2e.AwaitSkein(t, 0, "Healthy", "status", primary.Addr())
+	primary.Must("SELECT", "5")
+	primary.Must("SADDEX", "set", "EX", "1000", "MEMBERS", "1", "a")
+	replica := proc.StartNode(t, proc.Skein(t), "--databases", "1")
+	replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
+	e2e.AwaitSkein(t, 1, "Replica "+replica.Addr()+" has failed to sync with "+primary.Addr()+", and has no link", "status", primary.Addr())
 
-	replicas[2].Must("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
-	replicas[2].Must("CLIENT", "KILL", "TYPE", "master")
-	e2e.AwaitSkein(t, 1, "Replica "+replicas[2].Addr()+" has", "status", primary.Addr())
+	primary.Must("FLUSHALL")
+	proc.WaitForSync(t, primary, replica)
+	replica.Kill()
+	e2e.AwaitSkein(t, 0, "Healthy", "status", primary.Addr())
 }

@@ -150,7 +150,7 @@ func (r *Replicas) remove(p *peer) (orphan *peer) {
 	if i >= 0 {
 		r.peers = slices.Delete(r.peers, i, i+1)
 		r.npeers.Add(-1)
-		p.noteEndLocked()
+		p.noteOutcomeLocked()
 		if len(r.peers) == 0 {
 			r.noPeers = r.clock.Now()
 		}
@@ -233,7 +233,7 @@ func (p *peer) serveContinue(c *command.Ctx, rd *changelog.Reader, h *changelog.
 		p.state = peerLoading
 	default: // PSYNC itself says what it has
 		p.state = peerOnline
-		p.noteOnlineLocked()
+		p.noteOutcomeLocked()
 		pos, _ := r.log.ReaderLag(rd)
 		p.ackOff.Store(pos)
 		p.progress.Report(&r.lag.stream, pos, false, now)
@@ -322,7 +322,7 @@ func (p *peer) ack(off, fack int64, busy, declines bool) {
 	loaded := (was == peerBeside || was == peerLoading) && p.start.At(off).Covers(p.start)
 	if loaded {
 		p.state = peerOnline
-		p.noteOnlineLocked()
+		p.noteOutcomeLocked()
 	}
 	if p.state == peerOnline { // an earlier offset would be one of its old data
 		p.ackOff.Store(max(p.ackOff.Load(), off))
