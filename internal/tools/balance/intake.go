@@ -50,12 +50,18 @@ func (in *Intake) Excess() int64 {
 	if !n.UsesDisk() {
 		return excess
 	}
-	return max(excess, in.ownUnmovable+in.Unmovable-in.Limit)
+	return max(excess, in.unmovableExcess())
 }
+
+func (in *Intake) unmovableExcess() int64 { return in.ownUnmovable + in.Unmovable - in.Limit }
 
 // Shortage returns the excess, and what the node can evict.
 func (in *Intake) Shortage() Shortage {
 	s := Shortage{Node: in.Node, Added: in.Added, Excess: in.Excess()}
+	if in.Node.UsesDisk() && in.unmovableExcess() > 0 {
+		s.ofMemory = true
+		return s
+	}
 	for _, db := range slices.Sorted(maps.Keys(in.Keys)) {
 		if bytes := in.Keys[db].Evictable(in.Policy(db)); bytes > 0 {
 			s.Evictable += bytes

@@ -1,6 +1,8 @@
 package balance
 
 import (
+	"slices"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/valuefile"
 )
@@ -8,26 +10,56 @@ import (
 // A node with maxdisk has two limits: one for all its data, and its memory for the part that cannot move to the disk.
 // That part may be a single queue among millions of keys, so no sample can tell its size.
 
-// addUnmovable counts that part of some keys, whose sizes it is given. Of another server's keys it counts only those that are
-// too large for the disk.
+// addUnmovable counts that part of some keys, whose sizes it is given.
 func (p *probe) addUnmovable(db int, keys, sizes []resp.Reply) error {
-	least := int64(valuefile.MaxValue)
+	measure := p.guessUnmovable
 	if p.node.KnowsMaxDisk() {
-		commands := make([][]string, len(keys))
-		for i, key := range keys {
-			commands[i] = []string{"MEMORY", "UNMOVABLE", key.Text()}
+		measure = p.askUnmovable
+	}
+	return measure(keys, sizes, func(i int, bytes int64) { p.usage[db].unmovable[p.slotOf(db, keys[i].Str)] += float64(bytes) })
+}
+
+func (p *probe) askUnmovable(keys, _ []resp.Reply, add func(key int, bytes int64)) error {
+	commands := make([][]string, len(keys))
+	for i, key := range keys {
+		commands[i] = []string{"MEMORY", "UNMOVABLE", key.Text()}
+	}
+	replies, err := p.ask(commands)
+	if err != nil {
+		return err
+	}
+	for i, reply := range replies {
+		add(i, reply.Int)
+	}
+	return nil
+}
+
+// guessUnmovable is for a server without maxdisk. It goes by the encodings of the larger keys, and takes all others to be movable.
+func (p *probe) guessUnmovable(keys, sizes []resp.Reply, add func(key int, bytes int64)) error {
+	const smallBytes, stubBytes, fewFields = 8 << 10, 26, 16 // as in the manual's table of what moves
+	var commands [][]string
+	var doubtful []int
+	for i, key := range keys {
+		switch size := sizes[i].Int; {
+		case size > valuefile.MaxValue:
+			add(i, size)
+		case size > smallBytes:
+			doubtful = append(doubtful, i)
+			commands = append(commands, []string{"OBJECT", "ENCODING", key.Text()}, []string{"HLEN", key.Text()})
+		default:
+			add(i, min(size, int64(len(key.Str))+stubBytes))
 		}
-		var err error
-		sizes, err = p.ask(commands)
-		if err != nil {
-			return err
-		}
-		least = 0
+	}
+	replies, err := p.ask(commands)
+	if err != nil {
+		return err
 	}
 
-	for i, key := range keys {
-		if sizes[i].Int > least {
-			p.usage[db].unmovable[p.slotOf(db, key.Str)] += float64(sizes[i].Int)
+	for n, i := range doubtful {
+		encoding, fields := replies[2*n].Text(), replies[2*n+1].Int
+		inOneRecord := slices.Contains([]string{"raw", "listpack", "listpackex", "intset"}, encoding) || (fields > 0 && fields <= fewFields)
+		if !inOneRecord {
+			add(i, sizes[i].Int)
 		}
 	}
 	return nil

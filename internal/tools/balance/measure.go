@@ -178,8 +178,8 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 	if p.names {
 		u.names = p.newNameUsage()
 	}
-	if u.strings != nil || u.names != nil {
-		p.conn.Ask(replyTime, "CLIENT", "NO-TOUCH", "ON") // if this is refused, STRLEN and HKEYS count as a use of each key
+	if u.strings != nil || u.names != nil || p.unmovable {
+		p.conn.Ask(replyTime, "CLIENT", "NO-TOUCH", "ON") // if this is refused, STRLEN, HLEN and HKEYS count as a use of each key
 	}
 	for cursor, done := "0", false; !done; done = cursor == "0" {
 		page, err := p.conn.Ask(replyTime, "SCAN", cursor, "COUNT", "1000")

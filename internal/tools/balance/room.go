@@ -19,6 +19,9 @@ type Shortage struct {
 	Evictable     int64  // the bytes that it can free
 	Databases     []int  // where those are
 	lacks         string // a setting by which some of the keys are compressed at their source
+	// ofMemory says that what cannot move to the disk is too much. Nothing is Evictable then, because a key whose value is on
+	// the disk frees little memory, and the node might evict all of those in vain.
+	ofMemory bool
 }
 
 func (s Shortage) String() string {
@@ -109,7 +112,9 @@ func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []
 		return nil, err
 	}
 	for i := range all {
-		s.findEvictable(&all[i])
+		if !all[i].ofMemory {
+			s.findEvictable(&all[i])
+		}
 	}
 	return all, s.unreadNames()
 }
@@ -171,7 +176,7 @@ func (s *survey) add(ctx context.Context, ids []string) error {
 // evicted until their slot has arrived, so an unsharded database must fit as a whole.
 func (s *survey) findEvictable(short *Shortage) {
 	in, pins := NewIntake(short.Node), s.p.Pins()
-	in.Added = short.Added
+	in.Added, in.ownUnmovable = short.Added, 0
 	for db, u := range s.probes[in.Node.ID].usage {
 		in.addKeys(db, u.all.total(), u.expiring.total())
 	}

@@ -20,6 +20,9 @@ func (n *Node) DiskRoom() int64 {
 	if !n.UsesDisk() {
 		return 0
 	}
+	if n.info["disk_write_failing"] == "1" {
+		return number(n.info["disk_used_bytes"])
+	}
 	capacity := number(n.info["disk_capacity_bytes"])
 	return capacity - min(n.MemoryLimit()/16, capacity/2)
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/search/indexdefs"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/indexcopy"
@@ -108,9 +107,6 @@ func (r *round) readDefinitions(ctx context.Context, s *shard, from *transfer.Co
 	return nil
 }
 
-// A sample of a database ends at this many keys or bytes.
-const sampleKeys, sampleBytes = 500, 8 << 20
-
 // weigh adds the databases of a shard, with the memory that they will take.
 func (r *round) weigh(ctx context.Context, s *shard, scale *keysize.Scale, from *transfer.Contents) error {
 	l, err := r.from.open(ctx, s.addr)
@@ -123,6 +119,7 @@ func (r *round) weigh(ctx context.Context, s *shard, scale *keysize.Scale, from 
 		return err
 	}
 	counts := client.Keyspace(info, "keys")
+	var samples []*sampled
 	for db, n := range counts {
 		if db -= r.from.db; r.from.oneDB && db != 0 {
 			continue
@@ -135,90 +132,17 @@ func (r *round) weigh(ctx context.Context, s *shard, scale *keysize.Scale, from 
 			d.CountIndexes(n, dataset.MemoryOf(info).Indexes, from.Indexes.Swap(r.to.db, r.from.db), counts)
 		}
 		if scale != nil || len(r.from.pins) > 0 {
-			if err := sample(l, db, n, scale, d); err != nil {
+			one := &sampled{db: db, into: d, names: map[string]bool{}}
+			if err := one.take(l, n, scale); err != nil {
 				return err
 			}
+			samples = append(samples, one)
 		}
 	}
-	return nil
-}
-
-// sample measures some of the n keys of a database, and estimates the others. It errs on the low side, so that
-// a few large keys do not make an import seem impossible.
-func sample(l *link, db int, n int64, scale *keysize.Scale, d *transfer.Database) error {
-	var sizes, unmovable []int64
-	var texts []sampledValue
-	read := 0
-	err := scan(l, db, func(names []string) error {
-		for _, name := range names {
-			v, err := l.in(db)("DUMP", name)
-			if slotHasMoved(err) {
-				return fmt.Errorf("%s: DUMP: %w", l.RemoteAddr(), err)
-			} else if err != nil {
-				return fmt.Errorf("%s: DUMP: %v", l.RemoteAddr(), err)
-			}
-			size := int64(len(name) + len(v.Str))
-			if scale != nil {
-				_, size, _ = scale.Measure([]byte(name), v.Str, 0) // 0 if the key has gone
-				unmovable = append(unmovable, min(scale.Unmovable(), size))
-				if text, isString := scale.Compressible(); len(text) > 0 {
-					texts = append(texts, sampledValue{[]byte(name), slices.Clone(text), size, isString})
-				}
-			}
-			d.Bytes[int(hashslot.Slot([]byte(name)))] += size
-			if sizes, read = append(sizes, size), read+len(v.Str); len(sizes) == sampleKeys || read > sampleBytes {
-				return errEnough
-			}
-		}
+	if scale == nil {
 		return nil
-	})
-	d.UnmovableBytes += estimateSum(unmovable, n)
-	if !errors.Is(err, errEnough) {
-		addCompressible(d, texts, nil, 0)
-		return err
 	}
-	slices.Sort(sizes)
-	typical, others := sizes[:len(sizes)*98/100], float64(max(n-int64(len(sizes)), 0))/float64(len(sizes))
-	addCompressible(d, texts, sizes[len(typical):], others)
-	var sum float64
-	for _, size := range typical {
-		sum += float64(size)
-	}
-	perSlot := sum * others / hashslot.Count
-	for slot := range hashslot.Count {
-		d.Bytes[slot] += int64(perSlot)
-	}
-	return nil
-}
-
-// estimateSum returns the sum of n numbers from a sample, whose largest stand only for themselves.
-func estimateSum(sample []int64, n int64) (sum int64) {
-	slices.Sort(sample)
-	others := float64(max(n-int64(len(sample)), 0)) / float64(max(len(sample), 1))
-	for i, x := range sample {
-		sum += x
-		if i < len(sample)*98/100 {
-			sum += int64(others * float64(x))
-		}
-	}
-	return sum
-}
-
-type sampledValue struct {
-	name, value []byte
-	size        int64
-	isString    bool
-}
-
-// addCompressible tells d of sampled values. Each also stands for some others, apart from one for each of the largest sizes.
-func addCompressible(d *transfer.Database, texts []sampledValue, largest []int64, others float64) {
-	for _, s := range texts {
-		weight := 1 + others
-		if i := slices.Index(largest, s.size); i >= 0 {
-			weight, largest = 1, slices.Delete(largest, i, i+1)
-		}
-		d.AddCompressible(int(hashslot.Slot(s.name)), s.name, s.value, s.isString, s.size, weight)
-	}
+	return addMissedKeys(l, info, samples)
 }
 
 // define gives the target the origin's present functions and search indexes, and returns the plan for that.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // preflight finds out, before anything is written, whether the import can succeed. It changes no
@@ -141,7 +142,7 @@ func (r *round) tryDatabase(ctx context.Context, from *link, to *writer, db int)
 	}
 	unused := name + ":" + rand.Text()
 	writes := [][]string{{"UNLINK", unused}}
-	if !payload.Null { // with an expiry in the past, RESTORE checks the payload and stores nothing
+	if !payload.Null && len(payload.Str) <= transfer.LargestTrial { // with an expiry in the past, RESTORE checks the payload and stores nothing
 		writes = append(writes, []string{"RESTORE", unused, "1", string(payload.Str), "ABSTTL"})
 	}
 	judge := func(i int, v resp.Reply) {

@@ -146,7 +146,7 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 	if n.largest = max(n.largest, size); k.Type.Kind() == rdb.KindModule {
 		copy(f.module[:], k.Body)
 	}
-	if old, ok := n.samples[f]; !ok || size < len(old.payload)/2 {
+	if old, ok := n.samples[f]; size <= transfer.LargestTrial && (!ok || size < len(old.payload)/2) {
 		n.samples[f] = sample{string(k.Name), rdb.AppendPayload(nil, k.Type, k.Body)}
 	}
 }
@@ -262,7 +262,13 @@ func (r *restore) check() error {
 			return err
 		}
 	}
-	for _, s := range n.samples { // a server decodes a value that has expired, and does not store it
+	return nil
+}
+
+// checkValues returns an error if the target cannot read a format. A server decodes a value that has expired, and does not store it.
+func (r *restore) checkValues() error {
+	t := r.target
+	for _, s := range r.needs.samples {
 		_, err := t.Ask(t.markerNode(0), "RESTORE", "{"+markerKey+"}check", "1", string(s.payload), "ABSTTL")
 		if r.passing(err) || client.HasCode(err, "NOPERM") {
 			r.warn("the target could not be asked whether it can read all types of values")

@@ -304,7 +304,11 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source, loans string
 	if r.plan == nil {
 		return nil, err
 	}
-	return users, errors.Join(err, r.check())
+	err = errors.Join(err, r.check())
+	if err == nil {
+		err = r.checkValues()
+	}
+	return users, err
 }
 
 // targetSettings returns the settings for the parts that do not record their own, or nil for the defaults.

@@ -14,6 +14,10 @@ import (
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
+// LargestTrial is the size of the largest value with which a tool checks that the target can read a format. A cache evicts keys
+// to receive it.
+const LargestTrial = 1 << 20
+
 // room is a primary in the check for room, which is that of slot moves (balance.Intake).
 type room struct {
 	balance.Intake

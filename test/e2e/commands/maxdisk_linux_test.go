@@ -59,6 +59,13 @@ func TestToolsKnowAboutMaxDisk(t *testing.T) {
 	}
 	skeinSays(t, false, "for keys and large collections", "import", "--now", "--stopped", "redis://"+queues.Addr(), "redis://"+fresh.Addr())
 
+	queues.Must("FLUSHALL")
+	for i := range pages {
+		queues.Must("RPUSH", "queue", page(i))
+	}
+	queues.Must("EVAL", "for i = 1, 100000 do redis.call('SET', i, i) end return 1", 0) // so that no sample has the queue
+	skeinSays(t, false, "for keys and large collections", "import", "--now", "--stopped", "redis://"+queues.Addr(), "redis://"+fresh.Addr())
+
 	replica.Must("CONFIG", "SET", "maxdisk", "0")
 	skeinSays(t, false, "has maxdisk, but its replica "+replica.Addr()+" does not. The data takes", "status", a.Addr())
 	replica.Must("CONFIG", "SET", "maxdisk", "128mb")
@@ -75,6 +82,8 @@ func TestToolsKnowAboutMaxDisk(t *testing.T) {
 	pushQueue(a, "{b}queue", 600) // one key among thousands, which fits into the target only without its own queue
 	pushQueue(b, "{a}queue", 600)
 	skeinSays(t, false, "for keys and large collections", move...)
+	b.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	skeinSays(t, false, "cannot evict enough keys", move...)
 	b.Must("DEL", "{a}queue")
 	skeinSays(t, true, "", move...)
 	checkPages(t, b)
@@ -139,5 +148,23 @@ func TestASlowDiskDoesNotHoldUpASharedLink(t *testing.T) {
 	}
 	if got := <-cold; got.Val() != page(0) {
 		t.Errorf("the cold key: %.20q, %v", got.Val(), got.Err())
+	}
+}
+
+// Goal: the checks before a restore send no value for which a cache has to evict.
+func TestARefusedRestoreEvictsNothing(t *testing.T) {
+	t.Parallel()
+	source := proc.StartNode(t, proc.Skein(t), "--rdbcompression", "no")
+	for i := range 1500 {
+		source.Must("RPUSH", "queue", page(i))
+	}
+	source.Must("SAVE")
+	cache := proc.StartNode(t, proc.Skein(t), "--maxmemory", "10mb", "--maxmemory-policy", "allkeys-lru")
+	for i := range 300 {
+		cache.Must("SET", i, page(i))
+	}
+	skeinSays(t, false, "maxmemory", "restore", "--yes", "--merge", source.Path("dump.rdb"), "redis://"+cache.Addr())
+	if evicted := cache.InfoInt("stats", "evicted_keys"); evicted != 0 {
+		t.Errorf("%d keys were evicted", evicted)
 	}
 }
