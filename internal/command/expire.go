@@ -47,6 +47,11 @@ func (c *Ctx) ExpireObj(o *store.Obj) {
 	}
 }
 
+// LeavesToCycle reports whether a command that only reads should pass over an expired key, because deleting it would wait for the disk.
+func (c *Ctx) LeavesToCycle(o *store.Obj) bool {
+	return o.ExpiryReadsDisk(c.Now) && c.Spec != nil && c.Spec.Flags&(Write|MayReplicate) == 0
+}
+
 // Removing calls BeforeRemoval, if that is set.
 func (e *Env) Removing(o *store.Obj) {
 	if e.BeforeRemoval != nil {

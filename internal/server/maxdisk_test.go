@@ -348,6 +348,8 @@ func TestExpiryDoesNotWaitForTheDisk(t *testing.T) {
 	release := n.hold("read")
 	n.do("PEXPIRE", "{k}saved", "1")
 	n.do("BGSAVE")
+	n.await("the key has expired", func() bool { return n.do("EXISTS", "{k}saved").Int == 0 })
+	n.do("SCAN", "0", "COUNT", "1000")
 	n.do("DEBUG", "SET-ACTIVE-EXPIRE", "1")
 
 	for i := range int64(3) {
@@ -356,6 +358,30 @@ func TestExpiryDoesNotWaitForTheDisk(t *testing.T) {
 	}
 	release()
 	n.await("the others expire", func() bool { return n.info("expired_subkeys") == hashes && n.info("expired_keys") == 4 })
+}
+
+// Goal: expiry reads no value in vain, although there are more than can wait for it in memory.
+func TestExpiryReadsEachValueAboutOnce(t *testing.T) {
+	n := startDiskNode(t)
+	n.do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
+	const hashes = 6000
+	for i := range hashes {
+		key := strconv.Itoa(i)
+		n.pipeline([]string{"HSET", key, "stays", strings.Repeat("v", 60), "goes", "v"}, []string{"HPEXPIRE", key, "1", "FIELDS", "1", "goes"})
+	}
+	n.chill(hashes)
+	var reads atomic.Int64
+	n.disk.Before(func(op string) error {
+		if op == "read" {
+			reads.Add(1)
+		}
+		return nil
+	})
+	n.do("DEBUG", "SET-ACTIVE-EXPIRE", "1")
+	n.await("all fields expire", func() bool { return n.info("expired_subkeys") == hashes })
+	if late := n.info("disk_waits_under_lock"); reads.Load() > hashes*21/20 || late > hashes/100 {
+		t.Errorf("%d reads, %d of them under a lock", reads.Load(), late)
+	}
 }
 
 func TestWritersWaitForASlowDiskWhileReadersGoOn(t *testing.T) {

@@ -1,7 +1,7 @@
 // Package expire deletes expired keys and hash fields that no command accesses. Commands delete those
 // that they find themselves (command.ExpireMode).
 //
-// Read expire.go, writers.go and replica.go. One goroutine, the cron, runs the cycle. Clients help it through writers.go.
+// Read expire.go, writers.go, ondisk.go and replica.go. One goroutine, the cron, runs the cycle. Clients help it through writers.go.
 package expire
 
 import (
@@ -23,6 +23,7 @@ type Expirer struct {
 	at          place                // where the next cycle resumes
 	interrupted bool                 // the cycle has stopped in the middle of that slot
 	deleted     int64                // keys and fields, by the running cycle
+	late        lateKeys             // of the cycle
 	sweeps      [store.Stripes]sweep // each is guarded by its slot lock
 
 	debt            upkeep.ExpiryDebt
@@ -48,7 +49,7 @@ type sweep struct {
 	db      *store.DB
 	slot    uint16
 	flushes int64
-	passed  bool // over a key whose value is on its way from the disk
+	passed  bool // over a key whose value is on the disk
 }
 
 // Cycle deletes expired keys and hash fields in all databases until it has visited
@@ -159,8 +160,9 @@ func (x *Expirer) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int6
 		if !e.Locks.LockOrSkip(slot) {
 			return !stop()
 		}
-		deleted, done := x.sweepStep(c, db, slot, now, expireBatch)
+		deleted, done := x.sweepStep(c, db, slot, now, expireBatch, &x.late)
 		e.Store.Unlock(slot)
+		deleted += x.expireLate(c, now)
 
 		x.deleted += deleted
 		x.interrupted = !done
@@ -175,7 +177,7 @@ func (x *Expirer) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int6
 
 // sweepStep brings the sweep of a slot one step nearer to its end, and reports whether nothing is left to do there. The
 // caller holds the slot's lock. If another slot of that lock has a sweep under way, that one comes first.
-func (x *Expirer) sweepStep(c *command.Ctx, db *store.DB, slot uint16, now int64, most int) (deleted int64, done bool) {
+func (x *Expirer) sweepStep(c *command.Ctx, db *store.DB, slot uint16, now int64, most int, late *lateKeys) (deleted int64, done bool) {
 	e := x.engine
 	if !db.DueSlot(slot, now) || !x.mayExpire(slot) {
 		return 0, true
@@ -186,7 +188,7 @@ func (x *Expirer) sweepStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 	if !underWay || s.db.NextExpiry(s.slot) == 0 || !x.mayExpire(s.slot) {
 		*s = sweep{db: db, slot: slot, flushes: e.Flushes()}
 	}
-	deleted, done = x.expireStep(c, s, now, most)
+	deleted, done = x.expireStep(c, s, now, most, late)
 	return deleted, done && s.db == db && s.slot == slot
 }
 
@@ -197,23 +199,34 @@ func (x *Expirer) mayExpire(slot uint16) bool {
 }
 
 // expireStep deletes some of the keys of a slot whose time has come, and reports whether
-// none is left. The caller holds the slot's lock.
-func (x *Expirer) expireStep(c *command.Ctx, s *sweep, now int64, most int) (deleted int64, done bool) {
-	e, db, slot := x.engine, s.db, s.slot
-	c.Reset(nil, nil)
-	c.Now, c.LogOn = now, e.Effects.LogOn()
+// none is left. The caller holds the slot's lock. late may be nil.
+func (x *Expirer) expireStep(c *command.Ctx, s *sweep, now int64, most int, late *lateKeys) (deleted int64, done bool) {
+	db, slot := s.db, s.slot
+	x.begin(c, now)
 	done = db.ExpireStep(slot, now, &s.within, most, func(o *store.Obj) {
-		if o.ExpiryAwaitsDisk(now) {
+		if o.ExpiryReadsDisk(now) && !late.fetch(o) {
 			s.passed = true
 		} else {
 			c.ExpireDue(o)
 		}
 	})
+	// If a hash has many expired fields, some are left for the next step. Those that wait for room or for the disk must not hold up other slots.
+	done = done && (!db.DueSlot(slot, now) || s.passed || x.engine.Store.Heap.Exhausted())
+	return x.commit(c, db, slot), done
+}
+
+// begin prepares c for deletions.
+func (x *Expirer) begin(c *command.Ctx, now int64) {
+	c.Reset(nil, nil)
+	c.Now, c.LogOn = now, x.engine.Effects.LogOn()
+}
+
+// commit logs, announces and counts the deletions in a slot, whose lock the caller holds.
+func (x *Expirer) commit(c *command.Ctx, db *store.DB, slot uint16) (deleted int64) {
+	e := x.engine
 	if len(c.Effects) > 0 {
 		e.Effects.Propagate(db.Index(), c.Effects)
 	}
-	// If a hash has many expired fields, some are left for the next step. Those that wait for room or for the disk must not hold up other slots.
-	done = done && (!db.DueSlot(slot, now) || s.passed || e.Store.Heap.Exhausted())
 	e.Store.Publish(slot)
 	if gone := e.View().Gone; gone != nil && gone(slot) { // the new owner sends the events
 		for i := range c.Changes {
@@ -228,7 +241,7 @@ func (x *Expirer) expireStep(c *command.Ctx, s *sweep, now int64, most int) (del
 	e.Stats.ActiveExpired.Add(c.ExpiredKeys)
 	deleted = c.ExpiredFields + c.ExpiredKeys
 	c.ExpiredFields, c.ExpiredKeys = 0, 0
-	return deleted, done
+	return deleted
 }
 
 // Awaited deletes expired keys that appeared under blocked clients, as after SWAPDB. It runs even if active expiry is off.
@@ -240,7 +253,7 @@ func (x *Expirer) Awaited() {
 			continue // left to the expiry cycle
 		}
 		if x.mayExpire(at.Slot) { // else they are deleted later, or by the primary
-			x.expireStep(&c, &sweep{db: e.Store.DB(at.DB), slot: at.Slot}, e.Locks.ExpiryTime(e.Now()), expireBatch)
+			x.expireStep(&c, &sweep{db: e.Store.DB(at.DB), slot: at.Slot}, e.Locks.ExpiryTime(e.Now()), expireBatch, nil)
 		}
 		e.Store.Unlock(at.Slot)
 	}

@@ -122,7 +122,7 @@ func (x *Expirer) seek(at *place, dueAt int64) bool {
 
 // helpStep takes one step in the helper's slot, whose lock the caller holds.
 func (x *Expirer) helpStep(h *helper, now int64) (deleted int64) {
-	deleted, done := x.sweepStep(&h.ctx, x.engine.Store.DB(h.at.db), uint16(h.at.slot), now, helperBatch)
+	deleted, done := x.sweepStep(&h.ctx, x.engine.Store.DB(h.at.db), uint16(h.at.slot), now, helperBatch, nil)
 	if done {
 		h.at.slot++
 	}

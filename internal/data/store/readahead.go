@@ -87,15 +87,17 @@ func (st *Store) addPeeked(a *valuefile.Ahead, rec []byte, keyLen int, need Need
 	}
 }
 
-// ExpiryAwaitsDisk reports whether deleting the key, or else its expired fields, would wait for the disk. If so, it begins that read.
-func (o *Obj) ExpiryAwaitsDisk(now int64) bool {
+// ExpiryReadsDisk reports whether deleting the key, or else its expired fields, needs a value that is on the disk.
+func (o *Obj) ExpiryReadsDisk(now int64) bool {
 	if !o.OnDisk() {
 		return false
 	}
 	snapshot := o.db.st.snap.cur.Load()
-	reads := !o.Expired(now) || (snapshot != nil && snapshot.lacks(o))
-	return reads && !o.db.st.Disk().Fetch(o.place())
+	return !o.Expired(now) || (snapshot != nil && snapshot.lacks(o))
 }
+
+// Fetch is valuefile.File.Fetch for a value that is OnDisk.
+func (o *Obj) Fetch(a *valuefile.Ahead) (ready bool) { return o.db.st.Disk().Fetch(a, o.place()) }
 
 // A step of a walk ends after so many keys, or bytes of values on the disk.
 const aheadKeys, aheadBytes = 64, 256 << 10

@@ -117,7 +117,7 @@ func (a *Ahead) Full() bool { return a.bytes >= handoverBytes }
 
 // Start begins to read values, and reports whether the caller has to call Await.
 func (f *File) Start(a *Ahead) (waits bool) {
-	a.hinted = true
+	a.hinted = a.hinted || len(a.missing) == 0
 	for _, p := range a.places {
 		if !f.has(p) || f.buffered(p) || f.handover.has(p) {
 			continue
@@ -192,34 +192,15 @@ func (f *File) Slow() bool {
 	}
 }
 
-// Fetch is for a caller that must not wait at all, and comes back later. It reports whether Read would find a value in memory.
-// If not, the value is read in the background.
-func (f *File) Fetch(p Place) (ready bool) {
-	var a Ahead
+// Fetch is Add and Start for one value, and reports whether Read would find that in memory. It begins no read while the file is Slow.
+func (f *File) Fetch(a *Ahead, p Place) (ready bool) {
+	if f.Slow() {
+		return f.buffered(p) || f.handover.has(p)
+	}
+	missing := len(a.missing)
 	a.Add(p)
-	if waits := f.Start(&a); !waits {
-		return true
-	}
-	select {
-	case f.handover.wanted <- p:
-	default:
-	}
-	return false
-}
-
-func (f *File) runFetcher() {
-	var a Ahead
-	for {
-		select {
-		case <-f.writer.closing:
-			return
-		case p := <-f.handover.wanted:
-			a.Add(p)
-		}
-		if waits := f.Start(&a); waits {
-			f.Await(&a)
-		}
-	}
+	f.Start(a)
+	return len(a.missing) == missing
 }
 
 const (
@@ -297,7 +278,6 @@ type handover struct {
 	bytes   atomic.Int64
 	sweeps  atomic.Uint32
 	overdue atomic.Pointer[chan struct{}] // see Slow
-	wanted  chan Place                    // see Fetch; more would not fit into entries
 
 	// These limit the threads that wait for the disk. Each keeps a processor from other clients for a while, so one is
 	// enough if the reads are under way without it.
@@ -312,9 +292,7 @@ type fetched struct {
 	sweep  uint32
 }
 
-func (h *handover) init() {
-	h.hinted, h.unhinted, h.wanted = make(chan struct{}, 1), make(chan struct{}, 16), make(chan Place, handoverEntries/2)
-}
+func (h *handover) init() { h.hinted, h.unhinted = make(chan struct{}, 1), make(chan struct{}, 16) }
 
 // pair returns the two entries that may hold a value.
 func (h *handover) pair(p Place) []atomic.Pointer[fetched] {

@@ -400,7 +400,7 @@ func (l *loader) base(r *rdb.Reader, f io.ReaderAt, name string) error {
 		return err
 	}
 	l.rdb, l.origin = &st, st.Info.Origin
-	l.a.e.Env.SourceVersion.Store(int32(st.Version))
+	l.a.o.Data.Progress.NoteSource(&st)
 	st.Report(l.a.o.Log.Warn)
 	if l.check.base(cut) {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -100,10 +101,19 @@ func (p *Progress) Track(total int64) rdb.Progress {
 		defer p.mu.Unlock()
 		p.active = false
 		if st != nil {
-			p.e.Env.SourceVersion.Store(int32(st.Version))
+			p.NoteSource(st)
 			p.keys, p.expired, p.modules = st.Keys, st.Expired, st.Modules+st.ModuleAux
 		}
 	}}
+}
+
+// NoteSource sets command.Env.SourceVersion. Done calls it, but a file that goes on with commands needs it earlier.
+func (p *Progress) NoteSource(st *rdb.LoadStats) {
+	version := 0
+	if st.Version < rdb.ValkeyVersion {
+		version = compat.VersionNumber(st.Info.ServerVersion)
+	}
+	p.e.Env.SourceVersion.Store(int32(version))
 }
 
 // SetLastChange sets Status.LastChange, for files that do not begin with it.

@@ -195,8 +195,10 @@ func TestSketchesOfRedis812(t *testing.T) {
 
 // Earlier releases let a counter stop at its highest count, and Redis 8.12 skips the item. Both log the command as it was.
 func TestOverflowInALogHasTheEffectOfItsWriter(t *testing.T) {
-	const emptyFile = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
-	for base, want := range map[string]string{"": "[4294967295]", "REDIS0014" + emptyFile: "[4294967295]", "REDIS0017" + emptyFile: "[4000000000]"} {
+	by := func(version string) string {
+		return "REDIS0017\xfa\x09redis-ver\x06" + version + "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	}
+	for base, want := range map[string]string{"": "[4294967295]", by("8.10.0"): "[4294967295]", by("8.12.2"): "[4000000000]"} {
 		n := skeintest.Server(t, commonSettings(t), skeintest.Settings{"appendonly": "yes"})
 		dir := connect(t, n).do("CONFIG", "GET", "dir").Elems[1].Text()
 		n.Kill()

@@ -196,8 +196,8 @@ const (
 	errUnderflow = "CMS: INCRBY underflow"
 )
 
-// skippingVersion is the RDB version of Redis 8.12, which logs the items that it has skipped.
-const skippingVersion = 17
+// skippingVersion is Redis 8.12, which logs the items that it has skipped. Skein reports an older version, and does not log them.
+const skippingVersion = 0x080c00
 
 // incrby skips an item that would take a counter or the total out of range, and logs only the others. Servers before
 // Redis 8.12 and Skein 0.11.0 let counters of 4 bytes stop at their highest count instead, so that is what a log or a
@@ -220,7 +220,7 @@ func incrby(c *command.Ctx) {
 
 	a, rd := o.Arena(), module.ReaderOf(o)
 	counters, ref := s.counters(a), s.All(a)[0]
-	saturates := c.Expire == command.ExpireIgnore && s.cellBytes == defaultCellBytes && c.Env.SourceVersion.Load() != skippingVersion
+	saturates := c.Expire == command.ExpireIgnore && s.cellBytes == defaultCellBytes && c.Env.SourceVersion.Load() < skippingVersion
 	var room [16]int
 	var applied [][]byte // nil until an item is skipped
 	c.Array(len(c.Argv)/2 - 1)
