@@ -125,9 +125,10 @@ func (f *flow) setMeta(tables, metas objects) {
 	}
 }
 
+// inherit gives the tables what their parents hold. A foreign parent may be a plain function, whose results are among what it holds.
 func (f *flow) inherit(tables, parents objects) {
 	for _, parent := range parents {
-		isFunction := parent.tree != nil || parent.global != "" || parent == f.foreign[0]
+		isFunction := parent.tree != nil || parent.global != ""
 		f.lost = f.lost || isFunction
 		if !f.spend(len(tables) * len(parent.named)) {
 			return

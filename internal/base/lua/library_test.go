@@ -49,6 +49,7 @@ func TestMayChangeFollowsTables(t *testing.T) {
 		`table.sort({X, X}, put)`, `string.gsub('a', '.', function() X.x = 1 end)`, `k:gsub('.', function() X.x = 1 end)`,
 		`pcall(('').gsub, 'a', '.', function() X.x = 1 end)`,
 		`setmetatable({held = X}, Class):put()`, `setmetatable({}, {__index = X}).a.x = 1`,
+		`k.held = X setmetatable({}, {__index = k}).held.x = 1`, `local r = setmetatable({}, {__index = redis.call}).a r[1] = X r[1].x = 1`,
 		`local a local function set() a = X end set() a.x = 1`, `repeat local a = X until put(a)`, `for i = 1, 2, put(X) do end`,
 	} {
 		for x, want := range map[string]bool{"T": true, "fresh": false} {
@@ -80,6 +81,7 @@ func TestMayChangeFindsState(t *testing.T) {
 		`local t = {} return function() coroutine.wrap(function(a) a.x = 1 end)(t) end`,
 		`local n = 0 return function() coroutine.wrap(function() n = 1 end)() end`,
 		`local t = {} return function(k) table[k](t, 1) end`,
+		`local t = {} return function() unknown.concat(t) end`,
 		`local t = {{}} return function() table.foreach(t, function(_, e) e.x = 1 end) end`,
 		`local t = {} return function() pcall(pcall, rawset, t, 1, 1) end`,
 		`return function() setfenv(1, {}) end`,
