@@ -26,7 +26,7 @@ func (t *target) adapt(k *dataset.Key, shiftMs int64) (_ *dataset.Key, whole boo
 
 	fromValkey := k.Type == rdb.TypeHashValkey
 	toValkey := fromValkey
-	if info := t.Primaries[t.Owners[t.slotOf(k)]].Info; info["skein_version"] == "" && k.Type.Kind() == rdb.KindHash {
+	if info := t.Primaries[t.Owners[t.slotOf(k)]].Info; info["skein_version"] == "" {
 		toValkey = info["valkey_version"] != ""
 	}
 	if shiftMs == 0 && toValkey == fromValkey {
