@@ -13,9 +13,9 @@ import (
 	"github.com/skeindb/skein/internal/testkit/labtest"
 )
 
-// sourceOf returns a client of a node with the keys {k}1 and {k}2. answer gives the target's reply to each request; "" is +OK.
-func sourceOf(t *testing.T, o Options, answer func(request string) string) *labtest.Client {
-	o.Dial = func(context.Context, string, string) (net.Conn, error) {
+// dialTarget connects to a target whose reply to each request is given by answer; "" is +OK.
+func dialTarget(answer func(request string) string) func(context.Context, string, string) (net.Conn, error) {
+	return func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		replies := make(chan string, 8) // more than MIGRATE sends at once
 		go func() {
@@ -39,6 +39,11 @@ func sourceOf(t *testing.T, o Options, answer func(request string) string) *labt
 		}()
 		return near, nil
 	}
+}
+
+// sourceOf returns a client of a node with the keys {k}1 and {k}2, whose target is that of dialTarget.
+func sourceOf(t *testing.T, o Options, answer func(request string) string) *labtest.Client {
+	o.Dial = dialTarget(answer)
 	n, m := labtest.New(t, labtest.NewDisk(), 16<<20), New(o)
 	t.Cleanup(n.Close)
 	t.Cleanup(m.Close)

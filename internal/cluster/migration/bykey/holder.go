@@ -88,7 +88,7 @@ func (h *skeinHolder) list() (keys map[int][]listedKey, fenced bool, err error) 
 
 func (h *skeinHolder) dump(db int, name string) (value, error) {
 	reply, err := h.call("DUMP", strconv.Itoa(db), name)
-	if err != nil || len(reply.Elems) != 3 {
+	if len(reply.Elems) != 3 { // there is no such key, or the call has failed
 		return value{}, err
 	}
 	v := value{payload: []byte(reply.Elems[0].Text()), ttlMs: reply.Elems[1].Int}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
@@ -33,7 +34,7 @@ type move struct {
 	mu           sync.Mutex
 	hasCopy      bool
 	ownerIsKnown bool   // to the target
-	hasSuccessor bool   // the target has the owner's replica as a newer primary, but ignores its claim to the slot
+	rivalEpoch   int    // if not 0, the target has the owner's replica as a primary without slots; the owner's epoch is 2
 	replicated   bool   // the owner's replicas confirm
 	confirmed    int    // by the target's one replica
 	refused      string // the target refuses the commands that begin so
@@ -117,12 +118,12 @@ func (m *move) answer(args []string) string {
 		if m.ownerIsKnown {
 			slots = "0-16383"
 		}
-		table := fmt.Sprintf("%s :1@2 master - 0 0 1 connected %s\n%s :3@4 myself,master - 0 0 2 connected [%d-<-%s]\n", owner, slots, target, slotOfK, owner)
+		table := fmt.Sprintf("%s :1@2 master - 0 0 2 connected %s\n%s :3@4 myself,master - 0 0 5 connected [%d-<-%s]\n", owner, slots, target, slotOfK, owner)
 		if !m.ownerIsKnown {
 			table += fmt.Sprintf("%s :5@6 master - 0 0 3 connected %d\n", strings.Repeat("d", model.IDLen), slotOfK)
 		}
-		if m.hasSuccessor {
-			table += fmt.Sprintf("%s :7@8 master - 0 0 4 connected\n", m.view.Nodes[2].ID)
+		if m.rivalEpoch != 0 {
+			table += fmt.Sprintf("%s :7@8 master - 0 0 %d connected\n", m.view.Nodes[2].ID, m.rivalEpoch)
 		}
 		return fmt.Sprintf("$%d\r\n%s", len(table), table)
 	case strings.HasPrefix(line, "CLUSTER GETKEYSINSLOT") && m.hasCopy:
@@ -164,7 +165,9 @@ func TestWhenCopiesAreDeleted(t *testing.T) {
 		deleted  bool // in spite of it
 	}{
 		{"the owner has been replaced", func(m *move, on bool) { m.change(func() { m.ownerIsKnown = !on }) }, false},
-		{"its replica has been promoted", func(m *move, on bool) { m.change(func() { m.hasSuccessor = on }) }, false},
+		{"its replica has been promoted", func(m *move, on bool) { // and then replaced in turn
+			m.change(func() { m.rivalEpoch = map[bool]int{true: 4, false: 1}[on] })
+		}, false},
 		{"its replica lacks the keys", func(m *move, on bool) { m.change(func() { m.replicated = !on }) }, false},
 		{"the replica of the target keeps the copies", func(m *move, on bool) {
 			m.change(func() { m.confirmed = map[bool]int{false: 1}[on] })
@@ -228,6 +231,29 @@ func TestKnownCopyOutlastsAnUnansweredMigrate(t *testing.T) {
 			t.Error("the key takes writes beside its copy")
 		}
 	})
+}
+
+func TestOnlyACopyAtTheOtherNodeOfAMoveStopsWrites(t *testing.T) {
+	for _, tt := range []struct {
+		key, receiver string
+		refuses       bool
+	}{{"{k}both", "b", true}, {"{k}both", "e", false}, {"{stays}", "b", false}} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMove(t)
+			migrator := New(Options{Cluster: true, Settler: m.Settler, Dial: dialTarget(func(request string) string {
+				return map[string]string{"CLUSTER MYID": "+" + strings.Repeat(tt.receiver, model.IDLen)}[request]
+			})})
+			t.Cleanup(migrator.Close)
+			m.node.Serve(migrator.Specs())
+			c, key := m.node.Client(), []byte(tt.key)
+			c.Do("SET " + tt.key + " v")
+
+			reply := c.Reply("MIGRATE 127.0.0.1 9 " + tt.key + " 0 1000 COPY").Text()
+			if refuses := m.Refuses(hashslot.Slot(key), route.KeyWrite{Name: key, Exists: true}); reply != "OK" || refuses != tt.refuses {
+				t.Errorf("%+v: MIGRATE replies %q, and writes are refused: %v", tt, reply, refuses)
+			}
+		})
+	}
 }
 
 func TestStaleCopyIsDeletedOnceItsKeyIsGone(t *testing.T) {
