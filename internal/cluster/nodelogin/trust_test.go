@@ -187,3 +187,24 @@ func TestOlderNodeGetsMasterauthOnlyIfNeededOrProvedOnTheBus(t *testing.T) {
 		}
 	}
 }
+
+// The default user has its password from an ACL rule, and the node has neither requirepass nor masterauth.
+func TestQuestionUsesTheSecretIfTheDefaultUserHasAPassword(t *testing.T) {
+	l, cfg := newLab(t, skeintest.Settings{"cluster-secret-also": "secret"}), config.New()
+	users := acl.New(cfg)
+	if err := cfg.Set([]string{"cluster-secret", "secret"}, true); err != nil {
+		t.Fatal(err)
+	}
+	cfg.Users = [][]string{strings.Fields("default on >password ~* &* +@all")}
+	if err := users.Load(command.NewTable()); err != nil {
+		t.Fatal(err)
+	}
+	v := &model.View{Nodes: []*model.NodeView{{ID: l.from}, {ID: l.to, Login: model.LoginPresent}}}
+	logins := nodelogin.New(nodelogin.Options{Config: cfg, ACL: users, View: func() *model.View { return v }})
+
+	conn := l.dial()
+	_, err := logins.AsReplicationUser(t.Context(), conn, l.to, nodelogin.Optional)
+	if got := talk(conn)("ACL", "WHOAMI"); err != nil || got != "default" {
+		t.Errorf("the login returns %v, and ACL WHOAMI %q", err, got)
+	}
+}

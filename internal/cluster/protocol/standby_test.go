@@ -20,3 +20,15 @@ func TestReplicaMigrationLeavesStandbysAlone(t *testing.T) {
 		}
 	}
 }
+
+// No standby stands for election, so the list would be lost with them. If the primary has their setting too, they are no second site.
+func TestStandbysVoteOnlyBesideAPrimaryWithTheirSetting(t *testing.T) {
+	for _, primaryToo := range []bool{true, false} {
+		w := newCluster(t, []int{2}, func(i int, s *model.Settings) { s.ReplicaNoFailover = i > 0 || primaryToo })
+		w.peers[0].must(model.SetVoters{Auto: true})
+		w.run(10 * testTimeout)
+		if listed := w.peers[0].m.quorum.Voters.Listed(); listed != primaryToo {
+			t.Errorf("the primary has the setting: %v; there is a list of voters: %v", primaryToo, listed)
+		}
+	}
+}

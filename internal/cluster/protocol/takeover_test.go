@@ -73,6 +73,21 @@ func TestTakeoverPassesOverANodeThatCannotTakeIt(t *testing.T) {
 	}
 }
 
+// The primary has restarted with incomplete files, has said that it cannot lead, and dies just before the command.
+func TestTakeoverLeavesNoChoiceToADeadPrimary(t *testing.T) {
+	w := safeShard(t, false)
+	for _, i := range []int{0, 3, 4} {
+		w.crash(i)
+	}
+	w.startAt(0, 50)
+	w.startAt(3, 10)
+	w.run(10 * testTimeout)
+
+	w.crash(0)
+	w.peers[3].must(takeover)
+	w.until(2*recovery.MinReplicaWait, "the takeover", w.peers[3].m.self.IsPrimary)
+}
+
 // The receiver has taken over, and its links break before it can say so.
 func TestTakeoverIsCarriedOutOnce(t *testing.T) {
 	w, newer, older := deadPrimary(t)

@@ -56,6 +56,13 @@ func TestOneShardServesCommandsThatNeedASession(t *testing.T) {
 	writer.want("SCRIPT DEBUG NO", "closed")
 }
 
+func TestRelayedClientListShowsTheClientsOfAllNodes(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 1, 1).Nodes()
+	dial(t, nodes[1].ProxyAddr()).want("CLIENT SETNAME at-the-replica", "OK")
+	dial(t, nodes[1].ProxyAddr()).want("SCRIPT DEBUG NO; CLIENT LIST", "OK; ...name=at-the-replica...")
+}
+
 func TestBothEndsOfARelayCheckRights(t *testing.T) {
 	t.Parallel()
 	replica := skeintest.Cluster(t, 1, 1, skeintest.Settings{"user": "app on >app ~* +@all"}).Nodes()[1]

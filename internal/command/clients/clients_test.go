@@ -117,6 +117,17 @@ func TestNoKindBecomesAClientAgain(t *testing.T) {
 	}
 }
 
+// Redis and standalone servers have no login that marks them as nodes.
+func TestReplicationBelongsToANodeWithoutALogin(t *testing.T) {
+	for _, k := range []Kind{KindReplica, KindPrimary} {
+		cl, _ := connect(newRoster())
+		cl.Become(k)
+		if !cl.BelongsToNode() {
+			t.Errorf("kind %d is taken for an application", k)
+		}
+	}
+}
+
 func TestSkipTurnsOffOneReply(t *testing.T) {
 	cl, _ := connect(newRoster())
 	cl.SetReplyMode(ReplySkip)

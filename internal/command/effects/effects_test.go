@@ -125,6 +125,16 @@ func TestDeferredEntryKeepsItsPlaceInTheLog(t *testing.T) {
 	l.want(t, "SET a 1", "SET b 2")
 }
 
+// Readers wait for the end of the log, which must have every change that they may have seen.
+func TestSafeWriteIsNotDeferred(t *testing.T) {
+	l := newLab(t)
+	l.recorder.Pending.RequireConfirmation(l.terms.Generation)
+	l.recorder.SetMore(true)
+	l.recorder.AllowDeferring(true)
+	l.run("SET a 1")
+	l.want(t, "SET a 1")
+}
+
 func TestMessageAfterASafeWriteLeavesOnlyIfThatIsConfirmed(t *testing.T) {
 	for _, tt := range []struct{ confirmed, replaced, sent bool }{{true, false, true}, {false, false, false}, {true, true, false}} {
 		l := newLab(t)
@@ -142,5 +152,15 @@ func TestMessageAfterASafeWriteLeavesOnlyIfThatIsConfirmed(t *testing.T) {
 		if sent := len(l.trace) == 2; sent != tt.sent {
 			t.Errorf("%+v: %q", tt, l.trace)
 		}
+	}
+}
+
+func TestRecentWritesGrowOnlyOnce(t *testing.T) {
+	var w effects.RecentWrites
+	w.Begin(0)
+	w.LastOf(nil)
+	w.Grow()
+	if n := testing.AllocsPerRun(10, w.Grow); n != 0 {
+		t.Errorf("each batch of the stream allocates %v times", n)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/skeindb/skein/internal/command/clientcmd"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/types"
 )
 
@@ -181,5 +183,32 @@ func TestReplacedPrimaryAnswersOnlyTransactionsThatHaveNotWritten(t *testing.T) 
 			t.Errorf("%s: closing %v, got %q", line, s.Closing(), conn.out)
 		}
 		s.Close()
+	}
+}
+
+// A hand-over stops waiting for a transaction. That ends before the node learns of its successor, and its write is dropped later.
+func TestAbandonedTransactionSendsNoMessage(t *testing.T) {
+	for _, abandoned := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := longLab(t, ownAll(), func(l *lab) {
+				l.BeginPause(gate.Failover, l.Now()+60_000, false)
+				if abandoned {
+					l.KillRunningClients()
+				}
+			})
+			subscriber := l.dial()
+			subscriber.do("SUBSCRIBE news")
+			synctest.Wait()
+			l.dial().send("MULTI", "SET k v", "PUBLISH news written", "LONG", "EXEC")
+			synctest.Wait()
+
+			demoted := ownAll()
+			demoted.Replica = true
+			l.SetView(demoted)
+			time.Sleep(time.Second)
+			if got := subscriber.heard(); strings.Contains(got, "written") == abandoned {
+				t.Errorf("abandoned: %v; the subscriber has heard %q", abandoned, got)
+			}
+		})
 	}
 }

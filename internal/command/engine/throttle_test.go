@@ -100,6 +100,11 @@ func TestWritesLeaveTheSharedLinkOnlyAboveTheirShare(t *testing.T) {
 			link.declined = ""
 			time.Sleep(time.Minute)
 			l.Brake.Count(tt.cost, time.Duration(l.Elapsed())*time.Millisecond)
+			c.send("GET a")
+			synctest.Wait()
+			if link.declined != "" {
+				t.Errorf("after writes that cost %v, a read is declined with %q", tt.cost, link.declined)
+			}
 			c.send("SET a v")
 			synctest.Wait()
 			if link.declined != tt.declined {

@@ -86,3 +86,23 @@ func TestFirstWalkerFinishesWhatTheSecondLeaves(t *testing.T) {
 		}
 	}
 }
+
+// Two walkers in one slot would only wait for each other.
+func TestSecondWalkerNeedsTwoSlots(t *testing.T) {
+	st := newTest(t, 1)
+	st.Lock(0)
+	for i := range leastSharedKeys {
+		key := fmt.Appendf(nil, "key:%d", i)
+		st.DB(0).Create(0, Hash(key), key, Raw, 1, 0, 0, new(Obj))
+	}
+	st.Unlock(0)
+	sink := &twoWalkers{helped: make(chan struct{}), times: map[string]int{}}
+	st.LockGlobal()
+	snap, _ := st.BeginSnapshot(sink)
+	st.UnlockGlobal()
+
+	err := snap.Walk(func() error { return nil })
+	if err != nil || len(sink.times) != leastSharedKeys || len(sink.walkers) != 1 {
+		t.Errorf("%d keys are written by %d walkers: %v", len(sink.times), len(sink.walkers), err)
+	}
+}

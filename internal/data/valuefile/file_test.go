@@ -259,6 +259,45 @@ func TestValuesThatWereReadAheadNeedNoWait(t *testing.T) {
 	})
 }
 
+// cachedScratch has all its bytes in the system's cache.
+type cachedScratch struct{ disktest.Scratch }
+
+func (s *cachedScratch) ReadCached(b []byte, at int64) bool { return s.Read(b, at) == nil }
+
+func TestACachedValueNeedsNoWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, new(cachedScratch))
+		l.add(1000)
+		l.Flush()
+		synctest.Wait()
+		l.check()
+		if now := l.Stats(); now.Buffered != 0 || now.LateReads != 0 {
+			t.Errorf("the read has waited, or has found the value in a buffer: %+v", now)
+		}
+	})
+}
+
+func TestAFetchedValueIsReadOnce(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.add(1000)
+		l.Flush()
+		synctest.Wait()
+		var reads atomic.Int64
+		l.disk.Before(func(string) error { reads.Add(1); return nil })
+		var a Ahead
+		for _, want := range []bool{false, true} {
+			if ready := l.Fetch(&a, l.places[0]); ready != want {
+				t.Errorf("Fetch = %v, want %v", ready, want)
+			}
+			l.Await(&a)
+		}
+		l.check()
+		if n := reads.Load(); n != 1 {
+			t.Errorf("the disk was read %d times", n)
+		}
+	})
+}
+
 func TestAnOutdatedHintIsIgnored(t *testing.T) {
 	inLab(t, func(l *lab) {
 		var a Ahead

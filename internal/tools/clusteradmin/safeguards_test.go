@@ -54,6 +54,7 @@ func TestRefusedCommandChangesNothing(t *testing.T) {
 		{"add @3 @2", "", "already a primary"},
 		{"add @4 @3", "2 16382 down", "last copy"},
 		{"add @5", "5 noaddr", "was reset"},
+		{"add @9", "2 16382" + safe, "does not run Skein"},
 		{"add @9", "1 part=1", "no node that owns slots"},
 		{"add @9", "1 0-16381" + unsharded, "does not support unsharded"},
 		{"add @9", "1 0-16381 cluster_bus_secret:required; 9 part=9 cluster_my_health:ok", "cluster-secret"},
@@ -222,6 +223,7 @@ func TestCommandsStopAtTheFirstRefusedChange(t *testing.T) {
 func TestUnfinishedChangeIsNoSuccess(t *testing.T) {
 	t.Parallel()
 	const joins = "after 1 MEET; 9;"
+	const sharesSetting = "1 DEFINITIONS SOURCES => [[setting shutdown-on-sigterm value failover source cluster]];"
 	for _, tt := range []struct{ command, script, want, lastChange string }{
 		{"remove @2", atomic + "[[state failed]]", "ended as failed", "2 MIGRATESLOTS"},
 		{"remove @2", atomic + flushed, "Data was flushed", "2 MIGRATESLOTS"},
@@ -244,6 +246,8 @@ func TestUnfinishedChangeIsNoSuccess(t *testing.T) {
 		{"add @9", "", "has not met", "1 MEET"},
 		{"add @9", joins + "4 of=2" + noLink, "not in sync", "1 MEET"},
 		{"add @9", joins + "2 16382" + safe, "in-sync set", "1 MEET"},
+		{"add @9", "2 16382" + safe + "; 9 part=9 server_name:skein", "has not met", "1 MEET"},
+		{"add @9", sharesSetting + "9 DEFINITIONS SET => -ERR no;" + joins + "9 server_name:skein", "ERR no", "9 DEFINITIONS SET"},
 		{"add @9", joins + "1 1-16381", "gave up", "1 MEET"},
 		{"add @9", joins + "9 cluster_state:fail", "gave up", "1 MEET"},
 		{"add @9", joins + "9 NODES => #9 @9@0 myself,master - 0 0 0 connected\n#1 @1@0 master - 0 0 1 connected 0-16383", "disagree", "1 MEET"},

@@ -18,6 +18,7 @@ func TestRefusedPromotionOfASiteChangesNothing(t *testing.T) {
 		{"5 COMMAND => []", "@5 (node aaaaaaaa) is too old"},
 		{"4 of=1 standby cluster_nodes_without_eras:#1", "@1 (node aaaaaaaa) is too old"},
 		{"after prompt; 1 0-16383", "since the plan was shown"},
+		{"1 0-16383; 6 of=1; 6 COMMAND => [x]; after prompt; 6 0-16383; 1 of=6; 4 of=6 standby; 5 of=6 standby", "since the plan was shown"},
 		{"after prompt; 1 0-16383 down linked", "still has a link"},
 		{"6 of=1 down; after prompt; 6 of=1", "@6 is still running"},
 	} {

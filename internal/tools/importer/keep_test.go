@@ -51,6 +51,17 @@ func TestImportOfOneDatabaseDeletesNothingInOthers(t *testing.T) {
 	wantText(t, do(t, target, "GET a")+do(t, target, "SELECT 1; DBSIZE"), "own1")
 }
 
+func TestRepeatedImportAsksNothingAboutItsOwnWrites(t *testing.T) {
+	t.Parallel()
+	origin, target := servers(t)
+	do(t, origin, "SET a 1")
+	for range 2 {
+		if out, err := importWith(nil, "--again", origin.Addr(), target.Addr()); err != nil {
+			t.Fatal(out, err)
+		}
+	}
+}
+
 func TestImportFailsIfItCannotCopyDefinitions(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ deniedAtOrigin, deniedAtTarget, want string }{
