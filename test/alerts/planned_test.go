@@ -180,7 +180,5 @@ func TestGrafanaCountsEachKeyOnce(t *testing.T) {
 	primary.Must("MSET", "a", 1, "b", 2, "c", 3)
 	r.record(time.Minute, shows(`redis_db_keys{db="db0"}`, "3", primary, replica))
 
-	for _, path := range []string{"../../deploy/grafana.json", "../../deploy/chart/files/grafana.json"} {
-		r.evaluate(check{r.grafanaQuery(path, "Keys", 0), map[string]float64{"{}": 3}})
-	}
+	r.evaluate(check{r.grafanaQuery("../../deploy/grafana.json", "Keys", 0), map[string]float64{"{}": 3}})
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"maps"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -316,5 +317,23 @@ func TestChartGivesMaxDiskItsVolume(t *testing.T) {
 	made := slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == "values" && v.EmptyDir != nil })
 	if !mounted || !made || !strings.Contains(r.config, "maxdisk-dir /values\n") {
 		t.Errorf("mounted %v, made %v, with:\n%s", mounted, made, r.config)
+	}
+}
+
+// Helm follows the chart's links, so a release has the files that the tests of alerts and panels check.
+func TestChartHasTheRepositorysDashboardAndAlerts(t *testing.T) {
+	ch, err := loader.Load(chartDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	loaded := map[string]string{}
+	for _, f := range ch.Files {
+		loaded[f.Name] = string(f.Data)
+	}
+	for _, name := range []string{"grafana.json", "alerts.yml"} {
+		want, err := os.ReadFile(repo + "/deploy/" + name)
+		if err != nil || loaded["files/"+name] != string(want) {
+			t.Errorf("the chart's %s is not deploy/%s (%v)", name, name, err)
+		}
 	}
 }
