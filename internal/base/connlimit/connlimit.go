@@ -98,13 +98,20 @@ func (b *Budget) AdmitClient() bool {
 	return b.makeRoom(nil, 0) >= 0
 }
 
-// AdmitExtra is AdmitClient for a connection to a full client port, such as a health check. A few of those may use the reserve.
+// AdmitExtra is AdmitClient for a connection to a full client port, such as a health check. Those may use Reserve.Extra.
 func (b *Budget) AdmitExtra() bool {
 	if b == nil {
 		return true
 	}
-	_, strangers := b.room()
-	return b.makeRoom(nil, 0)+strangers/4 >= 0
+	return b.makeRoom(nil, 0)+b.Extra() >= 0
+}
+
+// Extra returns for how many such connections the reserve has descriptors.
+func (b *Budget) Extra() int {
+	if b == nil {
+		return math.MaxInt32
+	}
+	return ReserveFor(b.o.Limit(), b.o.Nodes()).Extra
 }
 
 // Enter counts a new connection as a stranger. The budget closes conn if it needs the place, or if

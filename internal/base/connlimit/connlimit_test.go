@@ -14,7 +14,7 @@ func (c *conn) Close() error { c.closed.Store(true); return nil }
 
 // budget has 100 descriptors for connections.
 func budget(clients *int) *Budget {
-	return New(Options{Limit: func() int { return 400 }, Pollers: 228, Nodes: func() int { return 2 }, Clients: func() int { return *clients },
+	return New(Options{Limit: func() int { return 400 }, Pollers: 200, Nodes: func() int { return 2 }, Clients: func() int { return *clients },
 		Timeout: func() time.Duration { return 10 * time.Second }})
 }
 
@@ -99,7 +99,8 @@ func TestReserveFollowsTheLimit(t *testing.T) {
 	for _, tt := range []struct {
 		limit, nodes int
 		want         Reserve
-	}{{64, 0, Reserve{32, 4}}, {64, 5, Reserve{32, 4}}, {128, 9, Reserve{48, 4}}, {160, 0, Reserve{40, 8}}, {256, 0, Reserve{64, 16}}, {10_000, 100, Reserve{464, 16}}} {
+	}{{64, 0, Reserve{32, 4, 2}}, {64, 5, Reserve{32, 4, 2}}, {128, 9, Reserve{48, 4, 2}}, {160, 0, Reserve{40, 8, 2}}, {256, 0, Reserve{64, 16, 4}},
+		{1024, 0, Reserve{96, 16, 32}}, {10_000, 100, Reserve{496, 16, 32}}} {
 		if got := ReserveFor(tt.limit, tt.nodes); got != tt.want {
 			t.Errorf("ReserveFor(%d, %d) = %v, want %v", tt.limit, tt.nodes, got, tt.want)
 		}

@@ -109,6 +109,12 @@ func (h *echo) run(args [][]byte) {
 		<-h.world.stall
 		over, _ := h.c.OverLimit()
 		h.w.Simple(strconv.FormatBool(over))
+	case "RESERVE":
+		h.c.Reserve()
+		h.w.OK()
+	case "EXEMPT":
+		h.c.Exempt()
+		h.w.OK()
 	case "HOLD":
 		<-h.world.hold
 	case "FLUSH":

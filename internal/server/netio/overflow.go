@@ -10,17 +10,21 @@ import (
 // connection turns out to be a node's or an administrator's, or else with the refusal that a full server sends.
 //
 // If there are too many trials or administrators, the oldest gives way. So no flood of connections keeps out a health
-// check or an administrator, who only need a moment.
+// check or an administrator, who only need a moment. Administrators get at most half of the file descriptors for all of these.
 
 const (
 	maxTrials    = 1024
 	maxReserve   = 16
 	greetingTime = 500 * time.Millisecond // for the first bytes
 	trialTime    = 5 * time.Second
+	trialGrace   = 100 * time.Millisecond // before a trial gives way, so that a burst of connections do not displace each other
 )
 
 // overflow lists the connections beyond MaxClients, the oldest first. Server.mu guards it.
-type overflow struct{ trials, reserve list.List }
+type overflow struct {
+	trials, reserve list.List
+	anyEnded        chan struct{} // see whenAnyEnded; may be nil
+}
 
 // overLimit is the state of such a connection. Only its goroutine uses it, except as noted.
 type overLimit struct {
@@ -42,10 +46,11 @@ func (c *Conn) OverLimit() (over, reserved bool) {
 func (c *Conn) Reserve() {
 	s := c.s
 	c.over.since = time.Time{}
+	most := min(maxReserve, s.opt.Budget.Extra()/2)
 	s.mu.Lock()
 	c.listIn(&s.overflow.reserve)
 	var oldest *Conn
-	if s.overflow.reserve.Len() > maxReserve {
+	if s.overflow.reserve.Len() > most {
 		oldest = s.overflow.reserve.Front().Value.(*Conn)
 		oldest.listIn(nil)
 	}
@@ -103,23 +108,58 @@ func (c *Conn) endOverflow() {
 	c.over = nil
 }
 
-// mayTry reports whether there is room for one more trial, if need be at the cost of the oldest.
+// mayTry reports whether there is room for one more trial, if need be at the cost of another connection over the limit. It
+// may wait for up to trialGrace, while later connections stay in the listener's backlog.
 func (s *Server) mayTry() bool {
-	hasFiles := s.opt.Budget.AdmitExtra()
-	s.mu.Lock()
-	trials := &s.overflow.trials
-	if fits := hasFiles && trials.Len() < maxTrials; fits || trials.Len() == 0 {
+	o := &s.overflow
+	giveUp := time.Now().Add(trialGrace)
+	for {
+		anyEnded := s.whenAnyEnded()
+		hasFiles := s.opt.Budget.AdmitExtra()
+		s.mu.Lock()
+		fits, oldest := hasFiles && o.trials.Len() < maxTrials, o.nextToGo()
+		if fits || oldest == nil {
+			s.mu.Unlock()
+			return fits
+		}
+		if left := min(trialGrace-time.Since(oldest.arrived), time.Until(giveUp)); left > 0 {
+			s.mu.Unlock()
+			select {
+			case <-anyEnded:
+			case <-time.After(left):
+			}
+			continue
+		}
+		oldest.listIn(nil)
+		ended := s.whenEnded(oldest)
 		s.mu.Unlock()
-		return fits
-	}
-	oldest := trials.Front().Value.(*Conn)
-	oldest.listIn(nil)
-	ended := s.whenEnded(oldest)
-	s.mu.Unlock()
 
-	s.rejected.Add(1)
-	oldest.Close()
-	return hasFiles || awaitEnd(ended) // its file descriptor is needed
+		s.rejected.Add(1)
+		oldest.Close()
+		return hasFiles || awaitEnd(ended) // its file descriptor is needed
+	}
+}
+
+// nextToGo returns the connection that gives way to a new trial, or nil. Administrators are in the way only if other nodes'
+// links have taken the descriptors for trials. The last one stays.
+func (o *overflow) nextToGo() *Conn {
+	switch {
+	case o.trials.Len() > 0:
+		return o.trials.Front().Value.(*Conn)
+	case o.reserve.Len() > 1:
+		return o.reserve.Front().Value.(*Conn)
+	}
+	return nil
+}
+
+// whenAnyEnded returns a channel that is closed when the next connection has ended.
+func (s *Server) whenAnyEnded() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.overflow.anyEnded == nil {
+		s.overflow.anyEnded = make(chan struct{})
+	}
+	return s.overflow.anyEnded
 }
 
 // limitTrial starts the time limits of a trial. A TLS handshake comes before that, because it may have to wait for its turn.

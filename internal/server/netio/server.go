@@ -484,6 +484,10 @@ func (s *Server) forget(c *Conn) {
 		close(ended)
 		delete(s.displaced, c)
 	}
+	if ended := s.overflow.anyEnded; ended != nil {
+		close(ended)
+		s.overflow.anyEnded = nil
+	}
 	s.mu.Unlock()
 	c.tell("Closed connection of")
 }
