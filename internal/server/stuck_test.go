@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"testing"
@@ -42,6 +43,34 @@ func TestStuckLockIsReported(t *testing.T) {
 	}()
 	becomes(status.PingCommand, 0, "NOAUTH")
 	becomes(status.Command, 0, "", "-a", "secret")
+}
+
+func TestFullNodeWithoutAPasswordTellsOfAStuckLock(t *testing.T) {
+	s := startNode(t, "cluster-enabled", "no", "stuck-lock-threshold", "200", "maxclients", "1")
+	addr := fmt.Sprint("127.0.0.1:", s.Config.Port.Get())
+	inside, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inside.Close()
+	awaitPing := func(code int, text string) {
+		t.Helper()
+		for end := time.Now().Add(testlimit.Patience); ; time.Sleep(20 * time.Millisecond) {
+			var out bytes.Buffer
+			cmd := status.PingCommand()
+			cmd.SetOut(&out)
+			cmd.SetErr(&out)
+			if got := cmdline.Run(cmd, []string{addr}); got == code && strings.Contains(out.String(), text) {
+				return
+			} else if time.Now().After(end) {
+				t.Fatalf("skein ping: exit code %d, %q; want %d and %q", got, &out, code, text)
+			}
+		}
+	}
+	awaitPing(0, "max number of clients")
+	s.store.Lock(1031)
+	defer s.store.Unlock(1031)
+	awaitPing(1, "STUCK")
 }
 
 // A slow command is a way to hold a lock in a server of its own, which has a log.

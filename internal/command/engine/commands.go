@@ -42,6 +42,9 @@ func Specs() []*command.Spec {
 
 func pingRun(c *command.Ctx) {
 	s := SessionOf(c)
+	if s.failsForLimit(c) {
+		return
+	}
 	if len(c.Argv) > 2 {
 		c.Error(command.WrongArity("ping"))
 		return

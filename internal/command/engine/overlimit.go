@@ -7,7 +7,7 @@ import (
 
 // A connection beyond maxclients may log in, ask about the node and administer it. Any command that does an application's work
 // gets the error of a full server, and ends the connection. This goes by commands and not by users, because applications often
-// have all rights.
+// have all rights. A health check gets that error only if the node has no other for it, such as BUSY.
 
 const errFull = "ERR max number of clients reached"
 
@@ -47,12 +47,31 @@ func (s *Session) stoppedByLimit(spec *command.Spec) bool {
 	return !isAboutNode(spec)
 }
 
+// stoppedAtOnce is stoppedByLimit, except for the health check of a client that has logged in. Its handler calls failsForLimit.
+func (s *Session) stoppedAtOnce(spec *command.Spec) bool {
+	return s.stoppedByLimit(spec) && (spec == nil || spec.Flags&command.HealthCheck == 0 || s.Client.Special&clients.SpecialAuth != 0)
+}
+
+// failsForLimit ends a session whose running command maxclients forbids, and reports whether it has.
+func (s *Session) failsForLimit(c *command.Ctx) bool {
+	if !s.stoppedByLimit(c.Spec) {
+		return false
+	}
+	s.Client.Conn().(limitedConn).Rejected()
+	c.Error(errFull)
+	s.CloseAfterReply()
+	return true
+}
+
 // isAboutNode reports whether a command concerns only the node or the connection.
 func isAboutNode(spec *command.Spec) bool {
 	if spec.Flags&(command.Write|command.ReadOnly|command.Blocking) != 0 || spec.Proxy == command.Replicates {
 		return false
 	}
 	g := spec.Group
+	if g == command.Scripting && spec.Flags&command.AllowBusy != 0 { // it shows or ends a slow script
+		return true
+	}
 	return g == command.Server || g == command.Cluster || g == command.Connection || spec.Flags&command.Admin != 0 || spec.Proxy == command.OnAnyNode
 }
 
@@ -67,7 +86,7 @@ func (s *Session) reserveFor(p *planned) {
 	}
 }
 
-// rejectOverLimit ends a session whose command stoppedByLimit has refused.
+// rejectOverLimit ends a session whose command stoppedAtOnce has refused.
 func (s *Session) rejectOverLimit(spec *command.Spec) {
 	s.Client.Conn().(limitedConn).Rejected()
 	s.refuseVerbatim(spec, errFull)

@@ -14,7 +14,7 @@ import (
 // "". It is called only if Client.Special is not zero.
 func (s *Session) gateSession(p *planned) string {
 	spec := p.spec
-	if s.stoppedByLimit(spec) {
+	if s.stoppedAtOnce(spec) {
 		return errFull
 	}
 	if s.Client.Special&clients.SpecialAuth != 0 && spec.Flags&command.NoAuth == 0 {
@@ -33,7 +33,7 @@ func (s *Session) gateSession(p *planned) string {
 // refuse replies with an error instead of running the command. If it is EXEC, its
 // transaction is discarded.
 func (s *Session) refuse(spec *command.Spec, text string) {
-	if s.stoppedByLimit(spec) {
+	if s.stoppedAtOnce(spec) {
 		s.rejectOverLimit(spec)
 		return
 	}
