@@ -83,6 +83,9 @@ func (s *Session) publishCounts() {
 	}
 }
 
+// mayBeDashboard reports whether noteDashboard is needed. A dashboard's name sets NoTouch, so other clients need not be asked.
+func (s *Session) mayBeDashboard() bool { return s.ctx.NoTouch || s.meter.Dashboard() }
+
 // noteDashboard tells the meter whether the next commands are a dashboard's. A link may carry those between others.
 func (s *Session) noteDashboard() {
 	var dashboard bool
