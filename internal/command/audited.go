@@ -26,10 +26,14 @@ func Audited(shown Shown, run func(*Ctx)) func(*Ctx) {
 }
 
 // Audit is Audited for a command that may fail, or end the node, after it has taken effect. Call it once the effect is certain.
-func (c *Ctx) Audit(shown [][]byte) {
-	if c.Env.Audit != nil {
-		c.Env.Audit(c, shown)
+func (c *Ctx) Audit(shown [][]byte) { c.AuditLater(shown)() }
+
+// AuditLater is Audit for a command whose effect is certain only after its handler has returned. Any goroutine may call record.
+func (c *Ctx) AuditLater(shown [][]byte) (record func()) {
+	if c.Env.Audit == nil {
+		return func() {}
 	}
+	return c.Env.Audit(c, shown)
 }
 
 // Audited applies the function of that name to the command.

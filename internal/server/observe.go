@@ -76,7 +76,7 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			}
 			s.functions.ResetStat()
 		},
-		Shutdown:    func(how admin.Shutdown, failed func()) { s.shutdown.Begin(how, failed) },
+		Shutdown:    func(how admin.Shutdown, certain, failed func()) { s.shutdown.Begin(how, certain, failed) },
 		Configured:  s.configured,
 		PasswordSet: s.acl.ReportDefault,
 		Abort:       s.shutdown.Abort,

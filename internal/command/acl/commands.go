@@ -46,7 +46,7 @@ func (a *ACL) Specs() []*command.Spec {
 			everywhere(secret(sub("deluser", "6.0.0", -3, operator|command.ChangesUsers, "username...", "O(N), N being the number of users given.", "Deletes users.", command.Defining(command.Audited(command.AllArgs, a.delUser))))),
 			sub("roles", "9.2.0", 2, operator, "", "O(N), N being the number of users and roles.", "Lists the names of the roles.", consistent(a.roleNames)),
 			sub("getrole", "9.2.0", 3, operator, "rolename:string", "O(N), N being the number of users.", "Returns the rules of a role, and its users.", consistent(a.getRole)),
-			everywhere(sub("setrole", "9.2.0", -3, operator|command.ChangesUsers, "rolename:string [rule...]", "O(N), N being the number of users.", "Creates a role, or changes its permissions.", command.Defining(command.Audited(command.AllArgs, a.setRole)))),
+			everywhere(sub("setrole", "9.2.0", -3, operator|command.ChangesUsers, "rolename:string [rule...]", "O(N), N being the number of users.", "Creates a role, or changes its permissions.", command.Defining(command.Audited(command.FirstArgs(3), a.setRole)))),
 			everywhere(sub("delrole", "9.2.0", -3, operator|command.ChangesUsers, "rolename:string...", "O(N), N being the number of users.", "Deletes roles that no user has.", command.Defining(command.Audited(command.AllArgs, a.delRole)))),
 			sub("load", "6.0.0", 2, operator|command.ChangesUsers, "", "O(N), N being the number of users.", "Reloads the users from the ACL file.", command.Defining(command.Audited(command.AllArgs, a.loadCommand))),
 			everywhere(sub("save", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Saves the users to the ACL file.", a.saveCommand).Proxied(command.SavesFiles)),

@@ -33,10 +33,10 @@ type Options struct {
 	// PasswordSet is called in a cluster when a command has set requirepass.
 	PasswordSet func(*command.Ctx)
 
-	// Shutdown begins to stop the node and returns at once. If that fails, failed is called
-	// once, on any goroutine. Abort cancels a shutdown in progress, and reports whether
+	// Shutdown begins to stop the node and returns at once. Later it calls either certain or
+	// failed, once, on any goroutine. Abort cancels a shutdown in progress, and reports whether
 	// there was one.
-	Shutdown func(how Shutdown, failed func())
+	Shutdown func(how Shutdown, certain, failed func())
 	Abort    func() bool
 
 	// Debug are the subcommands of DEBUG that other packages declare.

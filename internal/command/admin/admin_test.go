@@ -53,7 +53,7 @@ func newNode(t *testing.T, change func(*Options)) *node {
 	n.e = engine.New(engine.Options{Store: st, Env: env})
 	o := Options{
 		Config: n.cfg, Engine: n.e, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return time.UnixMicro(1_700_000_000_123_456) },
-		ResetStat: func() {}, Shutdown: func(Shutdown, func()) {}, Abort: func() bool { return false },
+		ResetStat: func() {}, Shutdown: func(Shutdown, func(), func()) {}, Abort: func() bool { return false },
 		Debug: n.e.DebugSubcommands(func() func() { return func() {} }),
 	}
 	if change != nil {

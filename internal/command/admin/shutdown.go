@@ -50,10 +50,9 @@ func (a *admin) shutdown(c *command.Ctx) {
 		c.OK()
 	default:
 		s := engine.SessionOf(c)
-		c.Audit(c.Argv)
 		a.Log.Warn("User requested shutdown...")
 		parking := s.ParkUntil(0, func(bool) { c.Error(errShutdown) })
-		a.Shutdown(how, parking.Wake)
+		a.Shutdown(how, c.AuditLater(c.Argv), parking.Wake)
 	}
 }
 

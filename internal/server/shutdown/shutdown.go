@@ -72,6 +72,7 @@ type Coordinator struct {
 	abort   context.CancelFunc // nil once it can no longer be aborted
 	late    time.Time          // when to stop waiting for replicas
 	failed  []func()           // each is called once if the shutdown fails
+	certain []func()           // to call once it can no longer fail
 }
 
 // New returns the Coordinator of a node.
@@ -83,19 +84,25 @@ var ErrOrdered = errors.New("server: ordered to stop")
 // ordered reports whether the node was stopped with ErrOrdered.
 func (c *Coordinator) ordered() bool { return errors.Is(context.Cause(c.o.Context), ErrOrdered) }
 
-// Begin starts to shut the node down and returns at once. failed, which may be nil, is
-// called if the shutdown fails and the node goes on. Only one runs at a time: if one is
-// already under way, Begin returns true, and failed waits for the outcome of that one.
-func (c *Coordinator) Begin(how admin.Shutdown, failed func()) (again bool) {
+// Begin starts to shut the node down and returns at once. It calls certain once the node is sure to stop, or
+// failed if the node goes on; both may be nil. Only one shutdown runs at a time: if one is
+// already under way, Begin returns true, and the two wait for the outcome of that one.
+func (c *Coordinator) Begin(how admin.Shutdown, certain, failed func()) (again bool) {
 	if how.NoSave && c.o.Engine.ScriptBusy() && c.Exit != nil {
 		// Whatever waits for this script would wait for ever. Nobody sees its half-done
 		// work: its keys are locked, and its effects enter the log only when it ends.
 		c.o.Log.Warn("A script is still running at shutdown. It is aborted, and its writes are discarded")
+		if certain != nil {
+			certain()
+		}
 		c.flushBesideScript()
 		c.Exit()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if certain != nil {
+		c.certain = append(c.certain, certain)
+	}
 	if failed != nil {
 		c.failed = append(c.failed, failed)
 	}
@@ -121,12 +128,18 @@ func (c *Coordinator) Begin(how admin.Shutdown, failed func()) (again bool) {
 			c.o.Engine.Gates.Resume(gate.Shutdown)
 			c.mu.Lock()
 			tell := c.failed
-			c.running, c.abort, c.failed = false, nil, nil
+			c.running, c.abort, c.certain, c.failed = false, nil, nil, nil
 			c.mu.Unlock()
 			for _, f := range tell {
 				f()
 			}
 			return
+		}
+		c.mu.Lock()
+		tell := c.certain
+		c.mu.Unlock()
+		for _, f := range tell {
+			f()
 		}
 		if c.o.Bus != nil {
 			c.o.Bus.LeaveVoters(c.o.Context)
@@ -145,7 +158,7 @@ func (c *Coordinator) Signal(sig os.Signal) (again bool) {
 	}
 	has := func(f config.ShutdownFlags) bool { return flags&f != 0 }
 	return c.Begin(admin.Shutdown{Save: has(config.ShutdownSave), NoSave: has(config.ShutdownNosave), Now: has(config.ShutdownNow), Force: has(config.ShutdownForce),
-		Safe: has(config.ShutdownSafe), Failover: has(config.ShutdownFailover)}, nil)
+		Safe: has(config.ShutdownSafe), Failover: has(config.ShutdownFailover)}, nil, nil)
 }
 
 // Abort ends a shutdown that waits for replicas, and reports whether there was one.
@@ -173,7 +186,7 @@ func (c *Coordinator) Restart(orderly bool, delay time.Duration, failed func()) 
 				c.o.Log.Warn("Changed settings cannot be saved, and will be lost in the restart", "err", err)
 			}
 			c.restart.Store(true)
-			c.Begin(admin.Shutdown{}, func() {
+			c.Begin(admin.Shutdown{}, nil, func() {
 				c.restart.Store(false)
 				failed()
 			})
