@@ -26,6 +26,7 @@ type source struct {
 	rejected   bool   // err is an error reply, so the node runs; refusals explains it
 	full       bool   // it has no place for another client
 	turnedAway bool   // it has refused a connection of this look for lack of room
+	noPing     bool   // it denies our user PING, so refusals may be incomplete
 	info       map[string]string
 	cluster    map[string]string // of CLUSTER INFO
 	table      client.Table      // nil in standalone mode
@@ -128,7 +129,7 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 	if err := s.askCluster(); err != nil {
 		return err
 	}
-	if err := s.askRefusals(); err != nil || s.paused() {
+	if err := s.askRefusals(ctx, o); err != nil || s.paused() {
 		return err
 	}
 	if err := s.askMasterAuth(); err != nil || s.brief {

@@ -220,7 +220,7 @@ func (e *examination) refusals(n *Node, ofWrites, ofReads severity) {
 			s = ofWrites
 		}
 		if r.raise != (raise{}) {
-			command = e.raiseInShard(n, r.raise)
+			r.advice, command = e.shortOfFiles(n, r.raise)+r.advice, e.raiseInShard(n, r.raise)
 		} else if r.command != "" {
 			command = e.cli(n, r.command)
 		}

@@ -32,7 +32,7 @@ func (r raise) command() string {
 const (
 	moreMemoryAdvice  = "Delete keys or, if the machines of its shard have the memory, put this limit into their configuration files and"
 	leakAdvice        = "Look for a client that leaks connections. "
-	moreClientsAdvice = leakAdvice + "To raise the limit, put it into the configuration files of the shard and"
+	moreClientsAdvice = "To raise the limit, put it into the configuration files of the shard and"
 )
 
 func moreMemory(used int64) raise { return raise{"maxmemory", (used*3/2/megabyte + 1) * megabyte} }
@@ -41,19 +41,48 @@ func moreMemory(used int64) raise { return raise{"maxmemory", (used*3/2/megabyte
 // has a lower one. Otherwise the trouble would return with the next failover.
 func (e *examination) raiseInShard(n *Node, r raise) string {
 	var commands []string
+	for _, other := range e.othersInShard(n) {
+		possible := r.at(other)
+		if limit := number(other.info[r.directive]); limit > 0 && limit < possible.to {
+			commands = append(commands, e.cli(other, possible.command()))
+		}
+	}
+	return strings.Join(append(commands, e.cli(n, r.command())), " && ")
+}
+
+// at returns as much of a raise as a node accepts.
+func (r raise) at(n *Node) raise {
+	if r.directive == "maxclients" {
+		r.to = min(r.to, clientLimitsOf(n.info).files)
+	}
+	return r
+}
+
+// shortOfFiles returns advice for each other node of n's shard whose limit on open files is clearly too low for a raise.
+func (e *examination) shortOfFiles(n *Node, r raise) (advice string) {
+	for _, other := range e.othersInShard(n) {
+		if room := r.at(other).to; room < r.to*9/10 {
+			advice += fmt.Sprintf("%s has open files for only %s, so restart it with maxclients %d and a limit of %d open files. ",
+				other.title(), terminal.Plural(room, "client"), r.to, filesFor(r.to))
+		}
+	}
+	return advice
+}
+
+// othersInShard returns the nodes of n's shard that are up, except n.
+func (e *examination) othersInShard(n *Node) (others []*Node) {
 	for _, s := range e.p.Shards {
 		members := append(slices.Clone(s.Replicas), s.Primary)
 		if !slices.Contains(members, slices.Index(e.p.Nodes, n)) {
 			continue
 		}
 		for _, i := range members {
-			other := e.p.Nodes[i]
-			if limit := number(other.info[r.directive]); other != n && other.Up && limit > 0 && limit < r.to {
-				commands = append(commands, e.cli(other, r.command()))
+			if other := e.p.Nodes[i]; other != n && other.Up {
+				others = append(others, other)
 			}
 		}
 	}
-	return strings.Join(append(commands, e.cli(n, r.command())), " && ")
+	return others
 }
 
 // buffersFill reports whether a node is near or over maxmemory, and its clients take at least half of that. More room for keys would not help then.
@@ -101,11 +130,13 @@ func (l clientLimits) remedy(clients int64) (advice string, r raise) {
 	if !l.filesBind(clients) {
 		return moreClientsAdvice, raise{"maxclients", min(wanted, l.files)}
 	}
-	const leastFiles = 1024
 	wanted = max(wanted, l.setting)
-	return fmt.Sprintf(leakAdvice+"A higher maxclients alone does not help. For more clients, restart the nodes of the shard one by one, with maxclients %d "+
-		"and a limit of %d open files (LimitNOFILE for systemd, or ulimit -n).", wanted, max(2*wanted, leastFiles)), raise{}
+	return fmt.Sprintf("A higher maxclients alone does not help. For more clients, restart the nodes of the shard one by one, with maxclients %d "+
+		"and a limit of %d open files (LimitNOFILE for systemd, or ulimit -n).", wanted, filesFor(wanted)), raise{}
 }
+
+// filesFor returns a limit on open files that has ample room for so many clients.
+func filesFor(clients int64) int64 { return max(2*clients, 1024) }
 
 func nearMaxClients(info map[string]string) bool {
 	limit := clientLimitsOf(info).lowest()
@@ -117,9 +148,9 @@ func (e *examination) nearlyFull(n *Node) {
 	limits, command := clientLimitsOf(n.info), ""
 	advice, r := limits.remedy(n.Clients)
 	if r != (raise{}) {
-		command = e.raiseInShard(n, r)
+		advice, command = e.shortOfFiles(n, r)+advice, e.raiseInShard(n, r)
 	}
-	e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limits.lowest())+n.mostConnections(), advice, command)
+	e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limits.lowest())+n.mostConnections(), leakAdvice+advice, command)
 }
 
 // mostConnections returns a sentence, with a full stop before it, about the user who has the most connections, if that is known.

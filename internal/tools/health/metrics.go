@@ -12,18 +12,25 @@ import (
 )
 
 // ratio follows the quotient of two counters. Its value is that of the last interval in which the
-// denominator grew; the first interval begins with the server's start.
+// denominator grew, unless that ended more than ratioLife ago; the first interval begins with the server's start.
 type ratio struct {
 	numerator, denominator int64
-	value                  *float64 // nil until the denominator has grown
+	value                  *float64 // nil unless the denominator has grown recently
+	grew                   time.Time
 }
 
-func (r *ratio) update(numerator, denominator int64) {
+// ratioLife is long enough that a value does not flicker under a light load.
+const ratioLife = 5 * time.Second
+
+func (r *ratio) update(now time.Time, numerator, denominator int64) {
 	if numerator < r.numerator || denominator < r.denominator { // a restart, or CONFIG RESETSTAT
 		*r = ratio{}
 	}
 	if denominator > r.denominator {
 		r.value = new(float64(numerator-r.numerator) / float64(denominator-r.denominator))
+		r.grew = now
+	} else if now.Sub(r.grew) > ratioLife {
+		r.value = nil
 	}
 	r.numerator, r.denominator = numerator, denominator
 }
@@ -48,11 +55,11 @@ func (s *source) askMetrics() error {
 		s.info["instantaneous_ops_per_sec"] = fields["app_ops_per_sec"]
 		s.info["keyspace_hits"], s.info["keyspace_misses"] = fields["app_keyspace_hits"], fields["app_keyspace_misses"]
 	}
-	hits := number(s.info["keyspace_hits"])
-	s.hitRate.update(hits, hits+number(s.info["keyspace_misses"]))
+	now, hits := time.Now(), number(s.info["keyspace_hits"])
+	s.hitRate.update(now, hits, hits+number(s.info["keyspace_misses"]))
 	calls, micros := CommandTotals(fields)
 	spent := timeSpentOf(fields, micros)
-	s.latency.update(int64(spent.atThisNode()), calls)
+	s.latency.update(now, int64(spent.atThisNode()), calls)
 	if err != nil || !s.pointDue {
 		return err
 	}

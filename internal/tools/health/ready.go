@@ -37,6 +37,8 @@ func Ready(ctx context.Context, o Options, addr string, allow Tolerance) error {
 		return errors.New("the node is loading its data (LOADING)")
 	case s.info["cluster_enabled"] == "1" && s.cluster["cluster_state"] == "":
 		return errors.New("cannot check the cluster state: the node refuses CLUSTER INFO")
+	case s.noPing:
+		return errors.New("cannot check whether the node serves clients: this user may not run PING")
 	case s.cluster["cluster_slots_assigned"] == "0":
 		return errors.New("the node is not a member of a cluster yet")
 	case s.refuses != "" && !(allow.LostShard && lostShard):

@@ -1,7 +1,9 @@
 package health
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -43,7 +45,8 @@ func rejection(err error) *refusal {
 		return stuck()
 	case client.Is(err, client.TooManyClients):
 		r := full(clientLimitsOf(nil), defaultMaxClients)
-		r.advice = "Stop one client to free a connection. Then, to raise the limit"
+		r.text += ", or its limit on open files"
+		r.advice = "Stop one client to free a connection. If the node is out of open files, restart it with a higher limit. Otherwise"
 		return r
 	case code == "DENIED":
 		return &refusal{state: "protected", text: "is in protected mode and refuses clients from other machines",
@@ -90,22 +93,20 @@ func full(limits clientLimits, clients int64) *refusal {
 // askRefusals finds out why the node refuses clients, without sending a write: that would wait
 // during CLIENT PAUSE, and needs rights that a monitoring user lacks. A cluster_state of fail is
 // left to the findings, because its cause is often at another node.
-func (s *source) askRefusals() error {
-	s.refusals, s.recovering = nil, false
+func (s *source) askRefusals(ctx context.Context, o *Options) error {
+	s.refusals, s.recovering, s.noPing = nil, false, false
 	// A connection that has just been accepted is about to be free again.
-	limits := clientLimitsOf(s.info)
-	limit, clients := limits.lowest(), number(s.info["connected_clients"])
-	taken := clients + number(s.info["connected_slaves"])
+	limit := clientLimitsOf(s.info).lowest()
+	taken := number(s.info["connected_clients"]) + number(s.info["connected_slaves"])
 	atLimit := taken > limit || (taken == limit && s.reused)
 	s.full = limit > 0 && (atLimit || s.turnedAway)
-	if s.full {
-		s.refuse(*full(limits, clients))
-	}
 	s.notePause()
 	if s.paused() || s.loading() {
+		s.noteFull()
 		return nil
 	}
-	err := s.askPing()
+	err := s.askPing(ctx, o)
+	s.noteFull()
 	if err != nil || s.info["role"] != "master" {
 		return err
 	}
@@ -113,20 +114,36 @@ func (s *source) askRefusals() error {
 	return s.askMinReplicas()
 }
 
-// askPing notes why the node refuses PING, if it does.
-func (s *source) askPing() error {
-	if s.full { // Skein answers PING beyond maxclients only after an administrator's command
-		allowed, err := s.setting("maxclients")
-		if err != nil || allowed == "" {
-			return err
-		}
-	}
+// askPing notes why the node refuses PING, if it does. A full Skein node names maxclients only if it has no other reason,
+// and then closes the connection.
+func (s *source) askPing(ctx context.Context, o *Options) error {
 	_, err := s.do("PING")
-	if client.Refused(err) && !client.Is(err, client.TooManyClients) {
+	switch {
+	case client.Is(err, client.TooManyClients):
+		s.full = true
+		s.hangUp()
+		return s.connect(ctx, o)
+	case client.Refused(err):
 		s.notePing(err)
 		return nil
 	}
 	return err
+}
+
+// noteFull notes that the node refuses connections, if it does. Where clients wait, they pile up without any leak, so
+// the reason for the wait comes first.
+func (s *source) noteFull() {
+	if !s.full {
+		return
+	}
+	r := *full(clientLimitsOf(s.info), number(s.info["connected_clients"]))
+	if slices.ContainsFunc(s.refusals, func(r refusal) bool { return r.holdsLocks || r.pauses }) {
+		r.advice = "Its clients may only be piling up while they wait. " + r.advice
+		s.refuse(r)
+		return
+	}
+	r.advice = leakAdvice + r.advice
+	s.refusals = slices.Insert(s.refusals, 0, r)
 }
 
 // noteMemory notes that a primary refuses writes with OOM, and which limit it has reached. Skein
@@ -195,6 +212,7 @@ func (s *source) notePing(err error) {
 	reply := err.Error()
 	switch code, text, _ := strings.Cut(reply, " "); {
 	case code == "NOPERM": // the other checks still apply
+		s.noPing = true
 	case code == "BUSY":
 		stats, _ := s.tell("FUNCTION", "STATS") // begins with running_script, which is null unless a function runs
 		s.refuse(*busy(len(stats.Elems) > 1 && !stats.Elems[1].Null))

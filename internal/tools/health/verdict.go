@@ -115,7 +115,7 @@ func (p *Picture) healthy() string {
 	if p.Cluster {
 		size = terminal.Plural(len(p.Shards), "shard") + ", " + size
 	}
-	return fmt.Sprintf("Healthy: %s, %d operations per second.", size, ops)
+	return fmt.Sprintf("Healthy: %s, %s per second.", size, terminal.Plural(ops, "operation"))
 }
 
 // Silent reports whether nothing is known, because every node is down or rejects the login.

@@ -75,7 +75,7 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 				answer, err = ping(cmd.Context(), dial, addr)
 			}
 			if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-				return fmt.Errorf("%s closed the connection: %w. Check whether it requires --tls", addr, err)
+				return fmt.Errorf("%s closed the connection: %w. It may have no room for another connection, or require --tls", addr, err)
 			} else if err != nil {
 				return fmt.Errorf("%s: %w", addr, err)
 			}

@@ -113,6 +113,7 @@ func (o *options) run(seeds []string, stdout io.Writer) error {
 				return err
 			}
 		}
+		o.notePassword(p)
 		if o.json {
 			text, err := json.Marshal(p)
 			if err != nil {
@@ -134,6 +135,14 @@ func (o *options) run(seeds []string, stdout io.Writer) error {
 			return nil
 		case <-time.After(time.Second):
 		}
+	}
+}
+
+// notePassword says how the recommended commands get the password, if the environment does not have it.
+func (o *options) notePassword(p *health.Picture) {
+	hasCommand := slices.ContainsFunc(p.Findings, func(f health.Finding) bool { return f.Command != "" })
+	if hasCommand && o.password != "" && o.password != os.Getenv("REDISCLI_AUTH") {
+		p.Notes = slices.Insert(p.Notes, 0, "The recommended commands do not contain the password. Export it as REDISCLI_AUTH before you paste one.")
 	}
 }
 

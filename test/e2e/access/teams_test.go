@@ -90,7 +90,7 @@ func TestLeakOfConnectionsKeepsOutNoCheckAndNoAdministrator(t *testing.T) {
 	administrator.WantReply(t, "DBSIZE", "0")
 }
 
-// The probe's user may not run CONFIG GET, so it gets no answer to PING.
+// The user probe may run no administrative command, so it never gets a PONG.
 func TestFullNodeIsReadyUnlessItHasAnotherFault(t *testing.T) {
 	t.Parallel()
 	n, _ := sharedShard(t)
@@ -106,6 +106,103 @@ func TestFullNodeIsReadyUnlessItHasAnotherFault(t *testing.T) {
 	probe(0, "PONG")
 	inside.WantReply(t, "CONFIG SET maxmemory 1", "OK")
 	probe(1, "OOM")
+}
+
+func TestFullNodeTellsWhyElseItRefuses(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--busy-reply-threshold", "10", "--save", "3600 1")
+	inside, slow := dialTeam(t, n.Addr()), dialTeam(t, n.Addr())
+	slow.WantReply(t, "PING", "PONG")
+	inside.WantReply(t, "ACL SETUSER probe on >secret +info +ping", "OK")
+	inside.WantReply(t, "ACL SETUSER blind on >secret +info", "OK")
+	inside.WantReply(t, "CONFIG SET maxclients 1", "OK")
+	as := func(user string, args ...string) []string {
+		return append(args, "--user", user, "--pass", "secret", n.Addr())
+	}
+	e2e.AwaitSkein(t, 0, "PONG", as("probe", "ping", "--ready")...)
+	e2e.AwaitSkein(t, 1, "may not run PING", as("blind", "ping", "--ready")...)
+
+	io.WriteString(slow, "EVAL \"while true do end\" 0\r\n")
+	e2e.AwaitSkein(t, 1, "BUSY", as("probe", "ping", "--ready")...)
+	report := e2e.AwaitSkein(t, 2, "BUSY", as("probe", "status")...)
+	if strings.Contains(report, "leaks") || strings.Index(report, "BUSY") > strings.Index(report, "maxclients") {
+		t.Errorf("the script is not named as the cause:\n%s", report)
+	}
+	e2e.FollowAdvice(t, e2e.AwaitSkein(t, 2, "BUSY", "status", n.Addr()), "BUSY")
+	slow.Next(proc.Patience)
+
+	if err := os.MkdirAll(n.Path("dump.rdb/in-the-way"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	inside.WantReply(t, "BGSAVE", "Background")
+	e2e.AwaitSkein(t, 1, "MISCONF", as("probe", "ping", "--ready")...)
+}
+
+func startWithFiles(t *testing.T, files string, args ...string) *proc.Node {
+	limited := proc.Skein(t)
+	limited.Path, limited.Args = "sh", append([]string{"-c", "ulimit -n " + files + `; exec "$0" "$@"`, limited.Path}, limited.Args...)
+	return proc.StartNode(t, limited, args...)
+}
+
+func TestAdministratorsLeaveFileDescriptorsForChecks(t *testing.T) {
+	t.Parallel()
+	for files, places := range map[string]int{"256": 2, "1024": 16} {
+		n := startWithFiles(t, files)
+		for dialTeam(t, n.Addr()).Do("PING") == "PONG" {
+		}
+		var administrators []e2e.Conn
+		for range 40 {
+			conn := dialTeam(t, n.Addr())
+			conn.WantReply(t, "CONFIG GET port", fmt.Sprint(n.Port))
+			administrators = append(administrators, conn)
+		}
+		e2e.AwaitSkein(t, 0, "PONG", "ping", "--ready", n.Addr())
+		for _, conn := range administrators[40-places:] {
+			conn.WantReply(t, "PING", "PONG")
+		}
+	}
+}
+
+func TestAdviceForMaxClientsHeedsTheFilesOfAReplica(t *testing.T) {
+	t.Parallel()
+	n := startWithFiles(t, "1024", "--maxclients", "150")
+	replica := startWithFiles(t, "256", "--maxclients", "150", "--replicaof", "127.0.0.1", fmt.Sprint(n.Port))
+	proc.WaitForSync(t, n, replica)
+	for dialTeam(t, n.Addr()).Do("PING") == "PONG" {
+	}
+	report := e2e.AwaitSkein(t, 2, replica.Addr()+" has open files for only", "status", n.Addr())
+	e2e.FollowAdvice(t, report, "refuses new connections")
+	dialTeam(t, n.Addr()).WantReply(t, "PING", "PONG")
+}
+
+func TestAdviceSaysThatItNeedsThePassword(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t))
+	inside := dialTeam(t, n.Addr())
+	inside.WantReply(t, "CONFIG SET maxmemory 1 requirepass hush", "OK")
+	if report := e2e.AwaitSkein(t, 2, "REDISCLI_AUTH", "status", "-a", "hush", n.Addr()); strings.Contains(report, "hush") {
+		t.Errorf("the report has the password:\n%s", report)
+	}
+}
+
+// One pipeline names the client and sends its first command for another node.
+func TestForwardedCommandsOfADashboardAreNoWaits(t *testing.T) {
+	t.Parallel()
+	_, n := sharedShard(t)
+	waits := func() string { return client.Pairs(n.Info("waitstats")["waitstat_node"])["calls"] }
+	before := waits()
+	dashboard := dialTeam(t, n.ProxyAddr())
+	io.WriteString(dashboard, "HELLO 2 SETNAME "+resp.DashboardName+"\r\nINCR k\r\n")
+	dashboard.Next(proc.Patience)
+	dashboard.Next(proc.Patience)
+	dashboard.WantReply(t, "INCR k", "2")
+	dashboard.WantReply(t, "INCR k", "3")
+	dashboard.WantReply(t, "PING", "PONG")
+	if after := waits(); after != before {
+		t.Errorf("the waits for other nodes went from %q to %q", before, after)
+	}
+	dialTeam(t, n.ProxyAddr()).WantReply(t, "INCR k", "4")
+	e2e.AwaitText(t, "true", func() string { return fmt.Sprint(waits() != before) })
 }
 
 // Replicas take places too, but connected_clients leaves them out.
@@ -124,12 +221,7 @@ func TestStatusSeesANodeThatIsFullWithItsReplicas(t *testing.T) {
 // Under a low limit on open files, the node lowers maxclients until its clients can use up all descriptors.
 func TestCheckGetsInWhenClientsHaveAllFileDescriptors(t *testing.T) {
 	t.Parallel()
-	withFiles := func(files string, args ...string) *proc.Node {
-		limited := proc.Skein(t)
-		limited.Path, limited.Args = "sh", append([]string{"-c", "ulimit -n " + files + `; exec "$0" "$@"`, limited.Path}, limited.Args...)
-		return proc.StartNode(t, limited, args...)
-	}
-	n := withFiles("256")
+	n := startWithFiles(t, "256")
 	for dialTeam(t, n.Addr()).Do("PING") == "PONG" {
 	}
 	for range 20 {
@@ -147,7 +239,7 @@ func TestCheckGetsInWhenClientsHaveAllFileDescriptors(t *testing.T) {
 	if advised == nil || strings.Contains(report, "run: ") {
 		t.Fatalf("the advice does not say what works:\n%s", report)
 	}
-	restarted := withFiles(advised[2], "--maxclients", advised[1])
+	restarted := startWithFiles(t, advised[2], "--maxclients", advised[1])
 	for range 300 {
 		dialTeam(t, restarted.Addr()).WantReply(t, "PING", "PONG")
 	}
@@ -170,6 +262,7 @@ func TestChangesAreLoggedWithTheirUserAndAddress(t *testing.T) {
 		"FLUSHALL":                     "FLUSHALL",
 		"FLUSHDB ASYNC":                "FLUSHDB ASYNC in database 0",
 		"ACL SETUSER guest on >hush":   "ACL SETUSER guest",
+		"ACL SETROLE readers ~hush":    "ACL SETROLE readers",
 		"CONFIG SET masterauth hush":   "CONFIG SET masterauth (redacted)",
 		"CONFIG SET slowlog-max-len 7": "CONFIG SET slowlog-max-len 7",
 		`FUNCTION LOAD "#!lua name=l\nredis.register_function('hush', function() end)"`: `FUNCTION LOAD "#!lua name=l"`,
@@ -195,7 +288,7 @@ func TestChangesAreLoggedWithTheirUserAndAddress(t *testing.T) {
 
 func TestChangesAtOneNodeAreLogged(t *testing.T) {
 	t.Parallel()
-	n, _ := sharedShard(t, "--cluster-acl-sync", "yes")
+	n, _ := sharedShard(t, "--cluster-acl-sync", "yes", "--appendonly", "yes")
 	conn := dialTeam(t, n.Addr(), "ann")
 	conn.Do("CLUSTER DEFINITIONS SUMS")
 	for _, c := range []struct{ logged, secret string }{
@@ -204,6 +297,7 @@ func TestChangesAtOneNodeAreLogged(t *testing.T) {
 		{"CLUSTER DEFINITIONS RESET setting slowlog-max-len", ""},
 		{"ACL SYNC", ""},
 		{"DEBUG RELOAD", ""},
+		{"DEBUG LOADAOF", ""},
 		{"SHUTDOWN NOSAVE", ""},
 	} {
 		conn.Do(c.logged + c.secret)
@@ -211,6 +305,21 @@ func TestChangesAtOneNodeAreLogged(t *testing.T) {
 	}
 	if strings.Contains(n.Log(), "SUMS") {
 		t.Error("the log has a command that changes nothing")
+	}
+}
+
+func TestFailedShutdownIsNotLoggedAsRun(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t))
+	if err := os.MkdirAll(n.Path("dump.rdb/in-the-way"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	conn := dialTeam(t, n.Addr())
+	conn.WantReply(t, "SHUTDOWN SAVE", "Errors trying to SHUTDOWN")
+	conn.Do("SHUTDOWN NOSAVE")
+	e2e.AwaitText(t, "ran SHUTDOWN NOSAVE", n.Log)
+	if strings.Contains(n.Log(), "ran SHUTDOWN SAVE") {
+		t.Error("the log has the shutdown that failed")
 	}
 }
 
