@@ -83,6 +83,6 @@ func (e *examination) absentReplicas(primary *Node) {
 		if data := newerData[number(primary.info["rdb_version_needed"])]; data != "" {
 			text += ". That server has " + data + ", which older servers cannot hold"
 		}
-		e.add(atRisk, primary, text, "Read the replica's log, or give its address to skein status. If you have removed it, this finding ends by itself.", "")
+		e.add(atRisk, primary, text, "If you have removed that replica, this finding ends by itself. Otherwise, to see its attempts", e.cli(&Node{Addr: addr}, "INFO replication"))
 	}
 }
