@@ -308,12 +308,14 @@ func TestChartProxy(t *testing.T) {
 }
 
 func TestChartGivesMaxDiskItsVolume(t *testing.T) {
-	r, err := render(t, "{config: {maxdisk: 20gb}, maxdiskVolume: {emptyDir: {sizeLimit: 21Gi}}}")
+	r, err := render(t, "{image: skein, config: {maxdisk: 20gb}, maxdiskVolume: {emptyDir: {sizeLimit: 21Gi}}}")
 	if err != nil {
 		t.Fatal(err)
 	}
 	pod := r.sets[0].Spec.Template.Spec
-	mounted := slices.Contains(pod.Containers[0].VolumeMounts, corev1.VolumeMount{Name: "values", MountPath: "/values"})
+	mounted := slices.ContainsFunc(pod.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool {
+		return reflect.DeepEqual(m, corev1.VolumeMount{Name: "values", MountPath: "/values"})
+	})
 	made := slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == "values" && v.EmptyDir != nil })
 	if !mounted || !made || !strings.Contains(r.config, "maxdisk-dir /values\n") {
 		t.Errorf("mounted %v, made %v, with:\n%s", mounted, made, r.config)
