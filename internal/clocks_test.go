@@ -47,7 +47,7 @@ func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
 // they wait for disks, peers and scripts.
 const systemReadings = `
 	sockets: netio.Server.watchPatience netio.watchedConn.look netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.Connected netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.link.authenticate bus.Bus.withClient bus.Bus.handshakeHangs netio.awaitEnd
-	the time to log in: netio.newConn netio.Conn.lateForLogin netio.Conn.limitTrial netio.Conn.checkTrial web.newHTTPServer
+	the time to log in: netio.newConn netio.Conn.lateForLogin netio.Conn.limitTrial netio.Conn.checkTrial netio.Server.mayTry web.newHTTPServer
 	how long work takes, and how much it may: engine.trimmer.run engine.trimmer.empty engine.trimmer.rest server.engineNode.AwaitLogReaders expire.Expirer.Cycle expire.Expirer.Help defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done meter.Stats.OverLimit server.Server.cron memlimit.Limiter.CollapsePages memlimit.Holes.outwait memlimit.Limiter.outwaitSnapshot defrag.Defragmenter.Run
 	a moment's patience with running commands: engine.scriptQueue.await locking.StreakLock.startTimer engine.Engine.awaitUnlessBusy server.Server.watchLocks bus.Bus.Current bus.Bus.pauseWrites repl.feed.Replicas.Pace repl.feed.rounds.await netio.New netio.Server.now netio.Conn.raiseFence netio.Server.lookAtFences
 	disks: server.Server.beginShortStart server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
