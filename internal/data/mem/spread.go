@@ -40,11 +40,9 @@ type classSpread struct {
 }
 
 // shardOf returns the shard at a position among those that serve class c. Classes start at
-// different shards, so that few narrow ones share a lock. But the lowest bits of the position stay as they
-// are, so two commands whose hints differ there meet in no wide class, whatever sizes they allocate.
+// different shards, so that narrow ones do not share a lock.
 func (h *Heap) shardOf(c uint8, position uint32) uint32 {
-	const keptBits = 2
-	return (position ^ uint32(c)<<keptBits) & uint32(h.mask)
+	return (position + uint32(c)) & uint32(h.mask)
 }
 
 // countSpans records that class c has delta more spans.
