@@ -86,6 +86,7 @@ func browseIdleCluster(b *browser, port int) {
 		filler.do("SET", fmt.Sprint("key", i), "value")
 	}
 
+	b.wait("all slots", `document.querySelectorAll("#band i:not(.down)").length === 3`) // a login needs a node that has answered
 	b.press("nav a", "Keys")
 	b.submit("#login-user", "default")
 	b.press("#keys-result button", "key1")
