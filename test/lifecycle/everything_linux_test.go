@@ -74,7 +74,7 @@ func TestEverything(t *testing.T) {
 	for _, m.program = range []proc.Program{current, old} {
 		m.run(upgrade)
 	}
-	m.program, m.args = current, append(m.args, "--string-compression", "yes", "--compress-idle-after", "1")
+	m.program, m.args = current, append(m.args, "--string-compression", "yes", "--compress-idle-after", "1", "--maxdisk", "64mb")
 	m.run(upgrade)
 	m.fillTombstones(balancer)
 	backup := startBackup(m.deployment)
@@ -95,6 +95,11 @@ func TestEverything(t *testing.T) {
 		last = m.round(false)
 	}
 	m.checkLevels(before, last)
+	for _, n := range m.nodes {
+		if n.InfoInt("memory", "disk_values") == 0 {
+			t.Errorf("%v has no values on its disk", n)
+		}
+	}
 	stopTurnover()
 	stopCache()
 	m.stopQueues()
