@@ -143,3 +143,28 @@ func TestSessionsEnd(t *testing.T) {
 		}
 	})
 }
+
+// Goal: a login that comes before the first look gets the result of that look, however long it takes.
+func TestALoginWaitsForTheFirstLook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dial := func(context.Context, string) (net.Conn, error) { return nil, errors.New("refused") }
+		w := health.New(health.Options{Seeds: []string{"node:1"}, Dial: dial})
+		p := New(Options{Watcher: w, Data: &Data{Dial: dial, Proxy: func(context.Context) (net.Conn, string, error) {
+			return nil, "", errors.New("there is no proxy")
+		}}})
+		answered := make(chan struct{})
+		go func() {
+			r := httptest.NewRequest("POST", "/data/login", strings.NewReader("{}"))
+			r.RemoteAddr, r.Host = "127.0.0.1:5", "localhost"
+			p.ServeHTTP(httptest.NewRecorder(), r)
+			close(answered)
+		}()
+		select {
+		case <-answered:
+			t.Fatal("the login was answered before any node was tried")
+		case <-time.After(time.Minute):
+		}
+		w.Look(t.Context())
+		<-answered
+	})
+}

@@ -115,6 +115,7 @@ func (u *User) openAll(ctx context.Context, db int) *link {
 
 // link returns a link to a running node, if possible a primary. It connects on first use.
 func (u *User) link(ctx context.Context, db int) *link {
+	u.watcher.AwaitFirstLook(ctx)
 	u.watcher.Refresh(ctx)
 	l := &link{ctx: ctx, user: u, picture: u.watcher.Picture(), db: db, name: resp.DashboardName}
 	nodes := l.primaries()

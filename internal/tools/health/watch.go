@@ -122,6 +122,20 @@ func (w *Watcher) Refresh(ctx context.Context) {
 	}
 }
 
+// AwaitFirstLook returns when the picture is the result of a look, or ctx has ended.
+func (w *Watcher) AwaitFirstLook(ctx context.Context) {
+	w.mu.Lock()
+	looked, changed := !w.seen.IsZero(), w.changed
+	w.mu.Unlock()
+	if looked {
+		return
+	}
+	select {
+	case <-changed:
+	case <-ctx.Done():
+	}
+}
+
 // Connect opens a connection to a node, with the watcher's login. The caller closes it.
 func (w *Watcher) Connect(ctx context.Context, addr string) (*client.Conn, error) {
 	s := &source{addr: addr}
