@@ -19,6 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/testkit/testlimit"
+	"github.com/skeindb/skein/internal/tools/health"
 )
 
 // diskNode is a client of a node with 16 MB of memory, and a file on a disk that the test controls.
@@ -415,6 +416,33 @@ func TestAFailingDiskIsFullMemory(t *testing.T) {
 		return set == coldKeys
 	})
 	n.readAll(coldKeys)
+}
+
+// Goal: the tools' check for room counts what is on a failing disk, but no room there.
+func TestToolsSeeNoRoomOnAFailingDisk(t *testing.T) {
+	n := startDiskNode(t)
+	room := func() int64 {
+		node := health.NodeOf("", n.fields())
+		return node.MemoryLimit() + node.DiskRoom() - node.DataSize()
+	}
+	n.fillAll()
+	if left := room(); left < diskNodeMemory {
+		t.Fatalf("a healthy disk leaves %d bytes", left)
+	}
+
+	n.disk.Before(func(op string) error {
+		if op == "write" {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	n.fill(coldKeys, 2*coldKeys)
+	if left := room(); n.info("disk_write_failing") != 1 || max(left, -left) > diskNodeMemory/8 {
+		t.Errorf("the node refuses writes, and the tools see room for %d bytes", left)
+	}
+
+	n.disk.Before(nil)
+	n.await("the room is back", func() bool { return room() > diskNodeMemory })
 }
 
 func TestAFullFileIsFullMemory(t *testing.T) {
