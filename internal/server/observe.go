@@ -30,6 +30,7 @@ func (s *Server) newObserver() *observe.Observer {
 				_, b.Links = s.bus.LinkMemory()
 			}
 			b.Spare = max(b.Backlog-s.memory.CountedBacklog(), 0)
+			b.Excused = s.memory.ExcusedInput()
 			b.Unread = s.net.Queued()
 			s.memory.SetSampled(b.Backlog - b.Spare + b.Links + s.functions.MemUsed())
 			s.memory.SetReplicaBuffers(forReplicas)

@@ -197,6 +197,7 @@ func (b *Backlog) admit(r *rounds.Round) bool {
 	b.beginRound()
 	if e.Gates.Closed(gate.CheckOOM) {
 		s.evict()
+		s.spendInput()
 	}
 	if e.Store.HasValuesOnDisk() {
 		s.readAheadOf(r)

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/command/clients"
 	"github.com/skeindb/skein/internal/command/gate"
@@ -26,13 +25,7 @@ func (s *Session) BecomeImport(i clients.Importer, reply []byte) {
 	}
 	s.parser.MaxBulk = -1
 	s.become(clients.KindImporter)
-	if conn, ok := s.Client.Conn().(countedConn); ok { // or a large key would need room for two
-		conn.CountInputIn(&s.e.Env.Transient)
-	}
 }
-
-// countedConn is a Conn whose input counts towards maxmemory.
-type countedConn interface{ CountInputIn(total *atomic.Int64) }
 
 // OpenImport makes an import session for a connection that this node has opened to the source at
 // addr. The caller reads from the connection, passes the bytes to Feed, and ends the session with

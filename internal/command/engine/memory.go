@@ -24,6 +24,17 @@ func (s *Session) evict() {
 	s.Client.Flags &^= clients.FlagShortOfMemory
 }
 
+// spendInput follows the check for room before a write. That check has counted a large request in place of the value that it
+// brings. From here on the value counts, or a large key would need room for two.
+func (s *Session) spendInput() {
+	if conn, ok := s.Client.Conn().(countedConn); ok && !s.e.Gates.Closed(gate.OOM) {
+		conn.SpendInput()
+	}
+}
+
+// countedConn is a Conn whose input counts towards maxmemory.
+type countedConn interface{ SpendInput() }
+
 // timedOut tells a client that has waited and left from one that has closed its side after sending, and still reads.
 func (s *Session) timedOut() bool {
 	conn, ok := s.Client.Conn().(patientConn)

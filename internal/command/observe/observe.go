@@ -55,6 +55,7 @@ type Traffic struct {
 // Buffers is memory that holds no data of the keyspace.
 type Buffers struct {
 	Spare                         int64 // part of the backlog that does not count towards maxmemory
+	Excused                       int64 // part of Options.Counted for which no key is evicted
 	Backlog, Replicas, AOF, Links int64
 	Ahead                         int64 // the primary's stream, until its snapshot is loaded
 	Unread                        int64 // replies and messages that are queued for clients

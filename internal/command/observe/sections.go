@@ -234,7 +234,7 @@ func (ob *Observer) memory(s *stats.Set) {
 	s.Gauge("rss_overhead_bytes", stats.Bytes(u.rss-u.held-u.retained), "Resident memory outside the allocator.")
 	s.Gauge("mem_fragmentation_ratio", stats.Float(ratio(u.rss, u.used), 2), "Resident memory divided by memory used.")
 	s.Gauge("mem_fragmentation_bytes", stats.Bytes(u.rss-u.used), "Resident memory beyond memory used.")
-	s.Gauge("mem_not_counted_for_evict", stats.Bytes(u.buffers.uncounted()), "Memory that does not count towards maxmemory.")
+	s.Gauge("mem_not_counted_for_evict", stats.Bytes(u.buffers.uncounted()+u.buffers.Excused), "Memory that does not count towards maxmemory.")
 	s.Gauge("mem_replication_backlog", stats.Bytes(u.buffers.Backlog), "Memory of the backlog. The part that counts against maxmemory is at most a quarter of that limit, or 1 MB if that is more.")
 	s.Gauge("mem_total_replication_buffers", stats.Bytes(u.buffers.Backlog+u.buffers.Replicas+u.buffers.Ahead), "The backlog, the writes that replicas have not received, and what a replica buffers during its full sync.")
 	s.Gauge("mem_replicas_repl_buffer", stats.Bytes(u.buffers.Ahead), "Memory in which this replica buffers the primary's writes during a full sync.")

@@ -106,9 +106,31 @@ type memoryLimits struct {
 func (l *Limiter) Used() int64 { return l.heap.Used() + l.bufferMemory() }
 
 // bufferMemory returns the part of Used that is on Go's heap.
-func (l *Limiter) bufferMemory() int64 {
-	return l.engine.FixedMemory() + l.net.Input() + l.engine.HeldBySessions() + l.sampled.Load()
+func (l *Limiter) bufferMemory() int64 { return l.net.Input() + l.otherBuffers() }
+
+func (l *Limiter) otherBuffers() int64 {
+	return l.engine.FixedMemory() + l.engine.HeldBySessions() + l.sampled.Load()
 }
+
+// countedInput returns the bytes of input buffers that eviction goes by. A big buffer outlives its request, and would
+// count beside the value that it has brought. So what is not due may exceed maxmemory, by at most that limit again, and
+// never beyond the room in a container.
+func (l *Limiter) countedInput() int64 {
+	due, all := l.net.DueInput(), l.net.Input()
+	if due >= all {
+		return all
+	}
+
+	excused := l.MaxMemory()
+	if room, _ := l.bounds(); room > 0 {
+		aboveMax := room - l.holes.lasting.Load() - l.engine.Env.Transient.Load() - l.MaxMemory()
+		excused = min(excused, max(aboveMax, 0))
+	}
+	return max(due, all-excused)
+}
+
+// ExcusedInput returns the part of Used for which no key is evicted.
+func (l *Limiter) ExcusedInput() int64 { return max(l.net.Input()-l.countedInput(), 0) }
 
 // MaxMemory returns the maxmemory that is in force, or 0.
 func (l *Limiter) MaxMemory() int64 { return l.limits.Load().max }
@@ -121,7 +143,8 @@ func (l *Limiter) NewEvictor(awaitShrinking func(short func() bool)) *evict.Evic
 		if l.heap.Crowded() { // the last resort, when holes.go has failed: an allocation must never fail
 			return math.MaxInt64 / 2
 		}
-		return l.heap.Booked() - l.engine.Store.HeldBySnapshot() - l.engine.Env.Transient.Load() + l.bufferMemory() // evicting more would not free those bytes
+		data := l.heap.Booked() - l.engine.Store.HeldBySnapshot() - l.engine.Env.Transient.Load() // evicting more would not free those bytes
+		return data + l.countedInput() + l.otherBuffers()
 	}
 	short := l.nearlyExhausted
 	await := func(writer engine.Waiter, replaying bool) (room int64, ok bool) {

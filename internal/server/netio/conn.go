@@ -287,7 +287,12 @@ func (c *Conn) step(h Handler, n int) bool {
 	if c.w > c.r && !c.patience.listed.Load() {
 		c.s.recent.add(c)
 	}
-	c.r += h.Feed(c.in[c.r:c.w])
+	c.countDue()
+	ran := h.Feed(c.in[c.r:c.w])
+	if ran > 0 {
+		c.r, c.grown = c.r+ran, false
+	}
+	c.countDue()
 	c.feeding.Store(false)
 	c.afterFeed(n)
 	if parked := h.Parked(); parked || c.parked.Load() {

@@ -43,8 +43,9 @@ type input struct {
 	lent  *[]byte // in, if that is borrowed
 	next  int     // the size to borrow
 	small int     // successive reads that would have fitted in a quarter of the buffer
+	grown bool    // for the present request
 
-	also *atomic.Int64 // see CountInputIn
+	due atomic.Int64 // its part of Server.DueInput
 }
 
 // resize moves what is not yet used to the front of a buffer of at least size bytes; 0: none.
@@ -96,15 +97,19 @@ func (c *Conn) grow() {
 		c.resize(min(4*size, readAhead)) // the last read filled it, so there may be much more
 	case c.w-c.r <= size/2:
 		c.r, c.w = 0, copy(c.in, c.in[c.r:c.w])
+		return
 	case c.wanted() > 8*size: // the length is only a claim
 		c.resize(min(max(c.wanted()/8+1, 2*size), 8*size)) // no more than the last step needs
 	case c.wanted() > size+size/4:
 		c.resize(c.wanted() + roomForOptions)
+	case size > mostTrusted && !c.grown: // it was made for an earlier request, and this one may be only a little longer
+		c.resize(max(c.wanted(), c.w-c.r) + roomForOptions)
 	default:
 		// What is missing of a small argument says nothing about those that follow, and each growth copies.
 		// The buffer stops at the query limit, where the handler can still refuse the request with an error.
 		c.resize(int(min(int64(2*size), max(c.queryLimit(), int64(size+readAhead)))))
 	}
+	c.grown = true
 }
 
 // endBig gives a big buffer up when a read of n bytes has brought only a small request, against whose
@@ -174,15 +179,29 @@ func (c *Conn) giveBack() {
 func (c *Conn) setCap(n int) {
 	if was := c.inCap.Load(); int64(n) != was {
 		c.s.input.Add(int64(n) - was)
-		if c.also != nil {
-			c.also.Add(int64(n) - was)
-		}
 		c.inCap.Store(int64(n))
+		c.countDue()
 	}
 }
 
-// CountInputIn adds the size of the input buffer to a total from now on, besides Server.Input. Call it at most once, during Feed.
-func (c *Conn) CountInputIn(total *atomic.Int64) {
-	c.also = total
-	total.Add(c.inCap.Load())
+// countDue updates the connection's part of Server.DueInput.
+func (c *Conn) countDue() {
+	n := c.inCap.Load()
+	if n > mostLent {
+		n = int64(c.w - c.r)
+	}
+	c.setDue(n)
+}
+
+// SpendInput says that what has arrived is about to run. It is no longer due until Feed returns.
+func (c *Conn) SpendInput() {
+	if c.inCap.Load() > mostLent {
+		c.setDue(0)
+	}
+}
+
+func (c *Conn) setDue(n int64) {
+	if n != c.due.Load() {
+		c.s.dueInput.Add(n - c.due.Swap(n))
+	}
 }

@@ -151,15 +151,16 @@ const (
 
 // Server accepts connections and keeps track of them.
 type Server struct {
-	opt    Options
-	limits atomic.Pointer[Limits]
-	chunks chunkPools
-	inputs inputPools
-	_      [64]byte     // every request reads the fields above
-	freed  atomic.Int64 // see Freed
-	input  atomic.Int64 // see Input
-	queued atomic.Int64 // see Queued
-	_      [64]byte
+	opt      Options
+	limits   atomic.Pointer[Limits]
+	chunks   chunkPools
+	inputs   inputPools
+	_        [64]byte     // every request reads the fields above
+	freed    atomic.Int64 // see Freed
+	input    atomic.Int64 // see Input
+	dueInput atomic.Int64 // see DueInput
+	queued   atomic.Int64 // see Queued
+	_        [64]byte
 
 	atReset atomic.Pointer[Stats] // see ResetStat
 
@@ -351,6 +352,9 @@ func (s *Server) Freed() int64 { return s.freed.Load() }
 func (s *Server) Input() int64  { return s.input.Load() }
 func (s *Server) Queued() int64 { return s.queued.Load() }
 func (s *Server) Held() int64   { return s.Input() + s.Queued() }
+
+// DueInput is Input, but of a big buffer it counts only the bytes that have yet to run. O(1).
+func (s *Server) DueInput() int64 { return s.dueInput.Load() }
 
 // Each calls f for every connection until f returns false, in any order. It visits those
 // that are open at the start.
