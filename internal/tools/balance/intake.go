@@ -18,7 +18,9 @@ type Intake struct {
 	Limit        int64 // 0: none
 	Added, Freed int64 // bytes
 	Unmovable    int64 // the part of Added that is known to be unable to move to a disk
-	ownUnmovable int64 // the same for the node's own keys that stay; all its memory until they are measured
+	Largest      int64 // the size of the largest key of Added, as far as it is known
+	LargestFreed int64 // the same for Freed
+	ownUnmovable int64 // Unmovable for the node's own keys that stay; all its memory until they are measured
 	// Keys are those from which the node may evict, as far as its policies allow, by database.
 	Keys   map[int]Size
 	Policy func(db int) config.EvictionPolicy
@@ -46,20 +48,45 @@ func NewIntake(n *health.Node) Intake {
 // Excess returns by how many bytes the node would exceed its limit. It is negative if there is room.
 func (in *Intake) Excess() int64 {
 	n := in.Node
-	excess := n.DataSize() - in.Freed + in.Added - in.Limit - n.DiskRoom()
+	excess := n.DataSize() - in.Freed + in.Added + in.transit() - in.Limit - n.DiskRoom()
 	if !n.UsesDisk() {
 		return excess
 	}
 	return max(excess, in.unmovableExcess())
 }
 
-func (in *Intake) unmovableExcess() int64 { return in.ownUnmovable + in.Unmovable - in.Limit }
+func (in *Intake) unmovableExcess() int64 {
+	return in.ownUnmovable + in.Unmovable + in.transit() - in.Limit
+}
+
+// LargeKey is the size above which it matters that a key needs more room while it arrives.
+const LargeKey = 1 << 20
+
+// transit returns how much of the limit the passing copies of the largest key take, which may come last. They
+// may exceed maxmemory, but not the room in a container.
+func (in *Intake) transit() int64 {
+	room := in.Node.ContainerRoom()
+	if room == 0 || in.Largest <= LargeKey {
+		return 0
+	}
+	return max(in.Largest*(in.Node.CopiesOnArrival()-1)-max(room-in.Limit, 0), 0)
+}
+
+// describeExceeded names the limit that Excess goes by.
+func (in *Intake) describeExceeded() string {
+	if in.transit() == 0 {
+		return DescribeLimit(in.Node, in.Limit)
+	}
+	return fmt.Sprintf("%s of %s (a key of %s takes %d times its size there while it arrives)",
+		containerLimitName, terminal.Size(in.Node.ContainerRoom()), terminal.Size(in.Largest), in.Node.CopiesOnArrival())
+}
 
 // Shortage returns the excess, and what the node can evict.
 func (in *Intake) Shortage() Shortage {
-	s := Shortage{Node: in.Node, Added: in.Added, Excess: in.Excess()}
-	if in.Node.UsesDisk() && in.unmovableExcess() > 0 {
-		s.ofMemory = true
+	s := Shortage{Node: in.Node, Added: in.Added, Excess: in.Excess(), Limit: in.describeExceeded()}
+	keyTooLarge := in.Limit > 0 && in.Largest > LargeKey && in.Largest+in.transit() > in.Limit
+	if keyTooLarge || (in.Node.UsesDisk() && in.unmovableExcess() > 0) {
+		s.hopeless = true
 		return s
 	}
 	for _, db := range slices.Sorted(maps.Keys(in.Keys)) {
@@ -88,6 +115,7 @@ func (in *Intake) Weigh(ctx context.Context, connect Connect, exact, goes func(d
 	for db, u := range pr.usage {
 		in.ownUnmovable += int64(u.unmovable[staying])
 		in.Freed += int64(u.all[going])
+		in.LargestFreed = max(in.LargestFreed, int64(u.largest[going]))
 		in.addKeys(db, u.all[staying], u.expiring[staying])
 	}
 	return nil
@@ -117,10 +145,12 @@ func (in *Intake) addKeys(db int, all, expiring float64) {
 	}
 }
 
+const containerLimitName = "container's memory limit for data"
+
 // LimitName says where a node's memory limit comes from.
 func LimitName(n *health.Node) string {
 	if n.MemoryLimit() != n.MaxMemory {
-		return "container's memory limit for data"
+		return containerLimitName
 	}
 	return "maxmemory"
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/valuefile"
+	"github.com/skeindb/skein/internal/tools/keysize"
+	"github.com/skeindb/skein/internal/types/hash"
 )
 
 // A node with maxdisk has two limits: one for all its data, and its memory for the part that cannot move to the disk.
@@ -34,9 +36,19 @@ func (p *probe) askUnmovable(keys, _ []resp.Reply, add func(key int, bytes int64
 	return nil
 }
 
-// guessUnmovable is for a server without maxdisk. It goes by the encodings of the larger keys, and takes all others to be movable.
+// guessUnmovable is for a source that does not know maxdisk, such as Redis, whose keys go to a node that uses it. It goes by the
+// encodings of the larger keys, and takes all others to be movable.
 func (p *probe) guessUnmovable(keys, sizes []resp.Reply, add func(key int, bytes int64)) error {
-	const smallBytes, stubBytes, fewFields = 8 << 10, 26, 16 // as in the manual's table of what moves
+	const smallBytes = 8 << 10 // not worth two more commands
+	if p.stubBytes == 0 {
+		var err error
+		p.stubBytes, err = keysize.StubBytes()
+		if err != nil {
+			return err
+		}
+	}
+	addStub := func(i int) { add(i, min(sizes[i].Int, int64(len(keys[i].Str))+p.stubBytes)) }
+
 	var commands [][]string
 	var doubtful []int
 	for i, key := range keys {
@@ -47,7 +59,7 @@ func (p *probe) guessUnmovable(keys, sizes []resp.Reply, add func(key int, bytes
 			doubtful = append(doubtful, i)
 			commands = append(commands, []string{"OBJECT", "ENCODING", key.Text()}, []string{"HLEN", key.Text()})
 		default:
-			add(i, min(size, int64(len(key.Str))+stubBytes))
+			addStub(i)
 		}
 	}
 	replies, err := p.ask(commands)
@@ -57,8 +69,10 @@ func (p *probe) guessUnmovable(keys, sizes []resp.Reply, add func(key int, bytes
 
 	for n, i := range doubtful {
 		encoding, fields := replies[2*n].Text(), replies[2*n+1].Int
-		inOneRecord := slices.Contains([]string{"raw", "listpack", "listpackex", "intset"}, encoding) || (fields > 0 && fields <= fewFields)
-		if !inOneRecord {
+		inOneRecord := slices.Contains([]string{"raw", "listpack", "listpackex", "intset"}, encoding) || (fields > 0 && fields <= hash.MaxPackedFields)
+		if inOneRecord {
+			addStub(i)
+		} else {
 			add(i, sizes[i].Int)
 		}
 	}

@@ -110,8 +110,9 @@ type probe struct {
 	slots   []int
 	weights []float64 // in the order of slots
 
-	readOnly  bool // READONLY has been sent
-	unmovable bool // find out what cannot move to a disk
+	readOnly  bool  // READONLY has been sent
+	unmovable bool  // find out what cannot move to a disk
+	stubBytes int64 // keysize.StubBytes, once it is needed
 
 	unpacks   bool    // some of its keys go to a node that does not pack hashes
 	hashBytes float64 // the memory of its hashes, if unpacks is set

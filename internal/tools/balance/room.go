@@ -18,10 +18,11 @@ type Shortage struct {
 	Added, Excess int64  // bytes
 	Evictable     int64  // the bytes that it can free
 	Databases     []int  // where those are
+	Limit         string // describes the limit
 	lacks         string // a setting by which some of the keys are compressed at their source
-	// ofMemory says that what cannot move to the disk is too much. Nothing is Evictable then, because a key whose value is on
-	// the disk frees little memory, and the node might evict all of those in vain.
-	ofMemory bool
+	// hopeless says that one key is too much, or what cannot move to the disk. Nothing is Evictable then, because the node might
+	// evict all its keys in vain. A key whose value is on the disk frees little memory.
+	hopeless bool
 }
 
 func (s Shortage) String() string {
@@ -30,18 +31,19 @@ func (s Shortage) String() string {
 		added += " (uncompressed, because it does not have " + s.lacks + " on)"
 	}
 	return fmt.Sprintf("%s uses %s and would receive about %s, which exceeds its %s",
-		s.Node.Addr, terminal.Size(s.Node.DataSize()), added, DescribeLimit(s.Node, s.Node.MemoryLimit()))
+		s.Node.Addr, terminal.Size(s.Node.DataSize()), added, s.Limit)
 }
 
-// overfilled returns the targets that have no room for moves. size returns the bytes of a move, and how many of them cannot move
-// to a disk. own returns the latter for the keys that a target has.
-func overfilled(p *health.Picture, moves []Move, size func(Move) (bytes, unmovable float64), own func(*health.Node) int64) (all []Shortage) {
-	added, unmovable, lacks := map[string]int64{}, map[string]int64{}, map[string]string{}
+// cargo is what a move brings, in bytes: all keys, their part that cannot move to a disk, and the largest one.
+type cargo struct{ all, unmovable, largest float64 }
+
+// overfilled returns the targets that have no room for moves. own returns what cannot move to a disk of the keys that a target has.
+func overfilled(p *health.Picture, moves []Move, size func(Move) cargo, own func(*health.Node) int64) (all []Shortage) {
+	added, lacks := map[string]cargo{}, map[string]string{}
 	for _, m := range moves {
 		from, to := p.ByID(m.From), p.ByID(m.To)
-		bytes, fixed := size(m)
-		added[m.To] += int64(bytes)
-		unmovable[m.To] += int64(fixed)
+		had, more := added[m.To], size(m)
+		added[m.To] = cargo{had.all + more.all, had.unmovable + more.unmovable, max(had.largest, more.largest)}
 		if expands(from, to) {
 			lacks[m.To] = "string-compression"
 		} else if expandsIdle(from, to) {
@@ -49,8 +51,8 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) (bytes, unmovab
 		}
 	}
 	for _, n := range p.Nodes {
-		in := NewIntake(n)
-		in.Added, in.Unmovable, in.ownUnmovable = added[n.ID], unmovable[n.ID], own(n)
+		in, c := NewIntake(n), added[n.ID]
+		in.Added, in.Unmovable, in.Largest, in.ownUnmovable = int64(c.all), int64(c.unmovable), int64(c.largest), own(n)
 		if in.Added > 0 && in.Limit > 0 && in.Excess() > 0 {
 			s := in.Shortage()
 			s.lacks = lacks[n.ID]
@@ -62,15 +64,16 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) (bytes, unmovab
 
 // SurelyFits reports whether the targets have room even for all that their sources hold.
 func SurelyFits(p *health.Picture, moves []Move) bool {
-	whole := func(m Move) (bytes, unmovable float64) {
+	whole := func(m Move) cargo {
 		from, growth := p.ByID(m.From), meanGrowth(p, m)
-		return float64(from.DataSize()) * growth, float64(from.CountedMemory()) * growth
+		inMemory := float64(from.CountedMemory()) * growth
+		return cargo{float64(from.DataSize()) * growth, inMemory, inMemory}
 	}
 	return len(overfilled(p, moves, whole, (*health.Node).CountedMemory)) == 0
 }
 
 // CheckRoom returns an error if the moves would take a node past its memory limit, where it would evict
-// keys or refuse writes. memory is called only if there is a doubt. Unlike Shortages, it takes all values to be able to move to a disk.
+// keys or refuse writes. memory is called only if there is a doubt. Unlike Shortages, it takes all values to be small, and able to move to a disk.
 func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) error {
 	if SurelyFits(p, plan.Moves) {
 		return nil
@@ -79,7 +82,7 @@ func (plan Plan) CheckRoom(p *health.Picture, memory func() (*Weights, error)) e
 	if err != nil {
 		return err
 	}
-	size := func(m Move) (_, unmovable float64) { return bytes.sum(m.Slots) * meanGrowth(p, m), 0 }
+	size := func(m Move) cargo { return cargo{all: bytes.sum(m.Slots) * meanGrowth(p, m)} }
 	if all := overfilled(p, plan.Moves, size, func(*health.Node) int64 { return 0 }); len(all) > 0 {
 		var texts []string
 		for _, s := range all {
@@ -112,7 +115,7 @@ func Shortages(ctx context.Context, p *health.Picture, connect Connect, moves []
 		return nil, err
 	}
 	for i := range all {
-		if !all[i].ofMemory {
+		if !all[i].hopeless {
 			s.findEvictable(&all[i])
 		}
 	}
@@ -127,13 +130,16 @@ type survey struct {
 	probes  map[string]*probe // by node ID
 }
 
-// size returns the bytes that a move adds to its target, and how many of them cannot move to a disk.
-func (s *survey) size(m Move) (bytes, unmovable float64) {
+// size returns what a move adds to its target.
+func (s *survey) size(m Move) (c cargo) {
 	for _, u := range s.probes[m.From].usage {
 		all, _ := u.arriving(s.p, m, s.probes[m.From])
-		bytes, unmovable = bytes+all, unmovable+u.unmovable.sum(m.Slots)
+		c.all, c.unmovable = c.all+all, c.unmovable+u.unmovable.sum(m.Slots)
+		for _, slot := range m.Slots {
+			c.largest = max(c.largest, u.largest[slot])
+		}
 	}
-	return bytes, unmovable
+	return c
 }
 
 // add measures those of the nodes that are new to it, all at the same time.

@@ -12,6 +12,7 @@ import (
 type usage struct {
 	all, expiring Weights // expiring is known only with probe.ttls
 	unmovable     Weights // the part of all that cannot move to a disk; known only with probe.unmovable
+	largest       Weights // the size of the largest key that was measured
 	indexes       []*searchIndex
 	strings       *stringUsage // only if values may change their size at a target
 	names         *nameUsage   // only with probe.names
@@ -45,6 +46,7 @@ func (p *probe) newUsage() *usage {
 // add counts a key of some size, which stands for n keys of its slot.
 func (u *usage) add(slot int, key []byte, size int64, n float64) {
 	u.all[slot] += n * float64(size)
+	u.largest[slot] = max(u.largest[slot], float64(size))
 	for _, x := range u.indexes {
 		if len(x.prefixes) == 0 || slices.ContainsFunc(x.prefixes, func(p resp.Reply) bool { return bytes.HasPrefix(key, p.Str) }) {
 			x.keys[slot] += n

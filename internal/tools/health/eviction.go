@@ -50,10 +50,26 @@ func nothingToEvict(info map[string]string) bool {
 
 // MemoryLimit returns the lower of maxmemory and the room in the node's container, or 0 if there is neither.
 func (n *Node) MemoryLimit() int64 {
-	if room := number(n.info["mem_container_room"]); room > 0 && (n.MaxMemory == 0 || room < n.MaxMemory) {
+	if room := n.ContainerRoom(); room > 0 && (n.MaxMemory == 0 || room < n.MaxMemory) {
 		return room
 	}
 	return n.MaxMemory
+}
+
+// ContainerRoom returns how much of its container's memory the node's data and buffers may take, or 0 if there is no such limit.
+func (n *Node) ContainerRoom() int64 { return number(n.info["mem_container_room"]) }
+
+// CopiesOnArrival returns how many times its size a large key takes while it arrives: the value, its request, two copies for a
+// change log that has a reader, and one more for a second kind of reader. Source: the peak of resident memory during a RESTORE.
+func (n *Node) CopiesOnArrival() int64 {
+	file, replicas := n.info["aof_enabled"] == "1", number(n.info["connected_slaves"]) > 0
+	switch {
+	case file && replicas:
+		return 5
+	case file || replicas:
+		return 4
+	}
+	return 2
 }
 
 // CountedMemory returns the part of Memory that MemoryLimit applies to.

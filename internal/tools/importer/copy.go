@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/transfer"
 )
 
 // groupBytes is how much memory the values may have that are asked for at once.
@@ -107,6 +108,7 @@ func (r *round) copyGroup(ctx context.Context, from *link, to *writer, group []k
 		dumps[i] = []string{"DUMP", k.name}
 	}
 	writes := make([][]string, len(group))
+	var makeWay [][]string
 	var failed error
 	err := from.run(group[0].db, dumps, func(i int, v resp.Reply) {
 		switch name := group[i].name; {
@@ -119,6 +121,9 @@ func (r *round) copyGroup(ctx context.Context, from *link, to *writer, group []k
 			if r.from.expires && times[i] != 0 {
 				writes[i] = append(writes[i], "ABSTTL")
 			}
+			if len(v.Str) > transfer.LargeKey {
+				makeWay = append(makeWay, []string{"UNLINK", name})
+			}
 		}
 	})
 	if err := errors.Join(err, failed); err != nil {
@@ -128,6 +133,12 @@ func (r *round) copyGroup(ctx context.Context, from *link, to *writer, group []k
 	marks, err := r.markCommands(from, group)
 	if err != nil {
 		return err
+	}
+	if len(makeWay) > 0 {
+		err := to.run(ctx, group[0].db, makeWay, func(int, resp.Reply) {}) // if one is refused, RESTORE still replaces the key
+		if err != nil {
+			return err
+		}
 	}
 	var commands [][]string
 	var of []key

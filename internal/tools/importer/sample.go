@@ -26,7 +26,7 @@ type sampled struct {
 }
 
 func (s *sampled) add(name string, size int64) {
-	s.into.Bytes[int(hashslot.Slot([]byte(name)))] += size
+	s.into.AddKey(int(hashslot.Slot([]byte(name))), size)
 	s.bytes += size
 }
 

@@ -93,6 +93,19 @@ func (s *Scale) measureBlock(newNameBytes int64) int64 {
 // Unmovable returns how many bytes of the key that was measured last would stay in memory with maxdisk.
 func (s *Scale) Unmovable() int64 { return s.unmovable }
 
+// StubBytes returns how much memory a key takes beside its name when its value is on the disk.
+func StubBytes() (int64, error) {
+	s, err := NewScale(nil)
+	if err != nil {
+		return 0, err
+	}
+	defer s.Close()
+
+	value := rdb.AppendString(nil, make([]byte, store.MinOnDisk), false)
+	_, _, err = s.Measure(nil, rdb.AppendPayload(nil, rdb.TypeString, value), 0)
+	return s.unmovable, err
+}
+
 // Compressible returns the value that was measured last, as it lies in memory, if a server may compress it. Otherwise the
 // result is empty. It is valid until the next Measure.
 func (s *Scale) Compressible() (value []byte, isString bool) { return s.text, s.isString }

@@ -117,7 +117,7 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 			}
 		}
 	}
-	d.Bytes[int(slot)] += memory
+	d.AddKey(int(slot), memory)
 	if k.ExpireAtMs != 0 {
 		d.ExpiringBytes += memory
 	}

@@ -63,6 +63,7 @@ func (r *restore) makePlan(loans string) error {
 	}
 	o := transfer.Options{Flush: r.flushes(), FlushAll: r.Replace && r.whole(), InUse: r.inUse, KeepPolicies: r.Match != "" && r.Database == r.Into, LendRoom: true, Loans: loans,
 		AssumeRoom: r.AssumeRoom,
+		InPlace:    !r.Add && !r.Replace,
 		Replaces:   func(string) bool { return r.whole() && !r.Add },
 		Keeps:      func(db int) bool { return r.Add && r.inUse && t.covers(db) },
 		Leftover:   func(db int, key []byte) bool { return r.needs.drafts[dbKey{db, string(key)}] },

@@ -94,6 +94,12 @@ func (w *writer) putValue(k *dataset.Key) error {
 	} else if !whole {
 		return w.rebuild(k, bytes.Clone(expiry))
 	}
+	if w.kept != nil && len(k.Body) > transfer.LargeKey {
+		stays, err := w.keepsOwn(k)
+		if err != nil || stays {
+			return err
+		}
+	}
 	if k.Type == rdb.TypeString && w.kept == nil { // SET spares both sides a checksum and a copy
 		if value, ok := rdb.PlainString(k.Body); ok && k.ExpireAtMs == 0 {
 			return w.send(c, setWord, k.Name, value)
@@ -106,6 +112,20 @@ func (w *writer) putValue(k *dataset.Key) error {
 		return w.send(c, restoreWord, k.Name, expiry, w.payload, absoluteWord)
 	}
 	return w.send(c, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
+}
+
+// keepsOwn reports whether the target has a key of the same name, and counts that as kept.
+func (w *writer) keepsOwn(k *dataset.Key) (bool, error) {
+	if err := w.finish(); err != nil {
+		return false, err
+	}
+	n, err := w.ask(keywriter.Command{DB: k.DB, Slot: hashslot.Slot(k.Name), Bytes: resp.AppendCommand(nil, []byte("EXISTS"), k.Name)})
+	if err != nil || n == 0 { // the user need not have the right, and RESTORE finds out too
+		return false, nil
+	}
+	w.kept[k.DB]++
+	w.sent[k.DB]++
+	return true, nil
 }
 
 // send queues c with the given arguments.

@@ -19,10 +19,11 @@ type Database struct {
 	Keys      int64
 	// Bytes is the memory of the keys, by the slot of their names.
 	Bytes          map[int]int64
-	ExpiringBytes  int64 // of those with a TTL
-	UnmovableBytes int64 // of those, what would stay in memory with maxdisk, at least
-	IndexBytes     int64 // as at the source
-	KnownSaving    int64 // what string-compression saved at the source, at least
+	largest        map[int]int64 // the size of the largest known key, by slot
+	ExpiringBytes  int64         // of those with a TTL
+	UnmovableBytes int64         // of those, what would stay in memory with maxdisk, at least
+	IndexBytes     int64         // as at the source
+	KnownSaving    int64         // what string-compression saved at the source, at least
 
 	strings, records compressible // records are those of all other types
 }
@@ -36,6 +37,15 @@ func (c *Contents) Database(db int) *Database {
 		c.Databases[db] = &Database{Bytes: map[int]int64{}}
 	}
 	return c.Databases[db]
+}
+
+// AddKey counts the memory of one key.
+func (d *Database) AddKey(slot int, bytes int64) {
+	if d.largest == nil {
+		d.largest = map[int]int64{}
+	}
+	d.Bytes[slot] += bytes
+	d.largest[slot] = max(d.largest[slot], bytes)
 }
 
 // addedDBs is how many databases a Skein cluster can have without a restart.

@@ -89,8 +89,7 @@ func (p *Plan) place(rooms []*room) error {
 			}
 		}
 		p.Pins[db], i = uint16(slot), t.Owners[slot]
-		d := p.from.Databases[db]
-		rooms[i].add(db, d, d.keyBytes(), d.savings())
+		rooms[i].addWhole(db, p.from.Databases[db])
 		note(&p.Steps, "Database %d becomes unsharded, as in the source. It goes to %s", db, t.Primaries[i].Addr)
 	}
 	return nil

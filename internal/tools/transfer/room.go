@@ -18,6 +18,10 @@ import (
 // to receive it.
 const LargestTrial = 1 << 20
 
+// LargeKey is the size above which a new value needs room beside the old one. A tool either sets Options.InPlace, or does not send
+// such a value while the target has the key.
+const LargeKey = balance.LargeKey
+
 // room is a primary in the check for room, which is that of slot moves (balance.Intake).
 type room struct {
 	balance.Intake
@@ -41,6 +45,13 @@ func (r *room) add(db int, d *Database, bytes int64, saved savings) {
 	r.Added, r.indexes = r.Added+bytes+indexes, r.indexes+indexes
 	if bytes > 0 {
 		r.arriving[db] = balance.Size{All: bytes, Expiring: int64(share * float64(d.ExpiringBytes))}
+	}
+}
+
+func (r *room) addWhole(db int, d *Database) {
+	r.add(db, d, d.keyBytes(), d.savings())
+	for _, bytes := range d.largest {
+		r.Largest = max(r.Largest, bytes)
 	}
 }
 
@@ -87,11 +98,13 @@ func (p *Plan) rooms() (rooms []*room) {
 	}
 	for db, d := range p.from.Databases {
 		if slot, pinned := t.Pins[db]; pinned {
-			rooms[t.Owners[slot]].add(db, d, d.keyBytes(), d.savings())
+			rooms[t.Owners[slot]].addWhole(db, d)
 		} else if !slices.Contains(p.unshard, db) {
 			byPrimary := make([]int64, len(rooms))
 			for slot, bytes := range d.Bytes {
+				r := rooms[t.Owners[slot]]
 				byPrimary[t.Owners[slot]] += bytes
+				r.Largest = max(r.Largest, d.largest[slot])
 			}
 			for i, bytes := range byPrimary {
 				rooms[i].add(db, d, bytes, d.savingsAt(func(slot int) bool { return t.Owners[slot] == i }))
@@ -120,6 +133,10 @@ func (p *Plan) weigh(r *room) error {
 	})
 	if err == nil && len(r.Keys) == 0 && r.Freed > 0 { // all keys go, and MEMORY USAGE only samples large ones
 		r.Freed = max(r.Freed, datasetSize(p.t.InfoOf(r.Node.Addr)))
+	}
+	if old := min(r.LargestFreed, r.Largest); p.o.InPlace && old > LargeKey {
+		r.Freed -= old
+		r.Unmovable += old
 	}
 	if client.Refused(err) || errors.Is(err, balance.ErrRefused) {
 		note(&p.Warnings, "the room at %s is only guessed from its numbers of keys: %v", r.Node.Addr, err)
@@ -157,9 +174,9 @@ func (p *Plan) judge(r *room) error {
 		overruled = true
 	} else if excess > short.Evictable {
 		if setting, saved := r.compressionAdvice(excess - short.Evictable); setting != "" {
-			limit += ", or switch " + setting + " on, which would save about " + terminal.Size(saved)
+			short.Limit += ", or switch " + setting + " on, which would save about " + terminal.Size(saved)
 		}
-		return fmt.Errorf("%s; raise its %s. If you know that the data fits, add --assume-room", facts, limit)
+		return fmt.Errorf("%s; raise its %s. If you know that the data fits, add --assume-room", facts, short.Limit)
 	}
 	for _, db := range victims {
 		kept := p.keeps(db) && r.Keys[db].All > 0
@@ -168,11 +185,11 @@ func (p *Plan) judge(r *room) error {
 				overruled = true
 				continue
 			}
-			return fmt.Errorf("%s, and would evict keys of database %d; raise its %s", facts, db, limit)
+			return fmt.Errorf("%s, and would evict keys of database %d; raise its %s", facts, db, short.Limit)
 		}
 	}
 	if overruled {
-		note(&p.Warnings, "%s, which is too much for its %s. --assume-room has overruled this estimate", facts, limit)
+		note(&p.Warnings, "%s, which is too much for its %s. --assume-room has overruled this estimate", facts, short.Limit)
 	}
 
 	switch {

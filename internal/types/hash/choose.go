@@ -23,7 +23,9 @@ const (
 	// These bound the work of adding a field, which copies the hash.
 	maxSharedFields, maxSharedBytes = 512, 16 << 10
 	// Within these, searching a block is about as fast as a table.
-	maxSortedFields, maxPackedFields, maxPackedBytes = 64, 16, 4 << 10
+	maxSortedFields, maxPackedBytes = 64, 4 << 10
+	// MaxPackedFields is such a limit for any names. A hash with so few fields can move to the disk even if its values are long.
+	MaxPackedFields = 16
 
 	// A name with this many digits is taken for an ID, a date or an address.
 	idDigits = 6
@@ -65,7 +67,7 @@ func isLongMapEntry(name, value []byte, maxShort int) bool {
 	return max(len(name), len(value)) > maxShort && !isRecordName(name)
 }
 
-func fitsPacked(fields, bytes int) bool { return fields <= maxPackedFields && bytes <= maxPackedBytes }
+func fitsPacked(fields, bytes int) bool { return fields <= MaxPackedFields && bytes <= maxPackedBytes }
 
 // isRecordName reports whether a name may be shared. Numbers and IDs are the names of hashes that serve as maps or
 // counters. Those change all the time and seldom repeat, so sharing would only make them slower.

@@ -74,7 +74,7 @@ func decodePairs(b *rdb.Builder, v *rdb.Value) error {
 	distinct, long := true, false
 	for e := (rdb.Elem{}); distinct && b.Next(v, &e); n++ {
 		if n == 0 && !isRecordName(e.Str) {
-			maxFields = maxPackedFields
+			maxFields = MaxPackedFields
 		}
 		if b.Layout() == listpack {
 			long = long || max(len(e.Str), len(e.Value)) > l.HashValue

@@ -80,7 +80,7 @@ func tableFitsBlock(t ds.Table, maxShort int) (fits, recordNames bool) {
 		if size > maxPackedBytes {
 			return false, false
 		}
-		if !recordNames && (n > maxPackedFields || len(field) > fieldnames.MaxNameBytes || isLongMapEntry(field, value, maxShort)) {
+		if !recordNames && (n > MaxPackedFields || len(field) > fieldnames.MaxNameBytes || isLongMapEntry(field, value, maxShort)) {
 			return false, false
 		}
 	}
@@ -89,7 +89,7 @@ func tableFitsBlock(t ds.Table, maxShort int) (fits, recordNames bool) {
 
 // ttlTableFitsBlock is tableFitsBlock for fields that expire. size is that of the names and values.
 func ttlTableFitsBlock(t ds.TTLTable, maxShort int) (fits bool, size int) {
-	if t.Len() > maxPackedFields {
+	if t.Len() > MaxPackedFields {
 		return false, 0
 	}
 
@@ -125,7 +125,7 @@ var _ store.PackingLayout = tableLayout{}
 // It leaves out those that Repack handles, or that would be listed in another order as a block (order.go).
 func (tableLayout) PackedLen(a ds.Arena, v []byte) (size int) {
 	t := ds.OpenTable(a, v)
-	if t.Len() > maxPackedFields || t.Marked() {
+	if t.Len() > MaxPackedFields || t.Marked() {
 		return 0
 	}
 
@@ -134,7 +134,7 @@ func (tableLayout) PackedLen(a ds.Arena, v []byte) (size int) {
 		size += ds.LPSizeAtMost(field) + ds.LPSizeAtMost(value)
 		recordNames = recordNames && isRecordName(field)
 	}
-	const slack = 2 * maxPackedFields * (10 + 20) // of LPSizeAtMost, and of numbers, which a block does not keep as text
+	const slack = 2 * MaxPackedFields * (10 + 20) // of LPSizeAtMost, and of numbers, which a block does not keep as text
 	if fits, _ := tableFitsBlock(t, maxRepackedMapEntry); fits || (recordNames && size <= maxPackedBytes+slack) {
 		return 0
 	}

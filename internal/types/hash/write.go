@@ -74,7 +74,7 @@ func setUnshared(c *command.Ctx, o *store.Obj, pairs [][]byte) (added int) {
 			return setByDraft(c, o, pairs, o.Layout() == packed)
 		}
 	}
-	if o.Layout() == packed && len(pairs) > 2*maxPackedFields {
+	if o.Layout() == packed && len(pairs) > 2*MaxPackedFields {
 		hashConvert(o, len(pairs)/2)
 	}
 
@@ -138,7 +138,7 @@ func fitsDraft(c *command.Ctx, pairs [][]byte, table bool) bool {
 		size += len(pairs[i]) + len(pairs[i+1])
 	}
 	if table {
-		return size <= maxPackedBytes && (n <= maxPackedFields || (n <= maxSortedFields && isRecordName(pairs[0])))
+		return size <= maxPackedBytes && (n <= MaxPackedFields || (n <= maxSortedFields && isRecordName(pairs[0])))
 	}
 	return size <= maxSharedBytes && n <= maxSharedFields
 }

@@ -1,0 +1,147 @@
+package commands
+
+import (
+	"crypto/rand"
+	"fmt"
+	"io"
+	"testing"
+
+	"github.com/skeindb/skein/test/e2e"
+	"github.com/skeindb/skein/test/proc"
+)
+
+// The large key takes 20 MB.
+const largeKey, largeElements, elementBytes = "{b}large", 200, 100_000
+
+func randomBytes(n int) []byte {
+	b := make([]byte, n)
+	rand.Read(b)
+	return b
+}
+
+func pushLargeKey(n *proc.Node) {
+	for range largeElements {
+		n.Must("RPUSH", largeKey, randomBytes(elementBytes))
+	}
+}
+
+func restoreFrom(t *testing.T, from, to *proc.Node, flags ...string) []string {
+	dir := t.TempDir()
+	skeinSays(t, true, "", "backup", from.Addr(), dir)
+	return append(append([]string{"restore", "--yes"}, flags...), dir, to.Addr())
+}
+
+// Goal: a key that fits into maxmemory only once arrives by each route, and evicts nothing.
+func TestALargeKeyCountsOnce(t *testing.T) {
+	t.Parallel()
+	from := proc.StartNode(t, proc.Skein(t))
+	pushLargeKey(from)
+	for name, send := range map[string]func(t *testing.T, to *proc.Node){
+		"SET":     func(_ *testing.T, to *proc.Node) { to.Must("SET", largeKey, randomBytes(largeElements*elementBytes)) },
+		"RESTORE": func(_ *testing.T, to *proc.Node) { to.Must("RESTORE", largeKey, 0, from.Must("DUMP", largeKey)) },
+		"MIGRATE": func(_ *testing.T, to *proc.Node) {
+			from.Must("MIGRATE", "127.0.0.1", to.Port, largeKey, 0, 60000, "COPY")
+		},
+		"restore": func(t *testing.T, to *proc.Node) {
+			for range 2 {
+				skeinSays(t, true, "", restoreFrom(t, from, to, "--add")...)
+			}
+			skeinSays(t, false, "raise its maxmemory", restoreFrom(t, from, to, "--merge")...)
+			skeinSays(t, true, "", restoreFrom(t, from, to, "--replace")...)
+		},
+		"import": func(t *testing.T, to *proc.Node) {
+			skeinSays(t, true, "", "import", "--now", "--stopped", from.Addr(), to.Addr())
+		},
+	} {
+		for _, limits := range [][]string{{"noeviction", "0"}, {"allkeys-lru", "0"}, {"allkeys-lru", "64mb"}} {
+			t.Run(fmt.Sprint(name, limits), func(t *testing.T) {
+				to := proc.StartNode(t, proc.Skein(t), "--maxmemory", "32mb", "--maxmemory-policy", limits[0], "--maxdisk", limits[1])
+				send(t, to)
+				to.Must("SET", "next", "v")
+				if evicted, has := to.InfoInt("stats", "evicted_keys"), to.Must("EXISTS", largeKey); evicted != 0 || has != int64(1) {
+					t.Errorf("%d keys were evicted, and EXISTS returns %v", evicted, has)
+				}
+			})
+		}
+	}
+}
+
+// Goal: a request counts until it runs, so a value that does not fit is refused, and unfinished requests are no free memory.
+func TestALargeRequestCountsUntilItRuns(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--maxmemory", "32mb")
+	value := randomBytes(largeElements * elementBytes)
+	refuses := func(args ...any) string {
+		if _, err := n.Do(args...); err == nil || err.Error()[:3] != "OOM" {
+			return fmt.Sprintf("%v: %v", args[:2], err)
+		}
+		return ""
+	}
+	n.Must("SET", "first", value)
+	if wrong := refuses("SET", "second", value); wrong != "" {
+		t.Error(wrong)
+	}
+	n.Must("SET", "small", "v")
+
+	stalled := e2e.ConnectAndSend(t, n.Port, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n", len(value)))
+	stalled.Write(value[1:])
+	proc.Wait(t, proc.Patience, "writes are refused", func() string { return refuses("SET", "small", "v") })
+	stalled.Close()
+	n.WaitSet("small", "v")
+
+	// Buffers that have been announced, but are mostly empty.
+	for range 12 {
+		c := e2e.ConnectAndSend(t, n.Port, "*2\r\n$4\r\nECHO\r\n$8000000\r\n")
+		io.WriteString(c, string(value[:1<<20]))
+	}
+	proc.Wait(t, proc.Patience, "writes are refused", func() string { return refuses("SET", "small", "v") })
+}
+
+// Goal: in a container, where a key needs room for its request too, the tools refuse it before they begin.
+func TestToolsCountTheCopiesOfALargeKeyInAContainer(t *testing.T) {
+	t.Parallel()
+	const tight, enough, refusal = 72 << 20, 96 << 20, "takes 2 times its size" // room for 31 and 52 MB
+	from := proc.FormShards(t, []int{0}).Nodes[0]
+	pushLargeKey(from)
+	p, _ := inMockContainer(t, enough)
+	skeinSays(t, false, "takes 4 times its size", restoreFrom(t, from, proc.StartNode(t, p, "--appendonly", "yes"))...)
+
+	for name, command := range map[string]func(t *testing.T, to *proc.Node) []string{
+		"restore": func(t *testing.T, to *proc.Node) []string { return restoreFrom(t, from, to) },
+		"import": func(_ *testing.T, to *proc.Node) []string {
+			return []string{"import", "--now", "--stopped", from.Addr(), to.Addr()}
+		},
+		"move": func(t *testing.T, to *proc.Node) []string {
+			source := proc.FormShards(t, []int{0}).Nodes[0]
+			pushLargeKey(source)
+			source.Must("CLUSTER", "MEET", "127.0.0.1", to.Port)
+			e2e.AwaitSkein(t, 0, "", "cluster", "check", to.Addr())
+			return []string{"cluster", "move", "--yes", source.Addr(), "--from", source.Addr(), "--to", to.Addr(), "3300-3300"}
+		},
+	} {
+		for _, policy := range []string{"noeviction", "allkeys-lru"} {
+			t.Run(name+" "+policy, func(t *testing.T) {
+				p, setLimit := inMockContainer(t, tight)
+				args := []string{"--maxmemory-policy", policy}
+				if name == "move" {
+					args = append(args, "--cluster-enabled", "yes")
+				}
+				to := proc.StartNode(t, p, args...)
+				run := command(t, to)
+				skeinSays(t, false, refusal, run...)
+
+				setLimit(enough)
+				proc.Wait(t, proc.Patience, "the node knows its new limit", func() string {
+					if limit := to.InfoInt("memory", "mem_container_limit"); limit != enough {
+						return fmt.Sprint(limit)
+					}
+					return ""
+				})
+				skeinSays(t, true, "", run...)
+				if evicted, n := to.InfoInt("stats", "evicted_keys"), to.Must("LLEN", largeKey); evicted != 0 || n != int64(largeElements) {
+					t.Errorf("%d keys were evicted, and the list has %v elements", evicted, n)
+				}
+			})
+		}
+	}
+}
