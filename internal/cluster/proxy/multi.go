@@ -161,11 +161,8 @@ func (c *Client) exec(exec request) reply {
 			return errorReply(command.ErrDiscarded + "NOPERM The user may no longer run the queued command " + r.Spec.String())
 		}
 	}
-	slot, selects := c.slotOf(exec), false // of the keys in its conditions
+	slot, selects := c.slotOfConditions(exec), false
 	conditional := len(exec.Argv) > 1
-	if slot != noSlot && c.pin != noSlot {
-		slot = c.pin
-	}
 	if t.watcher != nil {
 		slot = join(slot, t.watched)
 	}
@@ -199,6 +196,15 @@ func (c *Client) exec(exec request) reply {
 		return failure
 	}
 	return c.inParts(c.newTransaction(manySlot, t.queue...), func() reply { return c.execSplit(t.queue) })
+}
+
+// slotOfConditions returns the slot of the keys in the conditions of EXEC.
+func (c *Client) slotOfConditions(exec request) int {
+	slot := c.slotOf(exec)
+	if slot != noSlot && c.pin != noSlot {
+		return c.pin
+	}
+	return slot
 }
 
 // indivisible reports whether a command has keys in several slots and cannot be split.

@@ -1,10 +1,15 @@
 package conformance
 
 import (
+	"io"
+	"net"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/skeintest"
 )
 
@@ -24,17 +29,23 @@ func converse(t *testing.T, addr, lines string) {
 			if err != nil {
 				t.Fatalf("%s: %v", call, err)
 			}
-			got = reply.Text()
-			if reply.Null {
-				got = "null"
-			} else if len(reply.Elems) > 0 {
-				got = reply.Elems[0].Text()
-			}
+			got = firstText(reply)
 		}
 		if !strings.HasPrefix(got, want) {
 			t.Errorf("%s gives %q, want %q", calls, got, want)
 		}
 	}
+}
+
+// firstText returns the text of a reply, or of its first element.
+func firstText(reply resp.Reply) string {
+	switch {
+	case reply.Null:
+		return "null"
+	case len(reply.Elems) > 0:
+		return reply.Elems[0].Text()
+	}
+	return reply.Text()
 }
 
 const execConditions = `DEL {a}n;SET {a}k v;RPUSH {a}l x;GET {a}k => v
@@ -56,6 +67,36 @@ func TestConditionsOfExecAtEveryPort(t *testing.T) {
 		converse(t, n.ProxyAddr(), execConditions)
 	}
 	converse(t, c.Owner("b").Addr(), "MULTI;EXEC NX {a}k => MOVED")
+}
+
+// The proxy port plans a pipeline as a whole, which commands that come one at a time do not test.
+func TestConditionsOfExecInAPipelineAtTheProxyPort(t *testing.T) {
+	t.Parallel()
+	for _, n := range skeintest.Cluster(t, 2, 0).Nodes() {
+		conn, err := net.Dial("tcp", n.ProxyAddr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		conn.SetDeadline(time.Now().Add(time.Minute))
+		io.WriteString(conn, strings.ReplaceAll(regexp.MustCompile(" => .*").ReplaceAllString(execConditions, ""), ";", "\n")+"\n")
+
+		replies := resp.NewReader(conn)
+		for line := range strings.Lines(execConditions) {
+			calls, want, _ := strings.Cut(strings.TrimSpace(line), " => ")
+			got := ""
+			for range strings.SplitSeq(calls, ";") {
+				reply, err := replies.Next()
+				if err != nil {
+					t.Fatalf("%s: %v", calls, err)
+				}
+				got = firstText(reply)
+			}
+			if !strings.HasPrefix(got, want) {
+				t.Errorf("%s gives %q, want %q", calls, got, want)
+			}
+		}
+	}
 }
 
 func TestConditionsOfExecNeedTheRightToRead(t *testing.T) {
