@@ -16,10 +16,11 @@ import (
 
 // The words of REPLCONF capa that only Skein knows.
 const (
-	Unsharded = "skein-unsharded" // the replica knows unsharded databases
-	Observer  = "skein-observer"  // it is a tool, and can never serve the data
-	Overflow  = "skein-overflow"  // it can keep the stream on its disk during a full sync
-	HasCopy   = "skein-has-copy"  // it is at the offset 0 and has data; a new server's PSYNC looks the same
+	Unsharded  = "skein-unsharded" // the replica knows unsharded databases
+	ReadsRDB17 = "skein-rdb-17"    // it can hold the data of that version of the RDB format, and knows their commands
+	Observer   = "skein-observer"  // it is a tool, and can never serve the data
+	Overflow   = "skein-overflow"  // it can keep the stream on its disk during a full sync
+	HasCopy    = "skein-has-copy"  // it is at the offset 0 and has data; a new server's PSYNC looks the same
 )
 
 // The words of REPLCONF capa by which a replica offers a second connection for the snapshot.

@@ -351,6 +351,8 @@ func (i *Info) set(name, value []byte) {
 		i.SlotTask = string(value)
 	case "skein-origin":
 		i.Origin = string(value)
+	case "skein-repl-source":
+		i.Source = string(value)
 	case "skein-repl-ancestors":
 		i.Ancestors = string(value)
 	case "skein-import-position":

@@ -50,6 +50,7 @@ type Info struct {
 	SlotTask      string // the task of CLUSTER MIGRATION that a full sync's primary takes part in; "" for none
 	Origin        string // the shard whose data this is, as package bus names it; "" for none
 	Ancestors     string // the replication histories that led to this data (changelog.Ancestry); "" for none
+	Source        string // the server that writes the history (command.Source); "" for the one that wrote the file
 	Repl          *ReplInfo
 }
 
@@ -73,6 +74,9 @@ func (w *Writer) Info(i *Info) error {
 	w.Aux("used-mem", strconv.FormatInt(i.UsedMemory, 10))
 	if i.Origin != "" {
 		w.Aux("skein-origin", i.Origin)
+	}
+	if i.Source != "" {
+		w.Aux("skein-repl-source", i.Source)
 	}
 	if i.Ancestors != "" {
 		w.Aux("skein-repl-ancestors", i.Ancestors)

@@ -591,6 +591,9 @@ func (c *commands) annotated(line []byte) {
 	if origin, is := bytes.CutPrefix(line, []byte(originPrefix)); is {
 		c.l.origin = string(bytes.TrimSpace(origin))
 	}
+	if source, is := bytes.CutPrefix(line, []byte(sourcePrefix)); is {
+		c.l.a.e.Env.Source.Set(command.ParseSource(string(bytes.TrimSpace(source))))
+	}
 	c.advance(len(line))
 }
 

@@ -12,6 +12,9 @@ import (
 // first command whose effect depends on the revision, so most files never have it.
 const revisionPrefix = "#REVISION:"
 
+// sourcePrefix begins the annotation that stands for rdb.Info.Source at the start of a base of commands.
+const sourcePrefix = "#SOURCE:"
+
 // noteRevision appends that annotation if it is due. The caller holds mu.
 func (a *AOF) noteRevision() {
 	if !a.revisionNoted && a.e.Env.RevisionMatters.Load() {

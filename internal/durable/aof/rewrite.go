@@ -339,6 +339,9 @@ func (r *rewriting) writeBase(file *disk.Replacement) error {
 	if r.settings.Timestamps {
 		buf.Write(appendStamp(nil, r.a.e.Now()/1000))
 	}
+	if source := r.a.o.Data.Source(); source != "" {
+		buf.WriteString(sourcePrefix + source + "\r\n")
+	}
 	pr, pw := io.Pipe()
 	made := make(chan error, 1)
 	go func() {

@@ -84,7 +84,7 @@ func (w *wire) shake(port int) {
 	w.expect("PING")
 	w.send("\n+PONG\r\n")
 	w.expect(fmt.Sprintf("REPLCONF listening-port %d", port))
-	w.expect("REPLCONF capa eof capa psync2 capa skein-wide-cursors")
+	w.expect("REPLCONF capa eof capa psync2 capa skein-rdb-17")
 	w.expect("REPLCONF version 9.1.2")
 	w.send("+OK\r\n-ERR Unrecognized REPLCONF option: capa\r\n-ERR Unrecognized REPLCONF option: version\r\n") // not critical
 }
@@ -381,7 +381,7 @@ func TestHandshakeErrors(t *testing.T) {
 	w.expect("AUTH repl secret")
 	w.expect(fmt.Sprintf("REPLCONF listening-port %d", a.port))
 	w.expect("REPLCONF ip-address 10.0.0.1")
-	w.expect("REPLCONF capa eof capa psync2 capa skein-wide-cursors")
+	w.expect("REPLCONF capa eof capa psync2 capa skein-rdb-17")
 	w.send("-WRONGPASS invalid username-password pair or user is disabled.\r\n")
 	w = f.accept()
 	if !strings.Contains(a.logs.String(), "Unable to AUTH to MASTER") {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/compat"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/gate"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -107,13 +108,19 @@ func (p *Progress) Track(total int64) rdb.Progress {
 	}}
 }
 
-// NoteSource sets command.Env.SourceVersion. Done calls it, but a file that goes on with commands needs it earlier.
+// NoteSource sets command.Env.Source. Done calls it, but a file that goes on with commands needs it earlier.
 func (p *Progress) NoteSource(st *rdb.LoadStats) {
-	version := 0
+	var source command.Source
 	if st.Version < rdb.ValkeyVersion {
-		version = compat.VersionNumber(st.Info.ServerVersion)
+		source.Version = compat.VersionNumber(st.Info.ServerVersion)
 	}
-	p.e.Env.SourceVersion.Store(int32(version))
+	if st.Info.Repl != nil {
+		source.History = st.Info.Repl.ID
+	}
+	if st.Info.Source != "" {
+		source = command.ParseSource(st.Info.Source)
+	}
+	p.e.Env.Source.Set(source)
 }
 
 // SetLastChange sets Status.LastChange, for files that do not begin with it.

@@ -113,6 +113,7 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 		if info.Origin = d.Changes.Origin(); !o.AOFBase {
 			info.Repl, info.Ancestors = d.filePosition(), d.Changes.Ancestors().String()
 		}
+		info.Source = d.Source()
 		diverged = e.Gates.Closed(gate.Diverged)
 		if o.AtCut != nil {
 			o.AtCut()
@@ -178,6 +179,14 @@ func (d *Dataset) Begin(records rdb.RecordOptions, cancelled func() bool) (*stor
 	}
 	col.Functions, col.Indexes = d.Functions.Save(), d.Indexes.Save()
 	return snap, col, nil
+}
+
+// Source returns rdb.Info.Source for a snapshot. A primary has none, because it writes what follows the snapshot itself.
+func (d *Dataset) Source() string {
+	if !d.Engine.View().Replica {
+		return ""
+	}
+	return d.Engine.Env.Source.Get().String()
 }
 
 // filePosition returns the replication position that an RDB file records, or nil for none. Call

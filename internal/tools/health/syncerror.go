@@ -30,13 +30,20 @@ func syncErrorOf(replica, primary *Node) syncError {
 	}
 
 	host, port, _ := net.SplitHostPort(replica.Addr)
+	for prefix, name := range primary.droppedReplicas {
+		if theirs := read(primary, prefix); theirs.at != nil && (name == replica.ID || name == host+":"+port) {
+			return theirs
+		}
+	}
+	return own
+}
+
+// droppedReplicas yields the prefix of the fields and the name of each replica that n lists as dropped.
+func (n *Node) droppedReplicas(yield func(prefix, name string) bool) {
 	for i := 0; ; i++ {
 		prefix := fmt.Sprintf("dropped_replica%d_", i)
-		switch primary.info[prefix+"name"] {
-		case "":
-			return own
-		case replica.ID, host + ":" + port:
-			return read(primary, prefix)
+		if name := n.info[prefix+"name"]; name == "" || !yield(prefix, name) {
+			return
 		}
 	}
 }
@@ -70,19 +77,21 @@ func (e *examination) failedSync(n *Node, failure syncError) {
 	e.add(degraded, n, text, advice, e.cli(failure.at, failure.at.diagnosis()))
 }
 
-// absentReplicas reports the replicas that keep failing to sync with a server outside a cluster, and have no link at present.
+// absentReplicas reports the replicas that cannot sync with a server outside a cluster, and have no link at present.
 // It does not ask them, because another server may have their address by now, and must not get the password.
 func (e *examination) absentReplicas(primary *Node) {
-	for name := range strings.FieldsSeq(primary.info["failing_replicas"]) {
+	for prefix, name := range primary.droppedReplicas {
 		colon := strings.LastIndexByte(name, ':') // an IPv6 address has no brackets
 		addr := net.JoinHostPort(name[:max(colon, 0)], name[colon+1:])
-		if e.p.Cluster || e.p.ByID(addr) != nil {
+		if e.p.Cluster || colon < 0 || primary.info[prefix+"failing"] == "" || e.p.ByID(addr) != nil {
 			continue
 		}
+
 		text := fmt.Sprintf("Replica %s has failed to sync with %s, and has no link", addr, primary.Addr)
-		if data := newerData[number(primary.info["rdb_version_needed"])]; data != "" {
-			text += ". That server has " + data + ", which older servers cannot hold"
+		if data := newerData[number(primary.info[prefix+"lacks_rdb_version"])]; data != "" {
+			text = fmt.Sprintf("Replica %s has no link to %s, and seems too old for what that server has sent, such as %s", addr, primary.Addr, data)
 		}
-		e.add(atRisk, primary, text, "If you have removed that replica, this finding ends by itself. Otherwise, to see its attempts", e.cli(&Node{Addr: addr}, "INFO replication"))
+		e.add(atRisk, primary, text, "If you have removed that replica, this finding ends within three minutes. Otherwise, to see its attempts",
+			e.cli(&Node{Addr: addr}, "INFO replication"))
 	}
 }

@@ -184,6 +184,7 @@ func create(c *command.Ctx, width, depth uint64) {
 	s.Append(o.Arena(), s.AllocZero(o.Arena(), s.size()))
 	if cellBytes != defaultCellBytes {
 		o.SetLayout(sized)
+		c.Env.NewerWrites.Raise()
 	} else if len(c.Argv) > 4 {
 		c.Propagate(c.Argv[:4]...) // older replicas lack the option
 	}
@@ -199,9 +200,11 @@ const (
 // skippingVersion is Redis 8.12, which logs the items that it has skipped. Skein reports an older version, and does not log them.
 const skippingVersion = 0x080c00
 
+const errSourceInDoubt = "CMS: INCRBY overflow, whose effect depends on the primary's release, which only a full sync tells"
+
 // incrby skips an item that would take a counter or the total out of range, and logs only the others. Servers before
-// Redis 8.12 and Skein 0.11.0 let counters of 4 bytes stop at their highest count instead, so that is what a log or a
-// primary means by such an item, unless its snapshot shows that it is newer.
+// Redis 8.12 and Skein 0.11.0 let counters of 4 bytes stop at their highest count instead. They log the same bytes as
+// Redis 8.12, also for creating the sketch, so only command.Source tells what a log or a primary means by such an item.
 func incrby(c *command.Ctx) {
 	o := c.Obj(0)
 	if !prob.Arity(c, len(c.Argv)%2 == 0) {
@@ -220,15 +223,23 @@ func incrby(c *command.Ctx) {
 
 	a, rd := o.Arena(), module.ReaderOf(o)
 	counters, ref := s.counters(a), s.All(a)[0]
-	saturates := c.Expire == command.ExpireIgnore && s.cellBytes == defaultCellBytes && c.Env.SourceVersion.Load() < skippingVersion
+	bySource := c.Expire == command.ExpireIgnore && s.cellBytes == defaultCellBytes
 	var room [16]int
 	var applied [][]byte // nil until an item is skipped
 	c.Array(len(c.Argv)/2 - 1)
 	for i := 2; i < len(c.Argv); i += 2 {
 		n, _ = command.ParseInt(c.Arg(i + 1))
 		cells := s.cells(room[:0], c.Arg(i))
-		if text := s.outOfRange(counters, cells, n); text != "" && (n < 0 || !saturates) {
-			c.Writer.Error(text)
+		text := s.outOfRange(counters, cells, n)
+		mayStop := text != "" && n >= 0 && bySource
+		inDoubt := mayStop && c.Env.Source.InDoubt.Load()
+		stops := mayStop && !inDoubt && c.Env.Source.Get().Version < skippingVersion
+		if text != "" && !stops {
+			if inDoubt {
+				c.Error(errSourceInDoubt)
+			} else {
+				c.Writer.Error(text)
+			}
 			if applied == nil {
 				applied = slices.Clone(c.Argv[:i])
 			}
@@ -244,6 +255,9 @@ func incrby(c *command.Ctx) {
 			least = min(least, count)
 		}
 		s.total += uint64(n)
+		if n < 0 {
+			c.Env.NewerWrites.Raise()
+		}
 		c.Int(least)
 		if applied != nil {
 			applied = append(applied, c.Argv[i:i+2]...)

@@ -47,6 +47,7 @@ func bless(c *command.Ctx, on bool, event string) {
 		c.Int(0)
 	default:
 		o.SetNoEvict(on)
+		c.Env.NewerWrites.Raise()
 		c.Changed(2, event)
 		c.Int(1)
 	}

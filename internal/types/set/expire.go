@@ -135,6 +135,7 @@ func addTimed(c *command.Ctx, i int, o *store.Obj, m []byte, at int64) (added bo
 	}
 
 	if at != 0 {
+		c.Env.NewerWrites.Raise()
 		o.NoteFieldTime()
 		c.CountTTL(i)
 	}

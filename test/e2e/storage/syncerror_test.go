@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/test/e2e"
 	"github.com/skeindb/skein/test/proc"
@@ -127,4 +128,44 @@ func TestStatusNamesAStandaloneReplicaThatKeepsFailing(t *testing.T) {
 	proc.WaitForSync(t, primary, replica)
 	replica.Kill()
 	e2e.AwaitSkein(t, 0, "Healthy", "status", primary.Addr())
+}
+
+// Goal: what operators do to the replicas of a healthy primary leaves no finding, also if the data has the newest format.
+func TestStatusKeepsStillAboutAReplicaThatHasLeft(t *testing.T) {
+	t.Parallel()
+	primary, replica := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "0"), proc.StartNode(t, proc.Skein(t))
+	follow := func() {
+		replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
+		proc.WaitForSync(t, primary, replica)
+		primary.Must("SADDEX", "set", "EX", "1000", "MEMBERS", "1", "a")
+	}
+	awaitReplicas := func(n string) {
+		proc.Wait(t, time.Minute, "the number of replicas", func() string {
+			if got := primary.Info("replication")["connected_slaves"]; got != n {
+				return got
+			}
+			return ""
+		})
+	}
+	wantStill := func(after string) {
+		awaitReplicas("0")
+		if found := e2e.Findings(t, primary); strings.Contains(found, replica.Addr()) {
+			t.Errorf("after %s: %s", after, found)
+		}
+	}
+
+	follow()
+	replica.Must("REPLICAOF", "NO", "ONE")
+	wantStill("its removal")
+
+	follow()
+	replica.Kill()
+	wantStill("its end")
+
+	replica.Start()
+	primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", 1000)
+	replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
+	awaitReplicas("1")
+	replica.Kill()
+	wantStill("an aborted sync")
 }

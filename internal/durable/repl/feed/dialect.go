@@ -39,6 +39,20 @@ func (p *peer) dialectLocked() dialect {
 	return d
 }
 
+// readsLocked returns the newest version of Redis's format whose data p is sure to hold, as compat.RDBVersionOf does
+// from INFO. The caller holds r.mu.
+func (p *peer) readsLocked() int {
+	switch {
+	case p.readsRDB17:
+		return rdb.NoEvictVersion
+	case p.product == skeinProduct, p.product == redis88Product:
+		return 14
+	case p.offers&redisWay != 0, p.version >= readsValkey9:
+		return rdb.TypeHashTTL.MinVersion()
+	}
+	return rdb.DefaultVersion
+}
+
 // hasShortBacklensReader reports whether a replica needs short backlens, or is a Redis 8 that has not shown its release.
 func (r *Replicas) hasShortBacklensReader() bool {
 	r.mu.Lock()

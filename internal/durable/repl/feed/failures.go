@@ -1,85 +1,90 @@
 package feed
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/data/rdb"
-	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/repl/local"
 )
 
-// droppedReplicas lists the replicas whose last link this node has ended because of an error, oldest first.
-// Replicas.mu guards it.
+// droppedReplicas lists the replicas whose last link has ended badly, oldest first. Outside a cluster, nothing else
+// tells of such a replica between its attempts. Replicas.mu guards the list.
 type droppedReplicas []droppedReplica
 
 type droppedReplica struct {
-	name    string // its node ID, or else its address
-	failure *local.Failure
+	name     string         // its node ID, or else its address
+	failure  *local.Failure // why this node has ended the link, if it has
+	lacks    int            // the RDB version of what it was sent and probably cannot read, or 0
+	attempts int            // that have ended in a row before it was in sync
+	ended    time.Time
+	pause    time.Duration // before its last attempt
 }
 
-// maxDropped bounds that list, since a replica may never return.
-const maxDropped = 16
+const (
+	// maxDropped bounds that list, since a replica may never return.
+	maxDropped = 16
+	// awaitReplica is how long a silent replica counts as one that still tries. One that has gone cannot be told from one that
+	// pauses, which it does for a minute, then for two, and so on (package follow). So a longer pause goes unreported.
+	awaitReplica = 150 * time.Second
+)
 
-// note replaces what is known of a replica. A nil failure removes it.
-func (d *droppedReplicas) note(name string, failure *local.Failure) {
-	*d = slices.DeleteFunc(*d, func(old droppedReplica) bool { return old.name == name })
-	if failure != nil {
-		*d = append((*d)[max(len(*d)+1-maxDropped, 0):], droppedReplica{name, failure})
+// note replaces what is known of a replica by the outcome of a link that began at the given time. A good outcome removes it.
+func (d *droppedReplicas) note(next droppedReplica, began time.Time) {
+	if i := d.index(next.name); i >= 0 {
+		last := (*d)[i]
+		pause := began.Sub(last.ended)
+		if isRetry := pause < max(awaitReplica, last.pause*5/2); isRetry && next.attempts > 0 {
+			next.attempts, next.pause = next.attempts+last.attempts, pause
+		}
+		*d = slices.Delete(*d, i, i+1)
+	}
+	if next.failure != nil || next.lacks != 0 || next.attempts > 0 {
+		*d = append((*d)[max(len(*d)+1-maxDropped, 0):], next)
 	}
 }
 
-func (d droppedReplicas) collect(s *stats.Set) {
-	for i, replica := range d {
-		prefix := fmt.Sprintf("dropped_replica%d_", i)
+// refused counts a request for a full sync that this node has turned down, and keeps the error that has led to that.
+func (d droppedReplicas) refused(name string, now time.Time) {
+	if i := d.index(name); i >= 0 {
+		d[i].attempts++
+		d[i].ended = now
+	}
+}
+
+func (d droppedReplicas) index(name string) int {
+	return slices.IndexFunc(d, func(replica droppedReplica) bool { return replica.name == name })
+}
+
+// failing reports whether the replica seems to try in vain. One attempt proves nothing, since the replica may have been stopped.
+func (r *droppedReplica) failing(now time.Time) bool {
+	return (r.attempts > 1 || r.lacks != 0) && now.Sub(r.ended) < awaitReplica
+}
+
+func (d droppedReplicas) collect(s *stats.Set, now time.Time) {
+	n := 0
+	for _, replica := range d {
+		failing := replica.failing(now)
+		if replica.failure == nil && !failing {
+			continue
+		}
+
+		prefix := fmt.Sprintf("dropped_replica%d_", n)
+		n++
 		s.Text(prefix+"name", replica.name)
-		replica.failure.CollectAs(s, prefix)
-	}
-}
-
-// failingReplicas are the replicas whose last links have all ended before they were in sync, oldest first. Outside a cluster,
-// nothing else tells of such a replica between its attempts. Replicas.mu guards the list.
-type failingReplicas []failingReplica
-
-type failingReplica struct {
-	addr  string
-	last  time.Time
-	pause time.Duration // between the last two failures, or 0
-}
-
-// awaited reports whether the replica may still try again. Its pauses may begin with a minute, and then double.
-func (f failingReplica) awaited(now time.Time) bool {
-	return now.Sub(f.last) < max(90*time.Second, f.pause*5/2)
-}
-
-// note records that a link has come online, or else has ended before that.
-func (f *failingReplicas) note(addr string, online bool, now time.Time) {
-	replica := failingReplica{addr: addr, last: now}
-	*f = slices.DeleteFunc(*f, func(old failingReplica) bool {
-		if pause := now.Sub(old.last); old.addr == addr && pause < 2*refuseMost {
-			replica.pause = max(pause, 1)
+		if replica.failure != nil {
+			replica.failure.CollectAs(s, prefix)
 		}
-		return old.addr == addr
-	})
-	if !online {
-		*f = append((*f)[max(len(*f)+1-maxDropped, 0):], replica)
-	}
-}
-
-// collect leaves out a single failure, which may be that of a replica that was stopped, unless few servers can hold the data.
-func (f failingReplicas) collect(s *stats.Set, st *store.Store, now time.Time) {
-	var addrs []string
-	for _, replica := range f {
-		if replica.awaited(now) && (replica.pause > 0 || rdb.NeededVersion(st) >= store.NoEvictRDBVersion) {
-			addrs = append(addrs, replica.addr)
+		if failing {
+			s.Text(prefix+"failing", "1")
 		}
-	}
-	if len(addrs) > 0 {
-		s.Text("failing_replicas", strings.Join(addrs, " "))
+		if failing && replica.lacks != 0 {
+			s.Text(prefix+"lacks_rdb_version", fmt.Sprint(replica.lacks))
+		}
 	}
 }
 
@@ -102,13 +107,43 @@ func (p *peer) failLocked(err error) {
 
 // noteOutcomeLocked is called when a replica has come online, and when its link has ended. The caller holds r.mu.
 func (p *peer) noteOutcomeLocked() {
-	switch {
-	case p.observer, p.rdbOnly, p.isSide:
-	case p.nodeID != "":
-		p.r.dropped.note(local.Printable(p.nodeID), p.failure)
-	default:
-		name := local.Printable(p.nameLocked())
-		p.r.dropped.note(name, p.failure)
-		p.r.failing.note(name, p.state == peerOnline, p.r.clock.Now())
+	if p.observer || p.rdbOnly || p.isSide {
+		return
+	}
+	outcome := droppedReplica{name: p.droppedNameLocked(), failure: p.failure, ended: p.r.clock.Now()}
+	if p.state != peerOnline {
+		outcome.attempts = 1
+	}
+	if p.ended() {
+		outcome.lacks = p.lacksLocked()
+	}
+	p.r.dropped.note(outcome, cmp.Or(p.asked, outcome.ended))
+}
+
+func (p *peer) droppedNameLocked() string { return local.Printable(cmp.Or(p.nodeID, p.nameLocked())) }
+
+// lacksLocked returns the RDB version of what may have ended p's link, or 0. The caller holds r.mu.
+func (p *peer) lacksLocked() int {
+	if p.state == peerOnline && p.product != skeinProduct { // other servers skip a command that they do not know
+		return 0
+	}
+	p.r.noteNewerWritesLocked()
+	needed := rdb.NeededVersion(p.r.e.Store)
+	if p.sentNewer {
+		needed = max(needed, rdb.NoEvictVersion)
+	}
+	if needed <= p.readsLocked() {
+		return 0
+	}
+	return needed
+}
+
+// noteNewerWritesLocked passes command.Env.NewerWrites on to the present replicas. Call it before a replica's stream
+// begins, and before reading sentNewer. The caller holds r.mu.
+func (r *Replicas) noteNewerWritesLocked() {
+	if r.e.Env.NewerWrites.Take() {
+		for _, p := range r.peers {
+			p.sentNewer = true
+		}
 	}
 }

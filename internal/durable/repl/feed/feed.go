@@ -83,7 +83,6 @@ type Replicas struct {
 	mu          sync.Mutex
 	peers       []*peer // from PSYNC on, in order of arrival
 	dropped     droppedReplicas
-	failing     failingReplicas
 	places      map[int64]keptPlace // by the id of the side's session
 	waits       waitQueues
 	syncing     bool // the goroutine that makes snapshots runs

@@ -31,8 +31,7 @@ func (r *Replicas) CollectReplicas(s *stats.Set, now time.Time) {
 		s.Row("tool", strconv.Itoa(i), r.columnsLocked(p, now)...)
 	}
 
-	r.dropped.collect(s)
-	r.failing.collect(s, r.e.Store, now)
+	r.dropped.collect(s, now)
 
 	if r.e.Env.Valkey {
 		s.Gauge("replicas_waiting_psync", stats.Int(len(r.places)), "Replicas that get a snapshot and have not asked for the stream yet.")

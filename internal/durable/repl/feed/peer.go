@@ -57,6 +57,8 @@ type peer struct {
 	rdbOnly       bool
 	noCompress    bool // it prefers a snapshot without LZF
 	unsharded     bool // it knows unsharded databases
+	readsRDB17    bool // it has sent replclient.ReadsRDB17
+	sentNewer     bool // its stream has one of command.Env.NewerWrites
 	observer      bool // a tool that reads the data and can never serve it, such as skein backup
 	declines      bool // it has said that it is not to be promoted: replica-priority 0
 	filter        bool // wants only parts of the data set
@@ -148,9 +150,9 @@ func (r *Replicas) remove(p *peer) (orphan *peer) {
 	p.reader = nil
 	i := slices.Index(r.peers, p)
 	if i >= 0 {
+		p.noteOutcomeLocked()
 		r.peers = slices.Delete(r.peers, i, i+1)
 		r.npeers.Add(-1)
-		p.noteOutcomeLocked()
 		if len(r.peers) == 0 {
 			r.noPeers = r.clock.Now()
 		}
@@ -267,6 +269,7 @@ func (r *Replicas) addLocked(p *peer) bool {
 	if r.ctx.Err() != nil || p.ended() {
 		return false
 	}
+	r.noteNewerWritesLocked()
 	r.peers = append(r.peers, p)
 	r.npeers.Add(1)
 	return true

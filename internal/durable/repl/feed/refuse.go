@@ -112,6 +112,7 @@ func (r *Replicas) refusedFull(p *peer) (text string, refused bool) {
 	if left <= 0 {
 		return "", false
 	}
+	r.dropped.refused(p.droppedNameLocked(), r.clock.Now())
 	if first {
 		r.slog.Warn(fmt.Sprintf("Replica %s could not keep up with the stream twice: its full sync is refused for %d seconds. "+
 			"Give it a faster link, raise client-output-buffer-limit replica, or write less.", name, int(left.Seconds())))

@@ -52,6 +52,8 @@ func (r *Replicas) ReplConf(c *command.Ctx) {
 				p.psync2 = true
 			case replclient.Unsharded:
 				p.unsharded = true
+			case replclient.ReadsRDB17:
+				p.readsRDB17 = true
 			case replclient.Observer:
 				p.observer = true
 			case replclient.HasCopy:

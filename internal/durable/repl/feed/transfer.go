@@ -219,6 +219,8 @@ func (r *Replicas) makeSnapshot(s *local.Settings) error {
 				p.asked = p.asked.Add(-s.DisklessDelay) // the next snapshot is for it, without delay
 				continue
 			}
+			r.noteNewerWritesLocked()
+			p.sentNewer = false // the snapshot has what is left of them
 			p.state, p.cutAt = peerWaitEnd, r.clock.Now()
 			p.sentAt.Set(p.cutAt)
 			rd := r.log.Attach(at.Offset)
@@ -439,7 +441,8 @@ func (t *transfer) abandoned() bool {
 func (t *transfer) write(snap *store.Snapshot, c *rdb.Collector, at *rdb.ReplInfo, states string, s *local.Settings) error {
 	w := rdb.NewWriter(t, rdb.WriterOptions{Version: c.Version(), Compress: s.Compress, Checksum: s.Checksum})
 	info := rdb.Info{ServerVersion: t.r.e.Env.RedisVersion(), CreatedSec: t.r.clock.Now().Unix(), SlotStates: states, SlotTask: t.slotTask, Repl: at,
-		SlotDivisions: t.divisions, Origin: t.r.log.Origin(), Ancestors: t.r.log.Ancestors().String(), UsedMemory: t.r.e.Store.DataBytes()}
+		SlotDivisions: t.divisions, Origin: t.r.log.Origin(), Ancestors: t.r.log.Ancestors().String(), UsedMemory: t.r.e.Store.DataBytes(),
+		Source: t.r.data.Source()}
 	if err := c.Write(snap, w, &info); err != nil {
 		return err
 	}

@@ -297,6 +297,9 @@ func (f *Follower) once() (wasUp bool) {
 		wasUp = true
 		f.failure.Store(nil)
 		f.downSince.Clear()
+		source := &r.e.Env.Source
+		source.InDoubt.Store(source.Get().History != r.log.History().ID)
+		defer source.InDoubt.Store(false)
 		r.expectStream()
 		f.enter(role.Streaming)
 		r.safe.live.Store(l)

@@ -28,9 +28,6 @@ func (l *link) Peek(n int) ([]byte, error)  { return l.br.Peek(n) }
 func (l *link) Buffered() int               { return l.br.Buffered() }
 func (l *link) Write(b []byte) (int, error) { return len(b), l.write(b) }
 
-// wideCursorsCapa marks a standalone replica as Skein, by its prefix (feed/dialect.go). The rest of the word no longer means anything.
-const wideCursorsCapa = "skein-wide-cursors"
-
 // ourVersion is what a replica sends in REPLCONF version. It accepts all that Valkey of that version does.
 const ourVersion = "9.1.2"
 
@@ -49,11 +46,9 @@ func (l *link) handshake(s *local.Settings) (*replclient.Sync, error) {
 	}
 	l.r.slog.Info("Master replied to PING, replication can continue...")
 
-	var capa []string
+	capa := []string{replclient.ReadsRDB17}
 	if l.r.node.Cluster != nil {
 		capa = append(capa, replclient.Unsharded)
-	} else {
-		capa = append(capa, wideCursorsCapa)
 	}
 	if s.RDBChannel {
 		capa = append(capa, replclient.OffersRDBChannel)
