@@ -9,18 +9,19 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/keysize"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 // Intake is a node that is to receive keys, by a slot move, a restore or an import.
 type Intake struct {
 	Node         *health.Node
-	Limit        int64 // 0: none
-	Added, Freed int64 // bytes
-	Unmovable    int64 // the part of Added that is known to be unable to move to a disk
-	Largest      int64 // the size of the largest key of Added, as far as it is known
-	LargestFreed int64 // the same for Freed
-	ownUnmovable int64 // Unmovable for the node's own keys that stay; all its memory until they are measured
+	Limit        int64        // 0: none
+	Added, Freed int64        // bytes
+	Unmovable    int64        // the part of Added that is known to be unable to move to a disk
+	Largest      keysize.Size // of the keys of Added, as far as they are known
+	LargestFreed int64        // the memory of the largest key of Freed
+	ownUnmovable int64        // Unmovable for the node's own keys that stay; all its memory until they are measured
 	// Keys are those from which the node may evict, as far as its policies allow, by database.
 	Keys   map[int]Size
 	Policy func(db int) config.EvictionPolicy
@@ -66,10 +67,14 @@ const LargeKey = 1 << 20
 // may exceed maxmemory, but not the room in a container.
 func (in *Intake) transit() int64 {
 	room := in.Node.ContainerRoom()
-	if room == 0 || in.Largest <= LargeKey {
+	if room == 0 || in.Largest.Memory <= LargeKey {
 		return 0
 	}
-	return max(in.Largest*(in.Node.CopiesOnArrival()-1)-max(room-in.Limit, 0), 0)
+	return max(in.copies()-max(room-in.Limit, 0), 0)
+}
+
+func (in *Intake) copies() int64 {
+	return in.Largest.Request*in.Node.CopiesOfRequest() + in.Largest.Unpacked
 }
 
 // describeExceeded names the limit that Excess goes by.
@@ -77,14 +82,14 @@ func (in *Intake) describeExceeded() string {
 	if in.transit() == 0 {
 		return DescribeLimit(in.Node, in.Limit)
 	}
-	return fmt.Sprintf("%s of %s (a key of %s takes %d times its size there while it arrives)",
-		containerLimitName, terminal.Size(in.Node.ContainerRoom()), terminal.Size(in.Largest), in.Node.CopiesOnArrival())
+	return fmt.Sprintf("%s of %s (a large key takes %s more there while it arrives)",
+		containerLimitName, terminal.Size(in.Node.ContainerRoom()), terminal.Size(in.copies()))
 }
 
 // Shortage returns the excess, and what the node can evict.
 func (in *Intake) Shortage() Shortage {
 	s := Shortage{Node: in.Node, Added: in.Added, Excess: in.Excess(), Limit: in.describeExceeded()}
-	keyTooLarge := in.Limit > 0 && in.Largest > LargeKey && in.Largest+in.transit() > in.Limit
+	keyTooLarge := in.Limit > 0 && in.Largest.Memory > LargeKey && in.Largest.Memory+in.transit() > in.Limit
 	if keyTooLarge || (in.Node.UsesDisk() && in.unmovableExcess() > 0) {
 		s.hopeless = true
 		return s
@@ -115,7 +120,7 @@ func (in *Intake) Weigh(ctx context.Context, connect Connect, exact, goes func(d
 	for db, u := range pr.usage {
 		in.ownUnmovable += int64(u.unmovable[staying])
 		in.Freed += int64(u.all[going])
-		in.LargestFreed = max(in.LargestFreed, int64(u.largest[going]))
+		in.LargestFreed = max(in.LargestFreed, u.largest[going].Memory)
 		in.addKeys(db, u.all[staying], u.expiring[staying])
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/keysize"
 )
 
 // Metric is what slots are weighed by.
@@ -207,6 +208,9 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 		for i, key := range keys {
 			slot := int(p.slotOf(db, key.Str))
 			u.add(slot, key.Str, replies[i].Int, 1)
+			if size := replies[i].Int; size > max(LargeKey, u.largest[slot].Request) {
+				u.noteLarge(slot, keysize.Guess(key.Text(), size, p.tryAsk))
+			}
 			if ttls && replies[len(keys)+i].Int >= 0 {
 				u.expiring[slot] += float64(replies[i].Int)
 			}
@@ -285,6 +289,15 @@ func (p *probe) sample(u *usage, slots []int, counts []resp.Reply, keys int64) e
 		sizes = sizes[n:]
 	}
 	return nil
+}
+
+// tryAsk returns the zero Reply if the command fails. The next ask notices a broken connection.
+func (p *probe) tryAsk(args ...string) resp.Reply {
+	replies, err := p.ask([][]string{args})
+	if err != nil {
+		return resp.Reply{}
+	}
+	return replies[0]
 }
 
 // ErrRefused says that a node does not let its keys be measured.

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/keysize"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -35,7 +36,10 @@ func (s Shortage) String() string {
 }
 
 // cargo is what a move brings, in bytes: all keys, their part that cannot move to a disk, and the largest one.
-type cargo struct{ all, unmovable, largest float64 }
+type cargo struct {
+	all, unmovable float64
+	largest        keysize.Size
+}
 
 // overfilled returns the targets that have no room for moves. own returns what cannot move to a disk of the keys that a target has.
 func overfilled(p *health.Picture, moves []Move, size func(Move) cargo, own func(*health.Node) int64) (all []Shortage) {
@@ -43,7 +47,7 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) cargo, own func
 	for _, m := range moves {
 		from, to := p.ByID(m.From), p.ByID(m.To)
 		had, more := added[m.To], size(m)
-		added[m.To] = cargo{had.all + more.all, had.unmovable + more.unmovable, max(had.largest, more.largest)}
+		added[m.To] = cargo{had.all + more.all, had.unmovable + more.unmovable, had.largest.Max(more.largest)}
 		if expands(from, to) {
 			lacks[m.To] = "string-compression"
 		} else if expandsIdle(from, to) {
@@ -52,7 +56,7 @@ func overfilled(p *health.Picture, moves []Move, size func(Move) cargo, own func
 	}
 	for _, n := range p.Nodes {
 		in, c := NewIntake(n), added[n.ID]
-		in.Added, in.Unmovable, in.Largest, in.ownUnmovable = int64(c.all), int64(c.unmovable), int64(c.largest), own(n)
+		in.Added, in.Unmovable, in.Largest, in.ownUnmovable = int64(c.all), int64(c.unmovable), c.largest, own(n)
 		if in.Added > 0 && in.Limit > 0 && in.Excess() > 0 {
 			s := in.Shortage()
 			s.lacks = lacks[n.ID]
@@ -67,7 +71,7 @@ func SurelyFits(p *health.Picture, moves []Move) bool {
 	whole := func(m Move) cargo {
 		from, growth := p.ByID(m.From), meanGrowth(p, m)
 		inMemory := float64(from.CountedMemory()) * growth
-		return cargo{float64(from.DataSize()) * growth, inMemory, inMemory}
+		return cargo{float64(from.DataSize()) * growth, inMemory, keysize.Size{Memory: int64(inMemory), Request: int64(inMemory)}}
 	}
 	return len(overfilled(p, moves, whole, (*health.Node).CountedMemory)) == 0
 }
@@ -136,7 +140,7 @@ func (s *survey) size(m Move) (c cargo) {
 		all, _ := u.arriving(s.p, m, s.probes[m.From])
 		c.all, c.unmovable = c.all+all, c.unmovable+u.unmovable.sum(m.Slots)
 		for _, slot := range m.Slots {
-			c.largest = max(c.largest, u.largest[slot])
+			c.largest = c.largest.Max(u.largest[slot])
 		}
 	}
 	return c

@@ -6,13 +6,14 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/keysize"
 )
 
 // usage is the memory of one database of a node.
 type usage struct {
-	all, expiring Weights // expiring is known only with probe.ttls
-	unmovable     Weights // the part of all that cannot move to a disk; known only with probe.unmovable
-	largest       Weights // the size of the largest key that was measured
+	all, expiring Weights              // expiring is known only with probe.ttls
+	unmovable     Weights              // the part of all that cannot move to a disk; known only with probe.unmovable
+	largest       map[int]keysize.Size // by slot, of the keys above LargeKey; known only after a scan
 	indexes       []*searchIndex
 	strings       *stringUsage // only if values may change their size at a target
 	names         *nameUsage   // only with probe.names
@@ -43,10 +44,17 @@ func (p *probe) newUsage() *usage {
 	return u
 }
 
+// noteLarge records the size of a key above LargeKey.
+func (u *usage) noteLarge(slot int, size keysize.Size) {
+	if u.largest == nil {
+		u.largest = map[int]keysize.Size{}
+	}
+	u.largest[slot] = u.largest[slot].Max(size)
+}
+
 // add counts a key of some size, which stands for n keys of its slot.
 func (u *usage) add(slot int, key []byte, size int64, n float64) {
 	u.all[slot] += n * float64(size)
-	u.largest[slot] = max(u.largest[slot], float64(size))
 	for _, x := range u.indexes {
 		if len(x.prefixes) == 0 || slices.ContainsFunc(x.prefixes, func(p resp.Reply) bool { return bytes.HasPrefix(key, p.Str) }) {
 			x.keys[slot] += n

@@ -59,17 +59,17 @@ func (n *Node) MemoryLimit() int64 {
 // ContainerRoom returns how much of its container's memory the node's data and buffers may take, or 0 if there is no such limit.
 func (n *Node) ContainerRoom() int64 { return number(n.info["mem_container_room"]) }
 
-// CopiesOnArrival returns how many times its size a large key takes while it arrives: the value, its request, two copies for a
+// CopiesOfRequest returns how many times the node holds a large request while it runs: as it has arrived, twice for a
 // change log that has a reader, and one more for a second kind of reader. Source: the peak of resident memory during a RESTORE.
-func (n *Node) CopiesOnArrival() int64 {
+func (n *Node) CopiesOfRequest() int64 {
 	file, replicas := n.info["aof_enabled"] == "1", number(n.info["connected_slaves"]) > 0
 	switch {
 	case file && replicas:
-		return 5
-	case file || replicas:
 		return 4
+	case file || replicas:
+		return 3
 	}
-	return 2
+	return 1
 }
 
 // CountedMemory returns the part of Memory that MemoryLimit applies to.

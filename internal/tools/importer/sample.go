@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/keysize"
 	"github.com/skeindb/skein/internal/tools/transfer"
@@ -25,9 +26,9 @@ type sampled struct {
 	partial bool            // there are other keys
 }
 
-func (s *sampled) add(name string, size int64) {
+func (s *sampled) add(name string, size keysize.Size) {
 	s.into.AddKey(int(hashslot.Slot([]byte(name))), size)
-	s.bytes += size
+	s.bytes += size.Memory
 }
 
 // addMissedKeys looks for the large keys that the samples have missed, if those explain too little of the server's memory.
@@ -55,13 +56,23 @@ func addMissedKeys(l *link, info map[string]string, samples []*sampled) error {
 			for i, name := range names {
 				commands[i] = []string{"MEMORY", "USAGE", name}
 			}
-			return l.run(s.db, commands, func(i int, size resp.Reply) {
+			missed := map[string]int64{}
+			err := l.run(s.db, commands, func(i int, size resp.Reply) {
 				if size.Int > largeBytes && !s.names[names[i]] {
-					s.names[names[i]] = true
-					s.add(names[i], size.Int/looser)
-					s.into.UnmovableBytes += size.Int / looser
+					s.names[names[i]], missed[names[i]] = true, size.Int/looser
 				}
 			})
+			if err != nil {
+				return err
+			}
+			for name, size := range missed {
+				s.add(name, keysize.Guess(name, size, func(args ...string) resp.Reply {
+					v, _ := l.in(s.db)(args...) // the next scan notices a broken connection
+					return v
+				}))
+				s.into.UnmovableBytes += size
+			}
+			return nil
 		})
 		if err != nil {
 			return err
@@ -94,7 +105,9 @@ func (s *sampled) take(l *link, n int64, scale *keysize.Scale) error {
 				}
 			}
 			s.names[name] = true
-			s.add(name, size)
+			if len(v.Str) > 0 {
+				s.add(name, keysize.OfPayload(size, rdb.Type(v.Str[0]), len(v.Str)))
+			}
 			sizes, read = append(sizes, size), read+len(v.Str)
 			if len(sizes) == sampleKeys || read > sampleBytes {
 				return errEnough

@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/dbrule"
+	"github.com/skeindb/skein/internal/tools/keysize"
 )
 
 // Database is a database of the source.
@@ -19,11 +20,11 @@ type Database struct {
 	Keys      int64
 	// Bytes is the memory of the keys, by the slot of their names.
 	Bytes          map[int]int64
-	largest        map[int]int64 // the size of the largest known key, by slot
-	ExpiringBytes  int64         // of those with a TTL
-	UnmovableBytes int64         // of those, what would stay in memory with maxdisk, at least
-	IndexBytes     int64         // as at the source
-	KnownSaving    int64         // what string-compression saved at the source, at least
+	largest        map[int]keysize.Size // of the known keys, by slot
+	ExpiringBytes  int64                // of those with a TTL
+	UnmovableBytes int64                // of those, what would stay in memory with maxdisk, at least
+	IndexBytes     int64                // as at the source
+	KnownSaving    int64                // what string-compression saved at the source, at least
 
 	strings, records compressible // records are those of all other types
 }
@@ -39,13 +40,13 @@ func (c *Contents) Database(db int) *Database {
 	return c.Databases[db]
 }
 
-// AddKey counts the memory of one key.
-func (d *Database) AddKey(slot int, bytes int64) {
+// AddKey counts one key.
+func (d *Database) AddKey(slot int, size keysize.Size) {
 	if d.largest == nil {
-		d.largest = map[int]int64{}
+		d.largest = map[int]keysize.Size{}
 	}
-	d.Bytes[slot] += bytes
-	d.largest[slot] = max(d.largest[slot], bytes)
+	d.Bytes[slot] += size.Memory
+	d.largest[slot] = d.largest[slot].Max(size)
 }
 
 // addedDBs is how many databases a Skein cluster can have without a restart.

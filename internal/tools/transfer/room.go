@@ -50,8 +50,8 @@ func (r *room) add(db int, d *Database, bytes int64, saved savings) {
 
 func (r *room) addWhole(db int, d *Database) {
 	r.add(db, d, d.keyBytes(), d.savings())
-	for _, bytes := range d.largest {
-		r.Largest = max(r.Largest, bytes)
+	for _, size := range d.largest {
+		r.Largest = r.Largest.Max(size)
 	}
 }
 
@@ -104,7 +104,7 @@ func (p *Plan) rooms() (rooms []*room) {
 			for slot, bytes := range d.Bytes {
 				r := rooms[t.Owners[slot]]
 				byPrimary[t.Owners[slot]] += bytes
-				r.Largest = max(r.Largest, d.largest[slot])
+				r.Largest = r.Largest.Max(d.largest[slot])
 			}
 			for i, bytes := range byPrimary {
 				rooms[i].add(db, d, bytes, d.savingsAt(func(slot int) bool { return t.Owners[slot] == i }))
@@ -134,7 +134,7 @@ func (p *Plan) weigh(r *room) error {
 	if err == nil && len(r.Keys) == 0 && r.Freed > 0 { // all keys go, and MEMORY USAGE only samples large ones
 		r.Freed = max(r.Freed, datasetSize(p.t.InfoOf(r.Node.Addr)))
 	}
-	if old := min(r.LargestFreed, r.Largest); p.o.InPlace && old > LargeKey {
+	if old := min(r.LargestFreed, r.Largest.Memory); p.o.InPlace && old > LargeKey {
 		r.Freed -= old
 		r.Unmovable += old
 	}

@@ -100,11 +100,11 @@ func TestALargeRequestCountsUntilItRuns(t *testing.T) {
 // Goal: in a container, where a key needs room for its request too, the tools refuse it before they begin.
 func TestToolsCountTheCopiesOfALargeKeyInAContainer(t *testing.T) {
 	t.Parallel()
-	const tight, enough, refusal = 72 << 20, 96 << 20, "takes 2 times its size" // room for 31 and 52 MB
+	const tight, enough, refusal = 72 << 20, 96 << 20, "a large key takes 19." // room for 31 and 52 MB
 	from := proc.FormShards(t, []int{0}).Nodes[0]
 	pushLargeKey(from)
 	p, _ := inMockContainer(t, enough)
-	skeinSays(t, false, "takes 4 times its size", restoreFrom(t, from, proc.StartNode(t, p, "--appendonly", "yes"))...)
+	skeinSays(t, false, "takes 57.2 MiB more", restoreFrom(t, from, proc.StartNode(t, p, "--appendonly", "yes"))...)
 
 	for name, command := range map[string]func(t *testing.T, to *proc.Node) []string{
 		"restore": func(t *testing.T, to *proc.Node) []string { return restoreFrom(t, from, to) },
@@ -144,4 +144,40 @@ func TestToolsCountTheCopiesOfALargeKeyInAContainer(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Goal: the copies have the size of the request, so a key whose request is much smaller than its memory is not refused.
+func TestToolsAcceptALargeKeyWithASmallRequest(t *testing.T) {
+	t.Parallel()
+	const limit, members = 96 << 20, 350_000 // room for 52 MB; the key takes 15 MB, and its request a third of that
+	from := proc.FormShards(t, []int{0}).Nodes[0]
+	for first := 0; first < members; first += 10_000 {
+		from.Must("EVAL", "for i = ARGV[1], ARGV[1] + 9999 do redis.call('ZADD', KEYS[1], i, i) end return 1", 1, largeKey, first)
+	}
+	start := func(args ...string) *proc.Node {
+		p, _ := inMockContainer(t, limit)
+		return proc.StartNode(t, p, append(args, "--appendonly", "yes")...)
+	}
+	if size := from.Must("MEMORY", "USAGE", largeKey).(int64); 4*size <= start().InfoInt("memory", "mem_container_room") {
+		t.Fatalf("four copies of %d bytes fit", size)
+	}
+
+	skeinSays(t, true, "", restoreFrom(t, from, start())...)
+	skeinSays(t, true, "", "import", "--now", "--stopped", from.Addr(), start().Addr())
+
+	to := start("--cluster-enabled", "yes")
+	from.Must("CLUSTER", "MEET", "127.0.0.1", to.Port)
+	e2e.AwaitSkein(t, 0, "", "cluster", "check", to.Addr())
+	skeinSays(t, true, "", "cluster", "move", "--yes", from.Addr(), "--from", from.Addr(), "--to", to.Addr(), "3300-3300")
+}
+
+// Goal: a string that arrives compressed is unpacked beside its value, and the tools count that copy.
+func TestToolsCountTheUnpackedCopyOfALargeKey(t *testing.T) {
+	t.Parallel()
+	from := proc.StartNode(t, proc.Skein(t))
+	from.Must("SETBIT", largeKey, 8*30<<20, 1)
+	p, _ := inMockContainer(t, 96<<20) // room for 52 MB
+	to := proc.StartNode(t, p)
+	skeinSays(t, false, "a large key takes", restoreFrom(t, from, to)...)
+	skeinSays(t, false, "a large key takes", "import", "--now", "--stopped", from.Addr(), to.Addr())
 }
