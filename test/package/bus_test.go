@@ -103,7 +103,7 @@ func secretFlags(t *testing.T, doc string) string {
 		t.Fatal(err)
 	}
 	c := set.Spec.Template.Spec.Containers[0]
-	_, flags, _ := strings.Cut(strings.Join(c.Command, " "), ".svc")
+	_, flags, _ := strings.Cut(strings.Join(c.Command, " "), `"$(POD_ZONE)"`)
 	flags, _, _ = strings.Cut(flags, "--from-env requirepass")
 	for _, v := range c.Env {
 		if ref := v.ValueFrom.SecretKeyRef; ref != nil {
