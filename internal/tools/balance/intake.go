@@ -20,7 +20,7 @@ type Intake struct {
 	Added, Freed int64        // bytes
 	Unmovable    int64        // the part of Added that is known to be unable to move to a disk
 	Largest      keysize.Size // of the keys of Added, as far as they are known
-	LargestFreed int64        // the memory of the largest key of Freed
+	LargestFreed int64        // the memory of the largest key of Freed, other than leftovers
 	ownUnmovable int64        // Unmovable for the node's own keys that stay; all its memory until they are measured
 	// Keys are those from which the node may evict, as far as its policies allow, by database.
 	Keys   map[int]Size
@@ -104,14 +104,18 @@ func (in *Intake) Shortage() Shortage {
 }
 
 // Weigh measures every key of the node. Those that are about to go count as Freed, and the others as Keys.
-// The node estimates a large value from a few elements, unless exact, which may be nil, reports its key.
-func (in *Intake) Weigh(ctx context.Context, connect Connect, exact, goes func(db int, key []byte) bool) error {
-	const staying, going = 0, 1 // in place of slots
-	pr := &probe{node: in.Node, ttls: true, unmovable: in.Node.UsesDisk(), exact: exact, slotOf: func(db int, key []byte) uint16 {
-		if goes(db, key) {
-			return going
+// leftover, which may be nil, reports the keys that go before anything arrives. The node measures those exactly, and
+// estimates other large values from a few elements.
+func (in *Intake) Weigh(ctx context.Context, connect Connect, leftover, goes func(db int, key []byte) bool) error {
+	const staying, going, goingFirst = 0, 1, 2 // in place of slots
+	pr := &probe{node: in.Node, ttls: true, unmovable: in.Node.UsesDisk(), exact: leftover, slotOf: func(db int, key []byte) uint16 {
+		switch {
+		case !goes(db, key):
+			return staying
+		case leftover != nil && leftover(db, key):
+			return goingFirst
 		}
-		return staying
+		return going
 	}}
 	if err := pr.run(ctx, connect, Memory); err != nil {
 		return fmt.Errorf("cannot measure the keys of %s: %w", in.Node.Addr, err)
@@ -119,7 +123,7 @@ func (in *Intake) Weigh(ctx context.Context, connect Connect, exact, goes func(d
 	in.ownUnmovable = 0
 	for db, u := range pr.usage {
 		in.ownUnmovable += int64(u.unmovable[staying])
-		in.Freed += int64(u.all[going])
+		in.Freed += int64(u.all[going] + u.all[goingFirst])
 		in.LargestFreed = max(in.LargestFreed, u.largest[going].Memory)
 		in.addKeys(db, u.all[staying], u.expiring[staying])
 	}
