@@ -3,7 +3,6 @@ package commands
 import (
 	"crypto/rand"
 	"fmt"
-	"io"
 	"testing"
 
 	"github.com/skeindb/skein/test/e2e"
@@ -92,7 +91,7 @@ func TestALargeRequestCountsUntilItRuns(t *testing.T) {
 	// Buffers that have been announced, but are mostly empty.
 	for range 12 {
 		c := e2e.ConnectAndSend(t, n.Port, "*2\r\n$4\r\nECHO\r\n$8000000\r\n")
-		io.WriteString(c, string(value[:1<<20]))
+		c.Write(value[:1<<20])
 	}
 	proc.Wait(t, proc.Patience, "writes are refused", func() string { return refuses("SET", "small", "v") })
 }
