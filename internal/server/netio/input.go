@@ -46,6 +46,8 @@ type input struct {
 	grown bool    // for the present request
 
 	due atomic.Int64 // its part of Server.DueInput
+
+	neverDue bool // see ExcuseInput
 }
 
 // resize moves what is not yet used to the front of a buffer of at least size bytes; 0: none.
@@ -187,7 +189,10 @@ func (c *Conn) setCap(n int) {
 // countDue updates the connection's part of Server.DueInput.
 func (c *Conn) countDue() {
 	n := c.inCap.Load()
-	if n > mostLent {
+	switch {
+	case c.neverDue:
+		n = 0
+	case n > mostLent:
 		n = int64(c.w - c.r)
 	}
 	c.setDue(n)
@@ -199,6 +204,9 @@ func (c *Conn) SpendInput() {
 		c.setDue(0)
 	}
 }
+
+// ExcuseInput keeps the connection out of Server.DueInput from now on. Call it during Feed.
+func (c *Conn) ExcuseInput() { c.neverDue = true }
 
 func (c *Conn) setDue(n int64) {
 	if n != c.due.Load() {
