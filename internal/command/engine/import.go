@@ -25,13 +25,7 @@ func (s *Session) BecomeImport(i clients.Importer, reply []byte) {
 	}
 	s.parser.MaxBulk = -1
 	s.become(clients.KindImporter)
-	if conn, ok := s.Client.Conn().(excusedConn); ok { // or a large key would need room beside its own request
-		conn.ExcuseInput()
-	}
 }
-
-// excusedConn is a Conn whose input need not count towards maxmemory.
-type excusedConn interface{ ExcuseInput() }
 
 // OpenImport makes an import session for a connection that this node has opened to the source at
 // addr. The caller reads from the connection, passes the bytes to Feed, and ends the session with

@@ -337,12 +337,10 @@ func (c *Conn) mayHold(used int) bool {
 // fill reads what has arrived. It returns without bytes and without error after a Kick or
 // when the wake time has passed.
 func (c *Conn) fill() (n int, err error) {
-	if c.w == len(c.in) {
-		c.grow()
-	}
-	n, err = c.nc.Read(c.in[c.w:])
+	room := c.readRoom()
+	n, err = c.nc.Read(room)
 	if n > 0 {
-		n += c.moreRecords(c.in[c.w+n:])
+		n += c.moreRecords(room[n:])
 		c.took(n)
 		return n, nil
 	}

@@ -46,8 +46,6 @@ type input struct {
 	grown bool    // for the present request
 
 	due atomic.Int64 // its part of Server.DueInput
-
-	neverDue bool // see ExcuseInput
 }
 
 // resize moves what is not yet used to the front of a buffer of at least size bytes; 0: none.
@@ -87,6 +85,19 @@ func (c *Conn) wanted() int {
 		return 0
 	}
 	return c.w - c.r + c.need.Need()
+}
+
+// readRoom returns the part of the buffer for the next read. It ends soon after the request that is arriving. Otherwise a
+// pipeline would fill the buffer of a big request again, and count towards maxmemory beside the value that this has brought.
+func (c *Conn) readRoom() []byte {
+	if c.w == len(c.in) {
+		c.grow()
+	}
+	room := c.in[c.w:]
+	if len(room) > mostLent && c.need != nil {
+		return room[:min(len(room)-mostLent, c.need.Need())+mostLent]
+	}
+	return room
 }
 
 // grow makes room after w, by moving unused bytes to the front or by getting a larger
@@ -189,10 +200,7 @@ func (c *Conn) setCap(n int) {
 // countDue updates the connection's part of Server.DueInput.
 func (c *Conn) countDue() {
 	n := c.inCap.Load()
-	switch {
-	case c.neverDue:
-		n = 0
-	case n > mostLent:
+	if n > mostLent {
 		n = int64(c.w - c.r)
 	}
 	c.setDue(n)
@@ -204,9 +212,6 @@ func (c *Conn) SpendInput() {
 		c.setDue(0)
 	}
 }
-
-// ExcuseInput keeps the connection out of Server.DueInput from now on. Call it during Feed.
-func (c *Conn) ExcuseInput() { c.neverDue = true }
 
 func (c *Conn) setDue(n int64) {
 	if n != c.due.Load() {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"runtime"
@@ -596,6 +597,17 @@ func TestManySmallArguments(t *testing.T) {
 		}
 		if copied > 2*size {
 			t.Errorf("%d bytes missing each time: %d copied for a command of %d", need, copied, size)
+		}
+	}
+}
+
+// What follows a big request in a pipeline would count towards maxmemory beside the value that the request has brought.
+func TestABigBufferIsFilledOnlyForABigRequest(t *testing.T) {
+	const size = 8 << 20
+	for need, want := range map[needs]int{1: 1 + mostLent, size / 2: size/2 + mostLent, size: size, math.MaxInt: size} {
+		c := &Conn{need: need, input: input{in: make([]byte, size)}}
+		if got := len(c.readRoom()); got != want {
+			t.Errorf("%d bytes are missing, and a read takes up to %d", need, got)
 		}
 	}
 }

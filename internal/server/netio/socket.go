@@ -141,10 +141,7 @@ func (c *Conn) readAlone() {
 
 // nextRead prepares a read into the input buffer.
 func (c *Conn) nextRead() *uring.Op {
-	if c.w == len(c.in) {
-		c.grow()
-	}
-	c.sock.read = uring.Op{FD: c.sock.fd, Buf: c.in[c.w:]}
+	c.sock.read = uring.Op{FD: c.sock.fd, Buf: c.readRoom()}
 	return &c.sock.read
 }
 

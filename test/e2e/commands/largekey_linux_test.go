@@ -1,10 +1,14 @@
 package commands
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/test/e2e"
 	"github.com/skeindb/skein/test/proc"
 )
@@ -61,6 +65,27 @@ func TestALargeKeyCountsOnce(t *testing.T) {
 					t.Errorf("%d keys were evicted, and EXISTS returns %v", evicted, has)
 				}
 			})
+		}
+	}
+}
+
+// Goal: the requests that follow a large one in a pipeline do not count beside its value.
+func TestAPipelineGoesOnAfterALargeKey(t *testing.T) {
+	t.Parallel()
+	const rounds, smallWrites = 5, 2000
+	n := proc.StartNode(t, proc.Skein(t), "--maxmemory", "10mb")
+	round := resp.AppendCommand(nil, []byte("SET"), []byte(largeKey), randomBytes(7<<20))
+	for range smallWrites {
+		round = resp.AppendCommand(round, []byte("SET"), []byte("small"), make([]byte, 10_000))
+	}
+	round = resp.AppendCommandStrings(round, "DEL", largeKey)
+
+	c := e2e.ConnectAndSend(t, n.Port, strings.Repeat(string(round), rounds))
+	c.SetDeadline(time.Now().Add(proc.Patience))
+	replies := resp.NewReader(c)
+	for i := range rounds * (smallWrites + 2) {
+		if reply, err := replies.Next(); cmp.Or(err, reply.Err()) != nil {
+			t.Fatalf("request %d: %v", i, cmp.Or(err, reply.Err()))
 		}
 	}
 }
