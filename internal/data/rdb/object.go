@@ -32,7 +32,18 @@ func AppendValkeyDump(dst []byte, o *store.Obj, compress bool) []byte {
 // AppendDumpFor is AppendDump with all options.
 func AppendDumpFor(dst []byte, o *store.Obj, opt store.EncodeOptions) []byte {
 	start, t := len(dst), TypeOf(o, opt)
-	return appendDumpFooter(AppendBody(append(dst, t.Byte()), o, opt), start, uint16(t.MinVersion()))
+	return appendDumpFooter(AppendBody(append(withRoomFor(dst, o), t.Byte()), o, opt), start, uint16(t.MinVersion()))
+}
+
+// withRoomFor returns dst with room for the payload of a big value. The steps by which append grows would
+// leave three times its size as garbage. Pages that the payload does not reach need not be touched.
+func withRoomFor(dst []byte, o *store.Obj) []byte {
+	const big, samples = 1 << 20, 5
+	if o.MemSampled(samples) < big {
+		return dst
+	}
+	size := o.MemUsed() // a sample can be too large by any factor
+	return append(make([]byte, 0, len(dst)+size+size/16), dst...)
 }
 
 // RecordOptions are the options for writing keys.

@@ -88,6 +88,22 @@ func open(t testing.TB, p []byte) *Value {
 	return v
 }
 
+// Each step of growth would be garbage, which can get a node in a container killed.
+func TestABigDumpIsAllocatedOnce(t *testing.T) {
+	const elements = 400
+	p := AppendLen([]byte{TypeList.Byte()}, elements)
+	for range elements {
+		p = AppendString(p, make([]byte, 10_000), false)
+	}
+	var o store.Obj
+	if err := put(newStore(t), "k", open(t, AppendDumpFooter(p, 0)), store.DefaultLimits(), &o); err != nil {
+		t.Fatal(err)
+	}
+	if n := testing.AllocsPerRun(1, func() { AppendDump(nil, &o, false) }); n > 3 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
 // Every payload that can be held is built, written again and reads the same.
 func TestDumpsBuild(t *testing.T) {
 	st := newStore(t)
