@@ -102,6 +102,23 @@ func TestOnlyAFitFollowerEndsTheWaitForASuccessor(t *testing.T) {
 	}
 }
 
+// A replica answers a GETACK before it counts it. If the hand-over asked for more, it would pass that replica over.
+func TestAHandOverAsksForNoMoreThanItHasWaitedFor(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, nil)
+	keepQuiet(n)
+	ack := followWith(n, "listening-port 7001")
+	n.client().want("SET a 1", "+OK")
+	written := n.repl.Offset()
+	n.repl.Feed.AskAcks()
+	ack(written)
+	eventually(t, "the end of the wait", n.repl.Feed.CanHandOver, n.infoText)
+
+	if id, offset := n.repl.Feed.Needed(); id != n.info("master_replid") || offset != written || n.repl.Offset() == written {
+		t.Errorf("Needed() = %s, %d; the write ends at %d, and the stream at %d", id, offset, written, n.repl.Offset())
+	}
+}
+
 // Method: the replica has everything, and a second one that is always fit lacks a write.
 func TestPrimaryLearnsWhichReplicaHasPriorityZero(t *testing.T) {
 	t.Parallel()

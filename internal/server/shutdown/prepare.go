@@ -207,7 +207,7 @@ func (c *Coordinator) leaveCluster(ctx context.Context, how admin.Shutdown, dead
 		return nil
 	}
 	if how.Failover {
-		id, offset := c.o.Repl.Place()
+		id, offset := c.o.Repl.Feed.Needed()
 		var to bus.Successors
 		to.Ordered, to.Preferred, to.LastResorts = c.o.Repl.Feed.Successors()
 		if err := c.o.Bus.HandOver(ctx, to, c.o.Repl.Feed.Append, id, offset); err != nil {

@@ -188,6 +188,14 @@ func (r *Replicas) Successors() (ordered string, preferred, lastResorts []string
 	return ordered, preferred, lastResorts
 }
 
+// Needed returns the replication ID, and the offset at which a successor has everything.
+func (r *Replicas) Needed() (id string, offset int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, offset = r.neededLocked()
+	return r.log.History().ID, offset
+}
+
 // Unreplicated returns the connected replica that lacks the fewest bytes, if all of them lack some.
 func (r *Replicas) Unreplicated() (nearest Lag, lacks bool) {
 	r.mu.Lock()
