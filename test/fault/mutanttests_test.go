@@ -29,7 +29,7 @@ func findTest(t *testing.T, m mutants.Mutant) {
 // catchByTest runs a mutant's test without and with the patch. A skipped test does not count as
 // passed, and a patch that does not compile does not count as caught.
 func catchByTest(t *testing.T, m mutants.Mutant) {
-	test := []string{"test", "-C", m.Folder, "-vet=off", "-short", "-count=1", "-v", "-run", "^" + m.Test + "$"}
+	test := []string{"test", "-C", m.Folder, "-vet=off", "-short", "-count=1", "-failfast", "-v", "-run", "^" + m.Test + "$"}
 	if out, err := runGo(t, nil, test...); err != nil || !strings.Contains(out, "--- PASS: "+m.Test+" ") {
 		t.Fatalf("%s does not pass without the patch:\n%s", m.Test, out)
 	}
