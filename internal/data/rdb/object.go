@@ -32,17 +32,19 @@ func AppendValkeyDump(dst []byte, o *store.Obj, compress bool) []byte {
 // AppendDumpFor is AppendDump with all options.
 func AppendDumpFor(dst []byte, o *store.Obj, opt store.EncodeOptions) []byte {
 	start, t := len(dst), TypeOf(o, opt)
-	return appendDumpFooter(AppendBody(append(withRoomFor(dst, o), t.Byte()), o, opt), start, uint16(t.MinVersion()))
+	return appendDumpFooter(AppendBody(append(withRoomFor(dst, o, t), t.Byte()), o, opt), start, uint16(t.MinVersion()))
 }
 
-// withRoomFor returns dst with room for the payload of a big value. The steps by which append grows would
-// leave three times its size as garbage. Pages that the payload does not reach need not be touched.
-func withRoomFor(dst []byte, o *store.Obj) []byte {
-	const big, samples = 1 << 20, 5
-	if o.MemSampled(samples) < big {
+// withRoomFor returns dst with room for the payload of a big collection. Its elements are appended one by one, and
+// the steps by which dst grows would leave three times its size as garbage. Other values may shrink to nearly nothing.
+func withRoomFor(dst []byte, o *store.Obj, t Type) []byte {
+	if kind := t.Kind(); kind == KindString || kind == KindModule {
 		return dst
 	}
-	size := o.MemUsed() // a sample can be too large by any factor
+	size := o.MemUsed()
+	if size < LongString || size <= cap(dst)-len(dst) {
+		return dst
+	}
 	return append(make([]byte, 0, len(dst)+size+size/16), dst...)
 }
 

@@ -102,6 +102,14 @@ func TestABigDumpIsAllocatedOnce(t *testing.T) {
 	if n := testing.AllocsPerRun(1, func() { AppendDump(nil, &o, false) }); n > 3 {
 		t.Errorf("%v allocations", n)
 	}
+
+	sparse := AppendString([]byte{TypeString.Byte()}, make([]byte, 8<<20), true)
+	if err := put(newStore(t), "k", open(t, AppendDumpFooter(sparse, 0)), store.DefaultLimits(), &o); err != nil {
+		t.Fatal(err)
+	}
+	if n := cap(AppendDump(nil, &o, true)); n > 4*len(sparse) {
+		t.Errorf("%d bytes for a payload of %d", n, len(sparse))
+	}
 }
 
 // Every payload that can be held is built, written again and reads the same.
