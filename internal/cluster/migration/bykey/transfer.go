@@ -40,8 +40,7 @@ type transfer struct {
 	args    []int    // positions of the keys in body, in order
 	keys    [][]byte // their names
 	marked  []int    // the indexes in args of those that must not be evicted
-	body    []byte   // the RESTORE commands
-	others  []other
+	body    []piece
 	scratch []byte
 
 	slot   uint16
@@ -75,23 +74,26 @@ const (
 	shortBacklens                  // streams with a borderline element (ds.Backlens)
 )
 
-// other is a RESTORE command in a special form, which replaces body[from:to] for a target that needs it.
-type other struct {
-	form     form
-	from, to int
-	restore  []byte
+// piece is one or more RESTORE commands. One buffer for all would be copied again and again as it grows.
+type piece struct {
+	usual   []byte
+	form    form
+	special []byte // replaces usual for a target that needs that form
 }
+
+func (p piece) hasForm() bool { return p.form != 0 }
+func (p piece) hasRoom() bool { return !p.hasForm() && len(p.usual) < chunk }
 
 // pieces returns the body for a target that needs these forms.
 func (t *transfer) pieces(needs form) (all [][]byte) {
-	at := 0
-	for _, o := range t.others {
-		if needs&o.form != 0 {
-			all = append(all, t.body[at:o.from], o.restore)
-			at = o.to
+	for _, p := range t.body {
+		if needs&p.form != 0 {
+			all = append(all, p.special)
+		} else {
+			all = append(all, p.usual)
 		}
 	}
-	return append(all, t.body[at:])
+	return all
 }
 
 // learn finds out which forms the target needs. A target that does not say is treated
@@ -199,7 +201,7 @@ func (t *transfer) talk(c *conn) (answered bool, errText string, err error) {
 		}
 		prelude++
 	}
-	if len(t.others) > 0 {
+	if slices.ContainsFunc(t.body, piece.hasForm) {
 		if err := t.learn(c, head); err != nil {
 			return false, errRead, err
 		}
