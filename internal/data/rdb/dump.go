@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -158,18 +159,20 @@ func OpenDump(r *Reader, payload []byte) (*Value, error) {
 // Payloads turns payloads into values, one after the other, with buffers that it keeps:
 // Open, Build, then Create or Drop, and Close.
 type Payloads struct {
-	r Reader
+	r    Reader
+	long mem.Scratch
 	Builder
 }
 
 // Open is OpenDump for values of the given types.
 func (p *Payloads) Open(payload []byte, types *store.Types) (*Value, error) {
-	p.r.s.types = types
+	p.r.s.types, p.r.s.scratch = types, &p.long
 	return OpenDump(&p.r, payload)
 }
 
 // Close lets go of the payload, and of buffers that a big one has left.
 func (p *Payloads) Close() {
+	p.long.Free()
 	p.r.value.names = fieldNames{}
 	p.r.s.buf, p.r.value.blob, p.r.value.lp, p.inline = nil, nil, ds.LPIter{}, nil
 	if cap(p.r.s.expanded)+cap(p.r.value.first)+cap(p.r.value.value)+cap(p.Packed.B)+8*cap(p.places) > keepPayload {

@@ -73,7 +73,7 @@ type source struct {
 	err        error
 	text       [20]byte     // integer strings
 	expanded   []byte       // LZF strings
-	scratch    *mem.Scratch // for long strings (long.go); nil except in Load
+	scratch    *mem.Scratch // for long strings (long.go); nil except in Load and Payloads
 }
 
 // reset makes the source read from src.

@@ -8,7 +8,6 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/keysize"
 	"github.com/skeindb/skein/internal/tools/transfer"
@@ -105,9 +104,7 @@ func (s *sampled) take(l *link, n int64, scale *keysize.Scale) error {
 				}
 			}
 			s.names[name] = true
-			if len(v.Str) > 0 {
-				s.add(name, keysize.OfPayload(size, rdb.Type(v.Str[0]), len(v.Str)))
-			}
+			s.add(name, keysize.Size{Memory: size, Request: int64(len(v.Str))})
 			sizes, read = append(sizes, size), read+len(v.Str)
 			if len(sizes) == sampleKeys || read > sampleBytes {
 				return errEnough

@@ -1,29 +1,16 @@
 package keysize
 
-import (
-	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/data/rdb"
-)
+import "github.com/skeindb/skein/internal/base/resp"
 
 // Size is what a key takes at its target, in bytes.
 type Size struct {
-	Memory   int64
-	Request  int64 // that brings it
-	Unpacked int64 // the passing copy of a string that arrives compressed
-}
-
-// OfPayload returns the Size of a key that arrives as so many bytes of RDB data.
-func OfPayload(memory int64, t rdb.Type, payload int) Size {
-	s := Size{Memory: memory, Request: int64(payload)}
-	if t == rdb.TypeString && s.Request < memory*7/8 { // less is rounding
-		s.Unpacked = memory
-	}
-	return s
+	Memory  int64
+	Request int64 // that brings it
 }
 
 // Max returns the larger of each size.
 func (s Size) Max(other Size) Size {
-	return Size{max(s.Memory, other.Memory), max(s.Request, other.Request), max(s.Unpacked, other.Unpacked)}
+	return Size{max(s.Memory, other.Memory), max(s.Request, other.Request)}
 }
 
 // indexedTypes have a table or a tree, which takes about so many bytes for each element and is not sent.

@@ -54,6 +54,7 @@ func (s *Scale) Close() {
 func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, size int64, err error) {
 	s.text, s.unmovable = s.text[:0], 0
 	heldBefore := s.heap.Used()
+	defer s.values.Close()
 	v, err := s.values.Open(payload, s.store.Types)
 	if err == nil {
 		err = s.values.Build(v, s.store, store.StripeOf(0))

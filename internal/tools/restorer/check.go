@@ -119,7 +119,7 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 	}
 	arriving := keysize.Size{Memory: memory} // the requests of a value that is sent in parts are small
 	if whole {
-		arriving = keysize.OfPayload(memory, k.Type, len(k.Body))
+		arriving.Request = int64(len(k.Body))
 	}
 	d.AddKey(int(slot), arriving)
 	if k.ExpireAtMs != 0 {

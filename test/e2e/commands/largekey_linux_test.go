@@ -195,13 +195,15 @@ func TestToolsAcceptALargeKeyWithASmallRequest(t *testing.T) {
 	skeinSays(t, true, "", "cluster", "move", "--yes", from.Addr(), "--from", from.Addr(), "--to", to.Addr(), "3300-3300")
 }
 
-// Goal: a string that arrives compressed is unpacked beside its value, and the tools count that copy.
-func TestToolsCountTheUnpackedCopyOfALargeKey(t *testing.T) {
+// Goal: a string that arrives compressed is not in memory twice while it is unpacked, which the tools do not count.
+func TestALargeStringIsUnpackedIntoItsValue(t *testing.T) {
 	t.Parallel()
-	from := proc.StartNode(t, proc.Skein(t))
-	from.Must("SETBIT", largeKey, 8*30<<20, 1)
-	p, _ := inMockContainer(t, 96<<20) // room for 52 MB
-	to := proc.StartNode(t, p)
-	skeinSays(t, false, "a large key takes", restoreFrom(t, from, to)...)
-	skeinSays(t, false, "a large key takes", "import", "--now", "--stopped", from.Addr(), to.Addr())
+	const size = 120 << 20
+	from, to := proc.StartNode(t, proc.Skein(t)), proc.StartNode(t, proc.Skein(t))
+	from.Must("SETBIT", largeKey, 8*size, 1)
+	before := peakResident(t, to)
+	from.Must("MIGRATE", "127.0.0.1", to.Port, largeKey, 0, 60000)
+	if grown := peakResident(t, to) - before; grown > size*3/2 || to.Must("BITPOS", largeKey, 1) != int64(8*size) {
+		t.Errorf("the peak has grown by %d bytes, and the bit is at %v", grown, to.Must("BITPOS", largeKey, 1))
+	}
 }
