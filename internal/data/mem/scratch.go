@@ -11,6 +11,7 @@ type Scratch struct {
 	b         []byte
 	free      func() error
 	discarded int // bytes at the front
+	kept      int // see Kept
 }
 
 // discardStep is how many bytes Consumed gives back at once, at least.
@@ -43,10 +44,13 @@ func (s *Scratch) Move(dst, src []byte) {
 	copy(dst, src)
 }
 
+// Kept returns the most bytes that any of its strings has kept to the end, instead of giving them back as it was read.
+func (s *Scratch) Kept() int { return max(s.kept, len(s.b)-s.discarded) }
+
 // Free gives all memory back. The string must not be used afterwards.
 func (s *Scratch) Free() {
 	if s.b != nil {
 		_ = s.free() // munmap fails only for a range that is not a mapping
-		*s = Scratch{}
+		*s = Scratch{kept: s.Kept()}
 	}
 }

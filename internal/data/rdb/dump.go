@@ -170,9 +170,13 @@ func (p *Payloads) Open(payload []byte, types *store.Types) (*Value, error) {
 	return OpenDump(&p.r, payload)
 }
 
+// Unpacked returns, after Create, the size of the longest element that was unpacked beside the value.
+func (p *Payloads) Unpacked() int { return p.long.Kept() }
+
 // Close lets go of the payload, and of buffers that a big one has left.
 func (p *Payloads) Close() {
 	p.long.Free()
+	p.long = mem.Scratch{}
 	p.r.value.names = fieldNames{}
 	p.r.s.buf, p.r.value.blob, p.r.value.lp, p.inline = nil, nil, ds.LPIter{}, nil
 	if cap(p.r.s.expanded)+cap(p.r.value.first)+cap(p.r.value.value)+cap(p.Packed.B)+8*cap(p.places) > keepPayload {

@@ -74,7 +74,7 @@ func (in *Intake) transit() int64 {
 }
 
 func (in *Intake) copies() int64 {
-	return in.Largest.Request*in.Node.CopiesOfRequest()
+	return in.Largest.Request*in.Node.CopiesOfRequest() + in.Largest.Unpacked
 }
 
 // describeExceeded names the limit that Excess goes by.

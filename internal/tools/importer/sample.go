@@ -104,7 +104,7 @@ func (s *sampled) take(l *link, n int64, scale *keysize.Scale) error {
 				}
 			}
 			s.names[name] = true
-			s.add(name, keysize.Size{Memory: size, Request: int64(len(v.Str))})
+			s.add(name, keysize.Size{Memory: size, Request: int64(len(v.Str)), Unpacked: scale.Passing()})
 			sizes, read = append(sizes, size), read+len(v.Str)
 			if len(sizes) == sampleKeys || read > sampleBytes {
 				return errEnough

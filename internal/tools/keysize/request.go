@@ -4,13 +4,14 @@ import "github.com/skeindb/skein/internal/base/resp"
 
 // Size is what a key takes at its target, in bytes.
 type Size struct {
-	Memory  int64
-	Request int64 // that brings it
+	Memory   int64
+	Request  int64 // that brings it
+	Unpacked int64 // the passing copy of a long element that arrives compressed
 }
 
 // Max returns the larger of each size.
 func (s Size) Max(other Size) Size {
-	return Size{max(s.Memory, other.Memory), max(s.Request, other.Request)}
+	return Size{max(s.Memory, other.Memory), max(s.Request, other.Request), max(s.Unpacked, other.Unpacked)}
 }
 
 // indexedTypes have a table or a tree, which takes about so many bytes for each element and is not sent.

@@ -19,7 +19,9 @@ type Scale struct {
 	heap   *mem.Heap
 	store  *store.Store
 	values rdb.Payloads
-	obj    store.Obj
+
+	passing int64 // see Passing
+	obj     store.Obj
 
 	text      []byte // see Compressible
 	isString  bool
@@ -52,7 +54,7 @@ func (s *Scale) Close() {
 
 // Measure returns the type and the size of a key whose value is a payload of DUMP.
 func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, size int64, err error) {
-	s.text, s.unmovable = s.text[:0], 0
+	s.text, s.unmovable, s.passing = s.text[:0], 0, 0
 	heldBefore := s.heap.Used()
 	defer s.values.Close()
 	v, err := s.values.Open(payload, s.store.Types)
@@ -65,6 +67,7 @@ func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, si
 	db, outside := s.store.DB(0), s.heap.Used()-heldBefore
 	s.values.Create(db, 0, store.Hash(name), name, expireAtMs, 0, &s.obj)
 	defer db.DeleteIn(&s.obj, false)
+	s.passing = int64(s.values.Unpacked())
 	s.isString, s.unmovable = s.obj.Type() == store.String, int64(s.obj.UnmovableBytes())
 	if (s.isString || s.obj.Compressible()) && compress.Eligible(s.obj.Bytes()) {
 		s.text = append(s.text, s.obj.Bytes()...)
@@ -73,6 +76,14 @@ func (s *Scale) Measure(name, payload []byte, expireAtMs int64) (kind string, si
 		return s.obj.TypeInfo().Name, s.measureBlock(outside), nil
 	}
 	return s.obj.TypeInfo().Name, int64(s.obj.MemUsed()), nil
+}
+
+// Passing returns Size.Unpacked of the last key. A nil Scale knows of none.
+func (s *Scale) Passing() int64 {
+	if s == nil {
+		return 0
+	}
+	return s.passing
 }
 
 // maxKeptNameBytes bounds the lists of field names that a scale remembers. Further ones count for each of their hashes.

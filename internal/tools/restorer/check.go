@@ -117,7 +117,7 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 			}
 		}
 	}
-	arriving := keysize.Size{Memory: memory} // the requests of a value that is sent in parts are small
+	arriving := keysize.Size{Memory: memory, Unpacked: n.scale.Passing()} // the requests of a value that is sent in parts are small
 	if whole {
 		arriving.Request = int64(len(k.Body))
 	}

@@ -207,3 +207,28 @@ func TestALargeStringIsUnpackedIntoItsValue(t *testing.T) {
 		t.Errorf("the peak has grown by %d bytes, and the bit is at %v", grown, to.Must("BITPOS", largeKey, 1))
 	}
 }
+
+// Goal: an element that arrives compressed is unpacked beside its collection, and the tools count that copy.
+func TestToolsCountTheUnpackedCopyOfALargeElement(t *testing.T) {
+	t.Parallel()
+	const size = 30 << 20
+	for name, tt := range map[string]struct {
+		write   []any
+		refusal string
+	}{
+		"hash":   {[]any{"HSET", largeKey, "f", make([]byte, size)}, "a large key takes"},
+		"string": {[]any{"SET", largeKey, make([]byte, size)}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			from := proc.StartNode(t, proc.Skein(t))
+			from.Must(tt.write...)
+			start := func() *proc.Node {
+				p, _ := inMockContainer(t, 96<<20) // room for 52 MB
+				return proc.StartNode(t, p)
+			}
+			from.Must("SAVE")
+			skeinSays(t, tt.refusal == "", tt.refusal, "restore", "--yes", from.Path("dump.rdb"), start().Addr())
+			skeinSays(t, tt.refusal == "", tt.refusal, "import", "--now", "--stopped", from.Addr(), start().Addr())
+		})
+	}
+}
