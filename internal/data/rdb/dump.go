@@ -170,8 +170,8 @@ func (p *Payloads) Open(payload []byte, types *store.Types) (*Value, error) {
 	return OpenDump(&p.r, payload)
 }
 
-// Unpacked returns, after Create, the size of the longest element that was unpacked beside the value.
-func (p *Payloads) Unpacked() int { return p.long.Kept() }
+// Unpacked returns, after Create, the size of the copies that the longest element has taken beside the value.
+func (p *Payloads) Unpacked() int { return p.long.Kept() + cap(p.r.value.first) }
 
 // Close lets go of the payload, and of buffers that a big one has left.
 func (p *Payloads) Close() {

@@ -73,8 +73,9 @@ func (in *Intake) transit() int64 {
 	return max(in.copies()-max(room-in.Limit, 0), 0)
 }
 
+// copies returns the peak of those copies. An unpacked element is freed before the request is logged.
 func (in *Intake) copies() int64 {
-	return in.Largest.Request*in.Node.CopiesOfRequest() + in.Largest.Unpacked
+	return max(in.Largest.Request+in.Largest.Unpacked, in.Largest.Request*in.Node.CopiesOfRequest())
 }
 
 // describeExceeded names the limit that Excess goes by.

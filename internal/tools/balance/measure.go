@@ -208,7 +208,7 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 		for i, key := range keys {
 			slot := int(p.slotOf(db, key.Str))
 			u.add(slot, key.Str, replies[i].Int, 1)
-			if size := replies[i].Int; size > max(LargeKey, u.largest[slot].Request) {
+			if size := replies[i].Int; size > LargeKey {
 				u.noteLarge(slot, keysize.Guess(key.Text(), size, p.tryAsk))
 			}
 			if ttls && replies[len(keys)+i].Int >= 0 {

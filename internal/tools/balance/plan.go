@@ -30,6 +30,8 @@ type Move struct {
 	To     string  `json:"to"`
 	Slots  []int   `json:"slots"`
 	Weight float64 `json:"weight"`
+	// Streamed says that the move is known to be atomic, so that no key arrives in one request.
+	Streamed bool `json:"-"`
 }
 
 const (
@@ -115,7 +117,7 @@ func NewPlan(p *health.Picture, weights *Weights, by Metric) (plan Plan) {
 		}
 		for _, to := range pl.shards {
 			if slots := leaving[to]; slots != nil {
-				plan.Moves = append(plan.Moves, Move{from.node.ID, to.node.ID, slots, weights.sum(slots)})
+				plan.Moves = append(plan.Moves, Move{From: from.node.ID, To: to.node.ID, Slots: slots, Weight: weights.sum(slots)})
 			}
 		}
 	}

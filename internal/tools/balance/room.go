@@ -71,7 +71,7 @@ func SurelyFits(p *health.Picture, moves []Move) bool {
 	whole := func(m Move) cargo {
 		from, growth := p.ByID(m.From), meanGrowth(p, m)
 		inMemory := float64(from.CountedMemory()) * growth
-		return cargo{float64(from.DataSize()) * growth, inMemory, keysize.Size{Memory: int64(inMemory), Request: int64(inMemory)}}
+		return cargo{float64(from.DataSize()) * growth, inMemory, keysize.Worst(int64(inMemory))}
 	}
 	return len(overfilled(p, moves, whole, (*health.Node).CountedMemory)) == 0
 }
@@ -142,6 +142,9 @@ func (s *survey) size(m Move) (c cargo) {
 		for _, slot := range m.Slots {
 			c.largest = c.largest.Max(u.largest[slot])
 		}
+	}
+	if m.Streamed {
+		c.largest.Unpacked = 0 // the element takes the place of the request, which is never held whole
 	}
 	return c
 }

@@ -36,7 +36,7 @@ func (t *tool) propose(p *health.Picture, plan []transfer, steps ...string) erro
 		fmt.Fprintf(t.out, "Move %s from %s to %s\n", terminal.Plural(len(m.slots), "slot"), m.from.Addr, m.to.Addr)
 		t.describeDatabases(p, m)
 	}
-	if err := t.checkRoom(p, plan); err != nil {
+	if err := t.checkRoom(p, plan, t.knowAtOnce); err != nil { // if a replica prevents an atomic move, its copies count for more
 		return err
 	}
 	for _, step := range steps {
@@ -181,6 +181,16 @@ func (t *tool) awaitImportEnd(n *health.Node) {
 // errNotAtOnce says that the nodes cannot use this kind of atomic migration.
 var errNotAtOnce = errors.New("no atomic moves")
 
+// knowAtOnce reports whether both nodes know CLUSTER MIGRATESLOTS. A target that does not would let the move fail.
+func (t *tool) knowAtOnce(m transfer) bool {
+	for _, n := range []*health.Node{m.to, m.from} {
+		if _, err := t.do(n.Addr, "CLUSTER", "GETSLOTMIGRATIONS"); err != nil {
+			return false
+		}
+	}
+	return true
+}
+
 // atOnce moves slots with CLUSTER MIGRATESLOTS. Clients see no ASK, and either everything
 // is moved or nothing.
 func (t *tool) atOnce(m transfer, b *progress) error {
@@ -188,10 +198,8 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 	for _, r := range ranges(m.slots) {
 		args = append(args, strconv.Itoa(r[0]), strconv.Itoa(r[1]))
 	}
-	for _, n := range []*health.Node{m.to, m.from} { // a target that does not know the command would let the move fail
-		if _, err := t.do(n.Addr, "CLUSTER", "GETSLOTMIGRATIONS"); err != nil {
-			return errNotAtOnce
-		}
+	if !t.knowAtOnce(m) {
+		return errNotAtOnce
 	}
 	if _, err := t.do(m.from.Addr, append(args, "NODE", m.to.ID)...); err != nil {
 		return err

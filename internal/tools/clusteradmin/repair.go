@@ -76,7 +76,8 @@ func (t *tool) fix(seed string) error {
 	if err != nil {
 		return err
 	}
-	if err := t.checkRoom(p, slices.Concat(finish, adoption.merges)); err != nil { // no reason to leave the other slots broken
+	never := func(transfer) bool { return false }
+	if err := t.checkRoom(p, slices.Concat(finish, adoption.merges), never); err != nil { // no reason to leave the other slots broken
 		fmt.Fprintf(t.out, "Warning: %v.\n", err)
 	}
 	if err := t.confirm(); err != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // checkRoom prints what the targets of a plan will evict to make room. It returns an error if one cannot
-// make enough, and would then refuse writes.
-func (t *tool) checkRoom(p *health.Picture, plan []transfer) error {
+// make enough, and would then refuse writes. streamed gives balance.Move.Streamed.
+func (t *tool) checkRoom(p *health.Picture, plan []transfer, streamed func(transfer) bool) error {
 	var moves []balance.Move
 	for _, m := range plan {
 		moves = append(moves, balance.Move{From: m.from.ID, To: m.to.ID, Slots: m.slots})
@@ -20,6 +20,9 @@ func (t *tool) checkRoom(p *health.Picture, plan []transfer) error {
 		return nil
 	}
 	fmt.Fprintln(t.out, "Measuring whether the keys fit")
+	for i, m := range plan {
+		moves[i].Streamed = streamed(m)
+	}
 	shortages, err := balance.Shortages(t.ctx, p, client.Login{User: t.user, Password: t.password, Dial: t.dial}.Open, moves)
 	if t.ctx.Err() != nil {
 		return errInterrupted

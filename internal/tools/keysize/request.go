@@ -1,6 +1,10 @@
 package keysize
 
-import "github.com/skeindb/skein/internal/base/resp"
+import (
+	"slices"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
 
 // Size is what a key takes at its target, in bytes.
 type Size struct {
@@ -20,12 +24,24 @@ var indexedTypes = map[string]struct {
 	overhead int64
 }{"set": {"SCARD", 12}, "hash": {"HLEN", 12}, "zset": {"ZCARD", 30}}
 
+// blockTypes have no elements, and are unpacked into their values.
+var blockTypes = []string{"string", "MBbloom--", "MBbloomCF", "CMSk-TYPE"}
+
+// Worst returns the Size of a key of which only the memory is known.
+func Worst(memory int64) Size { return Size{memory, memory, memory} }
+
 // Guess returns the Size of a large key from its memory. DUMP would tell, but its copies can kill the source.
-// If ask returns an error reply or the zero Reply, the request is as large as the memory.
+// No cheap command shows the longest element, so that may be all of the key.
+// If ask returns an error reply or the zero Reply, the result is Worst.
 func Guess(key string, memory int64, ask func(args ...string) resp.Reply) Size {
-	indexed, ok := indexedTypes[ask("TYPE", key).Text()]
-	if !ok {
+	kind := ask("TYPE", key).Text()
+	if slices.Contains(blockTypes, kind) {
 		return Size{Memory: memory, Request: memory}
 	}
-	return Size{Memory: memory, Request: max(memory-ask(indexed.count, key).Int*indexed.overhead, memory/4)}
+	indexed, ok := indexedTypes[kind]
+	if !ok {
+		return Worst(memory)
+	}
+	elements := max(memory-ask(indexed.count, key).Int*indexed.overhead, memory/4)
+	return Size{Memory: memory, Request: elements, Unpacked: elements}
 }

@@ -86,6 +86,16 @@ func (s *Scale) Passing() int64 {
 	return s.passing
 }
 
+// LongestElement returns the bytes of the longest element of a payload: the largest request, if the value is sent as commands.
+func (s *Scale) LongestElement(payload []byte) (longest int64) {
+	defer s.values.Close()
+	v, err := s.values.Open(payload, s.store.Types)
+	for e := (rdb.Elem{}); err == nil && v.Next(&e); {
+		longest = max(longest, int64(len(e.Str)+len(e.Value)))
+	}
+	return longest
+}
+
 // maxKeptNameBytes bounds the lists of field names that a scale remembers. Further ones count for each of their hashes.
 const maxKeptNameBytes = 32 << 20
 

@@ -28,3 +28,19 @@ func TestScaleCountsSharedNamesOnce(t *testing.T) {
 		s.Close()
 	}
 }
+
+func TestLongestElement(t *testing.T) {
+	s, err := NewScale(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+
+	body := rdb.AppendLen(nil, 3)
+	for i, size := range []int{10, rdb.LongString, 100} {
+		body = rdb.AppendString(rdb.AppendString(body, fmt.Append(nil, "f", i), false), make([]byte, size), true)
+	}
+	if got := s.LongestElement(rdb.AppendPayload(nil, rdb.TypeHash, body)); got != rdb.LongString+2 {
+		t.Errorf("got %d bytes", got)
+	}
+}

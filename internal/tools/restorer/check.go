@@ -117,9 +117,9 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 			}
 		}
 	}
-	arriving := keysize.Size{Memory: memory, Unpacked: n.scale.Passing()} // the requests of a value that is sent in parts are small
-	if whole {
-		arriving.Request = int64(len(k.Body))
+	arriving := keysize.Size{Memory: memory, Unpacked: n.scale.Passing(), Request: int64(len(k.Body))}
+	if !whole && n.scale != nil {
+		arriving.Request = n.scale.LongestElement(n.payload)
 	}
 	d.AddKey(int(slot), arriving)
 	if k.ExpireAtMs != 0 {

@@ -217,6 +217,7 @@ func TestToolsCountTheUnpackedCopyOfALargeElement(t *testing.T) {
 		refusal string
 	}{
 		"hash":   {[]any{"HSET", largeKey, "f", make([]byte, size)}, "a large key takes"},
+		"member": {[]any{"ZADD", largeKey, 1, randomBytes(size * 2 / 3)}, "a large key takes"},
 		"string": {[]any{"SET", largeKey, make([]byte, size)}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -231,4 +232,23 @@ func TestToolsCountTheUnpackedCopyOfALargeElement(t *testing.T) {
 			skeinSays(t, tt.refusal == "", tt.refusal, "import", "--now", "--stopped", from.Addr(), start().Addr())
 		})
 	}
+}
+
+// Goal: where the tools cannot see the elements of a large key, they allow for that copy, unless the move is atomic.
+func TestToolsAllowForAnElementThatTheyCannotSee(t *testing.T) {
+	t.Parallel()
+	const limit, size, refusal = 96 << 20, 20 << 20, "a large key takes 40." // room for 52 MB
+	from := proc.FormShards(t, []int{0}).Nodes[0]
+	from.Must("EVAL", "for i = 1, 1000 do redis.call('RPUSH', KEYS[1], i) end return 1", 1, largeKey)
+	from.Must("RPUSH", largeKey, append(randomBytes(size*9/10), make([]byte, size/10)...))
+	p, _ := inMockContainer(t, limit)
+	to := proc.StartNode(t, p, "--cluster-enabled", "yes")
+	from.Must("CLUSTER", "MEET", "127.0.0.1", to.Port)
+	e2e.AwaitSkein(t, 0, "", "cluster", "check", to.Addr())
+	move := []string{"cluster", "move", "--yes", from.Addr(), "--from", from.Addr(), "--to", to.Addr(), "3300-3300"}
+
+	to.Must("ACL", "SETUSER", "default", "-cluster|getslotmigrations") // so the slot would move key by key
+	skeinSays(t, false, refusal, move...)
+	to.Must("ACL", "SETUSER", "default", "+@all")
+	skeinSays(t, true, "", move...)
 }
