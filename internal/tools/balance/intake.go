@@ -50,6 +50,9 @@ func NewIntake(n *health.Node) Intake {
 func (in *Intake) Excess() int64 {
 	n := in.Node
 	excess := n.DataSize() - in.Freed + in.Added + in.transit() - in.Limit - n.DiskRoom()
+	if peak := in.peakExcess(); peak > 0 {
+		excess = max(excess, peak)
+	}
 	if !n.UsesDisk() {
 		return excess
 	}
@@ -63,35 +66,51 @@ func (in *Intake) unmovableExcess() int64 {
 // LargeKey is the size above which it matters that a key needs more room while it arrives.
 const LargeKey = 1 << 20
 
-// transit returns how much of the limit the passing copies of the largest key take, which may come last. They
+// transit returns how much of the limit the copies of the largest request take, which may come last. They
 // may exceed maxmemory, but not the room in a container.
 func (in *Intake) transit() int64 {
 	room := in.Node.ContainerRoom()
-	if room == 0 || in.Largest.Memory <= LargeKey {
+	if room == 0 || in.requests() <= LargeKey {
 		return 0
 	}
-	return max(in.copies()-max(room-in.Limit, 0), 0)
+	return max(in.requests()-max(room-in.Limit, 0), 0)
 }
 
-// copies returns the peak of those copies. An unpacked element is freed before the request is logged.
-func (in *Intake) copies() int64 {
-	return max(in.Largest.Request+in.Largest.Unpacked, in.Largest.Request*in.Node.CopiesOfRequest())
+func (in *Intake) requests() int64 { return in.Largest.Request * in.Node.CopiesOfRequest() }
+
+// copies returns the most that the largest key takes beside itself. An unpacked element is freed before the request is logged.
+func (in *Intake) copies() int64 { return max(in.Largest.Request+in.Largest.Unpacked, in.requests()) }
+
+// peakExcess is positive if the kernel would kill the node while the largest key arrives. Neither eviction nor a disk
+// helps against that, because they make room only between commands.
+func (in *Intake) peakExcess() int64 {
+	const process = 16 << 20 // what the server takes without any data
+	limit := in.Node.ContainerLimit()
+	if limit == 0 || in.Largest.Memory <= LargeKey {
+		return 0
+	}
+	others := min(max(in.Node.DataSize()-in.Freed+in.Added-in.Largest.Memory, 0), in.Limit)
+	return process + others + in.Largest.Memory + in.copies() - limit
 }
 
 // describeExceeded names the limit that Excess goes by.
 func (in *Intake) describeExceeded() string {
-	if in.transit() == 0 {
-		return DescribeLimit(in.Node, in.Limit)
+	switch {
+	case in.peakExcess() > 0:
+		return fmt.Sprintf("container's memory limit of %s (a large key takes up to %s at once while it arrives)",
+			terminal.Size(in.Node.ContainerLimit()), terminal.Size(in.Largest.Memory+in.copies()))
+	case in.transit() > 0:
+		return fmt.Sprintf("%s of %s (a large key takes %s more there while it arrives)",
+			containerLimitName, terminal.Size(in.Node.ContainerRoom()), terminal.Size(in.requests()))
 	}
-	return fmt.Sprintf("%s of %s (a large key takes %s more there while it arrives)",
-		containerLimitName, terminal.Size(in.Node.ContainerRoom()), terminal.Size(in.copies()))
+	return DescribeLimit(in.Node, in.Limit)
 }
 
 // Shortage returns the excess, and what the node can evict.
 func (in *Intake) Shortage() Shortage {
-	s := Shortage{Node: in.Node, Added: in.Added, Excess: in.Excess(), Limit: in.describeExceeded()}
+	s := Shortage{Node: in.Node, Added: in.Added, Excess: in.Excess(), Limit: in.describeExceeded(), Fatal: in.peakExcess() > 0}
 	keyTooLarge := in.Limit > 0 && in.Largest.Memory > LargeKey && in.Largest.Memory+in.transit() > in.Limit
-	if keyTooLarge || (in.Node.UsesDisk() && in.unmovableExcess() > 0) {
+	if keyTooLarge || s.Fatal || (in.Node.UsesDisk() && in.unmovableExcess() > 0) {
 		s.hopeless = true
 		return s
 	}
@@ -106,7 +125,7 @@ func (in *Intake) Shortage() Shortage {
 
 // Weigh measures every key of the node. Those that are about to go count as Freed, and the others as Keys.
 // leftover, which may be nil, reports the keys that go before anything arrives. The node measures those exactly, and
-// estimates other large values from a few elements.
+// estimates other large values from some of their elements.
 func (in *Intake) Weigh(ctx context.Context, connect Connect, leftover, goes func(db int, key []byte) bool) error {
 	const staying, going, goingFirst = 0, 1, 2 // in place of slots
 	pr := &probe{node: in.Node, ttls: true, unmovable: in.Node.UsesDisk(), exact: leftover, slotOf: func(db int, key []byte) uint16 {

@@ -193,9 +193,9 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 		keys := page.Elems[1].Elems
 		commands := make([][]string, len(keys))
 		for i, key := range keys {
-			commands[i] = []string{"MEMORY", "USAGE", key.Text()}
+			commands[i] = keysize.UsageCommand(key.Text())
 			if p.exact != nil && p.exact(db, key.Str) {
-				commands[i] = append(commands[i], "SAMPLES", "0")
+				commands[i] = []string{"MEMORY", "USAGE", key.Text(), "SAMPLES", "0"}
 			}
 			if ttls {
 				commands = append(commands, []string{"PTTL", key.Text()})
@@ -209,7 +209,7 @@ func (p *probe) scanDatabase(db int, ttls bool) error {
 			slot := int(p.slotOf(db, key.Str))
 			u.add(slot, key.Str, replies[i].Int, 1)
 			if size := replies[i].Int; size > LargeKey {
-				u.noteLarge(slot, keysize.Guess(key.Text(), size, p.tryAsk))
+				u.noteLarge(slot, keysize.Guess(key.Text(), size, false, p.tryAsk))
 			}
 			if ttls && replies[len(keys)+i].Int >= 0 {
 				u.expiring[slot] += float64(replies[i].Int)

@@ -24,6 +24,8 @@ type Shortage struct {
 	// hopeless says that one key is too much, or what cannot move to the disk. Nothing is Evictable then, because the node might
 	// evict all its keys in vain. A key whose value is on the disk frees little memory.
 	hopeless bool
+	// Fatal says that the kernel may kill the node while the largest key arrives.
+	Fatal bool
 }
 
 func (s Shortage) String() string {

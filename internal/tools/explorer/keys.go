@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/keysize"
 )
 
 // Key describes a key. What the user may not see is left out.
@@ -110,7 +111,7 @@ func (l *link) describe(names []resp.Reply) (keys []Key, err error) {
 	var commands [][]string
 	for _, v := range names {
 		name := v.Text()
-		commands = append(commands, []string{"TYPE", name}, []string{"PTTL", name}, memoryUsage(name))
+		commands = append(commands, []string{"TYPE", name}, []string{"PTTL", name}, keysize.UsageCommand(name))
 	}
 	replies, err := l.conn.Pipeline(replyTime, commands)
 	if err != nil {
@@ -132,13 +133,9 @@ func (l *link) lookUp(name string) (Key, error) {
 		return Key{}, err
 	}
 	ttl, _ := l.do("PTTL", name) // the user may lack these two commands
-	size, _ := l.do(memoryUsage(name)...)
+	size, _ := l.do(keysize.UsageCommand(name)...)
 	return keyOf(name, kind, ttl, size), nil
 }
-
-// memoryUsage returns the command that measures a key. By default it would judge a list or a stream by its first five
-// blocks, and so miss a queue whose jobs have grown. With SAMPLES 0, a huge key could stall the server.
-func memoryUsage(name string) []string { return []string{"MEMORY", "USAGE", name, "SAMPLES", "10000"} }
 
 func keyOf(name string, kind, ttl, size resp.Reply) Key {
 	key := Key{ID: []byte(name), Name: show(name), TTL: integer(ttl), Bytes: integer(size)}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/keysize"
 )
 
 // SlotQuery is a range of slots, both ends included.
@@ -110,7 +111,7 @@ func (l *link) weigh(n *health.Node, cursor string, wanted func(name []byte) boo
 	names := slices.DeleteFunc(elem(v, 1).Elems, func(name resp.Reply) bool { return !wanted(name.Str) })
 	commands := make([][]string, len(names))
 	for i, name := range names {
-		commands[i] = memoryUsage(name.Text())
+		commands[i] = keysize.UsageCommand(name.Text())
 	}
 	sizes, err := l.conn.Pipeline(replyTime, commands)
 	if err != nil {

@@ -59,6 +59,9 @@ func (n *Node) MemoryLimit() int64 {
 // ContainerRoom returns how much of its container's memory the node's data and buffers may take, or 0 if there is no such limit.
 func (n *Node) ContainerRoom() int64 { return number(n.info["mem_container_room"]) }
 
+// ContainerLimit returns the memory limit of the node's container, or 0.
+func (n *Node) ContainerLimit() int64 { return number(n.info["mem_container_limit"]) }
+
 // CopiesOfRequest returns how many times the node holds a large request while it runs: as it has arrived, twice for a
 // change log that has a reader, and one more for a second kind of reader. Source: the peak of resident memory during a RESTORE.
 func (n *Node) CopiesOfRequest() int64 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -47,6 +48,9 @@ func (r *round) compare(ctx context.Context, from *link, to *writer, keys []key)
 		if got[i], err = r.states(ask.strict(), keys); err != nil {
 			return nil, err
 		}
+	}
+	if err := addMemory(sides[0], keys, got[0]); err != nil {
+		return nil, err
 	}
 	differs := make([]bool, len(keys))
 	var parts []part
@@ -105,6 +109,7 @@ type state struct {
 	kind    string
 	expires int64
 	size    int64
+	memory  int64 // of a collection at the origin; 0 if that is not known
 }
 
 // unknown reports whether the key has a type whose commands this package does not know.
@@ -152,20 +157,49 @@ func (r *round) states(ask asker, keys []key) ([]state, error) {
 	return all, ask(cmds, func(i int, v resp.Reply) { all[of[i]].size = v.Int })
 }
 
-// partSize is how many elements of a value, or partBytes of a string, are read at once where
-// they have an order. Other values are read whole.
+// addMemory asks for the memory of the collections that can be read in parts.
+func addMemory(ask asker, keys []key, states []state) error {
+	var cmds [][]string
+	var of []int
+	for i, s := range states {
+		if s.kind != "string" && s.size > 1 {
+			cmds, of = append(cmds, []string{"MEMORY", "USAGE", keys[i].name}), append(of, i)
+		}
+	}
+	if len(cmds) == 0 {
+		return nil
+	}
+	return ask(cmds, func(i int, v resp.Reply) { states[of[i]].memory = v.Int })
+}
+
+// A value is read in parts of about partBytes, because a server in a container may have no room for a longer reply.
+// A part of a value whose elements have an order has at most partSize of them.
 const (
 	partSize  = 10_000
 	partBytes = 4 << 20
-	itemBytes = partBytes / partSize // that an element is taken for
 )
+
+// itemBytes returns what an element is taken for.
+func (s state) itemBytes() int64 { return max(s.memory/max(s.size, 1), partBytes/partSize) }
+
+// page returns how many elements are read at once.
+func (s state) page() int { return int(min(max(partBytes/s.itemBytes(), 1), partSize)) }
+
+// scanOf are the commands for the types whose elements have no order.
+var scanOf = map[string]struct {
+	command  string
+	together int // elements of a reply
+}{"set": {"SSCAN", 1}, "hash": {"HSCAN", 2}}
+
+// scanned reports whether the value is read with such a command.
+func (s state) scanned() bool { return s.memory > partBytes && scanOf[s.kind].command != "" }
 
 func (s state) parts() int {
 	switch s.kind {
 	case "string":
 		return int((s.size + partBytes - 1) / partBytes)
 	case "list", "zset":
-		return int((s.size + partSize - 1) / partSize)
+		return (int(s.size) + s.page() - 1) / s.page()
 	case "none":
 		return 0
 	}
@@ -184,19 +218,26 @@ func (p part) cost() int64 {
 	if p.kind == "string" {
 		return min(p.size, partBytes)
 	}
+	if p.scanned() {
+		return p.memory // too much for any other part to be read with it
+	}
 	if p.unknown() || summaryOf[p.kind] != nil {
 		return partBytes // it may have any size
 	}
-	return min(p.size, partSize) * itemBytes
+	return min(p.size, int64(p.page())) * p.itemBytes()
 }
 
 type sum = [sha256.Size]byte
 
 // digests returns the hashes of parts, whatever the order in which a server keeps them.
 func digests(ask asker, parts []part) ([]sum, error) {
+	if len(parts) == 1 && parts[0].scanned() {
+		one, err := scanElements(ask, parts[0])
+		return []sum{one}, err
+	}
 	cmds := make([][]string, 0, len(parts))
 	for _, p := range parts {
-		first, last := strconv.Itoa(p.n*partSize), strconv.Itoa((p.n+1)*partSize-1)
+		first, last := strconv.Itoa(p.n*p.page()), strconv.Itoa((p.n+1)*p.page()-1)
 		switch p.kind {
 		case "string":
 			cmds = append(cmds, []string{"GETRANGE", p.name, strconv.Itoa(p.n * partBytes), strconv.Itoa((p.n+1)*partBytes - 1)})
@@ -260,7 +301,7 @@ func digests(ask asker, parts []part) ([]sum, error) {
 	}
 	for i, p := range parts {
 		if p.kind == "stream" || p.kind == "array" { // each page starts after the last ID or index of the one before
-			all, err := entries(ask, p.kind, p.name)
+			all, err := entries(ask, p.kind, p.name, p.page())
 			if err != nil {
 				return nil, err
 			}
@@ -289,12 +330,35 @@ func unordered(elems []resp.Reply, together int) (all sum) {
 	return all
 }
 
+// scanElements returns the hash of a large set or hash. A scan may return an element twice.
+func scanElements(ask asker, p part) (all sum, err error) {
+	scan, seen := scanOf[p.kind], map[sum]struct{}{}
+	for cursor, done := "0", false; !done; done = cursor == "0" {
+		var v resp.Reply
+		page := []string{scan.command, p.name, cursor, "COUNT", strconv.Itoa(p.page())}
+		if err := ask([][]string{page}, func(_ int, reply resp.Reply) { v = reply }); err != nil {
+			return all, err
+		}
+		if len(v.Elems) != 2 { // the key has just changed
+			return sha256.Sum256(flat(nil, v)), nil
+		}
+		for item := range slices.Chunk(v.Elems[1].Elems, scan.together) {
+			seen[unordered(item, scan.together)] = struct{}{}
+		}
+		cursor = v.Elems[0].Text()
+	}
+	for one := range seen {
+		subtle.XORBytes(all[:], all[:], one[:])
+	}
+	return all, nil
+}
+
 // entries returns the hash of a stream's entries or an array's elements.
-func entries(ask asker, kind, name string) (all sum, err error) {
+func entries(ask asker, kind, name string, count int) (all sum, err error) {
 	const lastIndex = math.MaxUint64 - 1
-	page := []string{"XRANGE", name, "-", "+", "COUNT", strconv.Itoa(partSize)}
+	page := []string{"XRANGE", name, "-", "+", "COUNT", strconv.Itoa(count)}
 	if kind == "array" {
-		page = []string{"ARSCAN", name, "0", strconv.FormatUint(lastIndex, 10), "LIMIT", strconv.Itoa(partSize)}
+		page = []string{"ARSCAN", name, "0", strconv.FormatUint(lastIndex, 10), "LIMIT", strconv.Itoa(count)}
 	}
 	h := sha256.New()
 	for {
@@ -303,7 +367,7 @@ func entries(ask asker, kind, name string) (all sum, err error) {
 			return all, err
 		}
 		h.Write(flat(nil, v.Elems...))
-		if len(v.Elems) < partSize {
+		if len(v.Elems) < count {
 			break
 		}
 		last := v.Elems[len(v.Elems)-1].Elems[0].Text()

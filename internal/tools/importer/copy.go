@@ -82,7 +82,7 @@ func (r *round) copy(ctx context.Context, s *shard, from *link, to *writer, batc
 		for ; last < len(batch) && (last == first || size+sizes[last] <= groupBytes); last++ {
 			size += sizes[last]
 		}
-		if err := r.copyGroup(ctx, from, to, batch[first:last], times[first:last]); err != nil {
+		if err := r.copyGroup(ctx, from, to, batch[first:last], times[first:last], sizes[first:last]); err != nil {
 			return err
 		}
 		first = last
@@ -102,7 +102,7 @@ func (r *round) copy(ctx context.Context, s *shard, from *link, to *writer, batc
 // errTopology says that slots of the origin have moved.
 var errTopology = errors.New("slots of the origin have moved")
 
-func (r *round) copyGroup(ctx context.Context, from *link, to *writer, group []key, times []int64) error {
+func (r *round) copyGroup(ctx context.Context, from *link, to *writer, group []key, times, sizes []int64) error {
 	dumps := make([][]string, len(group))
 	for i, k := range group {
 		dumps[i] = []string{"DUMP", k.name}
@@ -121,7 +121,7 @@ func (r *round) copyGroup(ctx context.Context, from *link, to *writer, group []k
 			if r.from.expires && times[i] != 0 {
 				writes[i] = append(writes[i], "ABSTTL")
 			}
-			if len(v.Str) > transfer.LargeKey {
+			if max(int64(len(v.Str)), sizes[i]) > transfer.LargeKey {
 				makeWay = append(makeWay, []string{"UNLINK", name})
 			}
 		}

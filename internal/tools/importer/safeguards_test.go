@@ -136,9 +136,8 @@ func TestTroubleBeforeTheHandOver(t *testing.T) {
 	}
 }
 
-func TestComparisonFindsEveryKindOfDifference(t *testing.T) {
-	t.Parallel()
-	origin, copied := servers(t)
+// comparing returns a round between two servers, and a link to its origin.
+func comparing(t *testing.T, origin, copied *skeintest.Node) (*round, *link) {
 	r := &round{t: &tool{}, to: &target{place: place{addr: copied.Addr(), dial: client.Dial}}}
 	var err error
 	if r.from, err = find(t.Context(), place{addr: origin.Addr(), dial: client.Dial}, ""); err != nil {
@@ -148,6 +147,13 @@ func TestComparisonFindsEveryKindOfDifference(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return r, from
+}
+
+func TestComparisonFindsEveryKindOfDifference(t *testing.T) {
+	t.Parallel()
+	origin, copied := servers(t)
+	r, from := comparing(t, origin, copied)
 	to, long := r.to.writer(), strings.Repeat(" x", partSize+1)
 	for _, tt := range []struct{ create, change string }{
 		{"SET k a", "DEL k"},
@@ -185,6 +191,48 @@ func TestComparisonFindsEveryKindOfDifference(t *testing.T) {
 		}
 		_, err := r.compare(t.Context(), from, to, []key{{name: "k"}})
 		wantText(t, err, `cannot compare "k": `+strings.ToUpper(denied))
+	}
+}
+
+// Goal: a large collection is compared in replies for which the target has room, and a difference is still found.
+func TestComparisonReadsALargeValueInParts(t *testing.T) {
+	t.Parallel()
+	origin, copied := skeintest.Server(t), skeintest.Server(t, skeintest.Settings{"client-output-buffer-limit": "normal 12mb 0 0"})
+	r, from := comparing(t, origin, copied)
+	for add, change := range map[string]string{
+		"RPUSH k %d":      "LSET k -1 y",
+		"SADD k %d":       "SPOP k; SADD k y",
+		"HSET k %d v":     "HSET k 7 y",
+		"ZADD k %d %[1]d": "ZPOPMAX k; ZADD k 200 y",
+		"XADD k %d f v":   "XDEL k 200; XADD k 201 f y",
+		"ARSET k %d v":    "ARSET k 200 y",
+	} {
+		for _, n := range []*skeintest.Node{origin, copied} {
+			do(t, n, "DEL k")
+			for i := 1; i <= 200; i++ {
+				do(t, n, fmt.Sprintf(add, i)+strings.Repeat("x", 100_000))
+			}
+		}
+		for want, commands := range []string{"TYPE k", change} {
+			do(t, copied, commands)
+			if differ, err := r.compare(t.Context(), from, r.to.writer(), []key{{name: "k"}}); err != nil || len(differ) != want {
+				t.Errorf("%s, after %s: %d keys differ, want %d; error %v", add, commands, len(differ), want, err)
+			}
+		}
+	}
+}
+
+// Goal: the target is not made to hold two versions of a large value, even if its payload is small.
+func TestALargeKeyMakesWayForItsNewValue(t *testing.T) {
+	t.Parallel()
+	origin, copied := servers(t)
+	r, from := comparing(t, origin, copied)
+	do(t, origin, "SETBIT k 80000000 1")
+	if err := r.copy(t.Context(), r.from.shards[0], from, r.to.writer(), []key{{name: "k"}}); err != nil {
+		t.Fatal(err)
+	}
+	if stats := do(t, copied, "INFO commandstats"); !strings.Contains(stats, "cmdstat_unlink:calls=1,") {
+		t.Errorf("no UNLINK before the RESTORE:\n%s", stats)
 	}
 }
 

@@ -30,46 +30,48 @@ func (s *sampled) add(name string, size keysize.Size) {
 	s.bytes += size.Memory
 }
 
-// addMissedKeys looks for the large keys that the samples have missed, if those explain too little of the server's memory.
-// It does without them if MEMORY USAGE is refused.
+// addMissedKeys looks for the large keys that the samples have missed. It does without them if MEMORY USAGE is refused.
+// The samples may stand for some of those keys already, so they add only as much memory as is still unexplained.
 func addMissedKeys(l *link, info map[string]string, samples []*sampled) error {
 	const largeBytes = 1 << 20 // also the size from which no value moves to a disk
-	data, looser := dataset.MemoryOf(info).Data, int64(1)
-	if data == 0 {
-		data, looser = client.Number(info, "used_memory_dataset"), 2 // other servers need up to twice the memory
+	unexplained := dataset.MemoryOf(info).Data
+	isPeer := unexplained == 0
+	if isPeer {
+		unexplained = client.Number(info, "used_memory_dataset")
 	}
-	var explained int64
 	for _, s := range samples {
-		explained += s.bytes
-	}
-	if explained >= data/looser*3/4 {
-		return nil
+		unexplained -= s.bytes
 	}
 
 	for _, s := range samples {
 		if !s.partial {
 			continue
 		}
+		ask := func(args ...string) resp.Reply {
+			v, _ := l.in(s.db)(args...) // the next scan notices a broken connection
+			return v
+		}
 		err := scan(l, s.db, func(names []string) error {
 			commands := make([][]string, len(names))
 			for i, name := range names {
-				commands[i] = []string{"MEMORY", "USAGE", name}
+				commands[i] = keysize.UsageCommand(name)
 			}
 			missed := map[string]int64{}
 			err := l.run(s.db, commands, func(i int, size resp.Reply) {
 				if size.Int > largeBytes && !s.names[names[i]] {
-					s.names[names[i]], missed[names[i]] = true, size.Int/looser
+					s.names[names[i]], missed[names[i]] = true, size.Int
 				}
 			})
 			if err != nil {
 				return err
 			}
-			for name, size := range missed {
-				s.add(name, keysize.Guess(name, size, func(args ...string) resp.Reply {
-					v, _ := l.in(s.db)(args...) // the next scan notices a broken connection
-					return v
-				}))
-				s.into.UnmovableBytes += size
+			for name, memory := range missed {
+				slot, size := int(hashslot.Slot([]byte(name))), keysize.Guess(name, memory, isPeer, ask)
+				added := min(size.Memory, max(unexplained, 0))
+				s.into.NoteSize(slot, size)
+				s.into.Bytes[slot] += added
+				s.into.UnmovableBytes += added
+				unexplained -= added
 			}
 			return nil
 		})

@@ -18,11 +18,15 @@ func (s Size) Max(other Size) Size {
 	return Size{max(s.Memory, other.Memory), max(s.Request, other.Request), max(s.Unpacked, other.Unpacked)}
 }
 
+// UsageCommand asks for the memory of a key. Servers that estimate it look at five elements by default, and so miss a
+// long one. Looking at all would block them.
+func UsageCommand(key string) []string { return []string{"MEMORY", "USAGE", key, "SAMPLES", "10000"} }
+
 // indexedTypes have a table or a tree, which takes about so many bytes for each element and is not sent.
 var indexedTypes = map[string]struct {
-	count    string
-	overhead int64
-}{"set": {"SCARD", 12}, "hash": {"HLEN", 12}, "zset": {"ZCARD", 30}}
+	count                  string
+	overhead, peerOverhead int64
+}{"set": {"SCARD", 12, 48}, "hash": {"HLEN", 12, 64}, "zset": {"ZCARD", 30, 100}}
 
 // blockTypes have no elements, and are unpacked into their values.
 var blockTypes = []string{"string", "MBbloom--", "MBbloomCF", "CMSk-TYPE"}
@@ -30,10 +34,10 @@ var blockTypes = []string{"string", "MBbloom--", "MBbloomCF", "CMSk-TYPE"}
 // Worst returns the Size of a key of which only the memory is known.
 func Worst(memory int64) Size { return Size{memory, memory, memory} }
 
-// Guess returns the Size of a large key from its memory. DUMP would tell, but its copies can kill the source.
+// Guess returns the Size of a large key from its memory at Skein, or at a peer. DUMP would tell, but its copies can kill the source.
 // No cheap command shows the longest element, so that may be all of the key.
 // If ask returns an error reply or the zero Reply, the result is Worst.
-func Guess(key string, memory int64, ask func(args ...string) resp.Reply) Size {
+func Guess(key string, memory int64, atPeer bool, ask func(args ...string) resp.Reply) Size {
 	kind := ask("TYPE", key).Text()
 	if slices.Contains(blockTypes, kind) {
 		return Size{Memory: memory, Request: memory}
@@ -42,6 +46,10 @@ func Guess(key string, memory int64, ask func(args ...string) resp.Reply) Size {
 	if !ok {
 		return Worst(memory)
 	}
-	elements := max(memory-ask(indexed.count, key).Int*indexed.overhead, memory/4)
+	count := ask(indexed.count, key).Int
+	if atPeer {
+		memory = max(memory-count*(indexed.peerOverhead-indexed.overhead), memory/4)
+	}
+	elements := max(memory-count*indexed.overhead, memory/4)
 	return Size{Memory: memory, Request: elements, Unpacked: elements}
 }

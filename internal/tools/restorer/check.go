@@ -36,6 +36,8 @@ type needs struct {
 	payload []byte
 	parts   map[partDB]partSize
 
+	wholeMemory int64 // of the largest value that is sent in one command
+
 	fieldTTLs  bool               // are set with commands
 	memberTTLs bool               // likewise, of a set
 	noEvict    bool               // BLESS protects a key
@@ -118,7 +120,9 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		}
 	}
 	arriving := keysize.Size{Memory: memory, Unpacked: n.scale.Passing(), Request: int64(len(k.Body))}
-	if !whole && n.scale != nil {
+	if whole {
+		n.wholeMemory = max(n.wholeMemory, memory)
+	} else if n.scale != nil {
 		arriving.Request = n.scale.LongestElement(n.payload)
 	}
 	d.AddKey(int(slot), arriving)

@@ -63,7 +63,6 @@ func (r *restore) makePlan(loans string) error {
 	}
 	o := transfer.Options{Flush: r.flushes(), FlushAll: r.Replace && r.whole(), InUse: r.inUse, KeepPolicies: r.Match != "" && r.Database == r.Into, LendRoom: true, Loans: loans,
 		AssumeRoom: r.AssumeRoom,
-		InPlace:    !r.Add && !r.Replace,
 		Replaces:   func(string) bool { return r.whole() && !r.Add },
 		Keeps:      func(db int) bool { return r.Add && r.inUse && t.covers(db) },
 		Leftover:   func(db int, key []byte) bool { return r.needs.drafts[dbKey{db, string(key)}] },
@@ -71,6 +70,9 @@ func (r *restore) makePlan(loans string) error {
 			deleted := r.Replace && t.covers(db) && glob.Match([]byte(r.Match), key, false)
 			return deleted || r.needs.names.has(db, key) || string(key) == markerKey
 		}}
+	if !r.Add && !r.Replace {
+		o.InPlace = r.needs.wholeMemory
+	}
 	if r.Users {
 		o.Users = transfer.OverwriteUsers
 	}

@@ -42,10 +42,15 @@ func (c *Contents) Database(db int) *Database {
 
 // AddKey counts one key.
 func (d *Database) AddKey(slot int, size keysize.Size) {
+	d.Bytes[slot] += size.Memory
+	d.NoteSize(slot, size)
+}
+
+// NoteSize records the size of a key whose bytes are counted otherwise.
+func (d *Database) NoteSize(slot int, size keysize.Size) {
 	if d.largest == nil {
 		d.largest = map[int]keysize.Size{}
 	}
-	d.Bytes[slot] += size.Memory
 	d.largest[slot] = d.largest[slot].Max(size)
 }
 

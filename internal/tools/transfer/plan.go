@@ -35,7 +35,7 @@ type Options struct {
 	// Overwrites reports whether a key of the target is deleted or replaced without Flush. If it is nil, all keys
 	// of the databases in Contents are.
 	Overwrites func(db int, key []byte) bool
-	InPlace    bool // each of those keys stays until its new value has arrived
+	InPlace    int64 // the memory of the largest new value that arrives while such a key is still there
 	// Leftover reports whether an interrupted transfer has left a key, which this one deletes. May be nil.
 	Leftover func(db int, key []byte) bool
 	// Keeps reports whether the target must not make room by evicting its own keys of a database. May be nil.

@@ -18,7 +18,7 @@ import (
 // to receive it.
 const LargestTrial = 1 << 20
 
-// LargeKey is the size above which a new value needs room beside the old one. A tool either sets Options.InPlace, or does not send
+// LargeKey is the size above which a new value needs room beside the old one. A tool either counts it in Options.InPlace, or does not send
 // such a value while the target has the key.
 const LargeKey = balance.LargeKey
 
@@ -134,7 +134,7 @@ func (p *Plan) weigh(r *room) error {
 	if err == nil && len(r.Keys) == 0 && r.Freed > 0 { // all keys go, and MEMORY USAGE only samples large ones
 		r.Freed = max(r.Freed, datasetSize(p.t.InfoOf(r.Node.Addr)))
 	}
-	if old := min(r.LargestFreed, r.Largest.Memory); p.o.InPlace && old > LargeKey {
+	if old := min(r.LargestFreed, r.Largest.Memory, p.o.InPlace); old > LargeKey {
 		r.Freed -= old
 		r.Unmovable += old
 	}
@@ -162,6 +162,9 @@ func (p *Plan) judge(r *room) error {
 	if len(r.Keys) == 0 && (lends || evicts || !p.o.Flush) { // the data of a full server fits into its like
 		p.needsLoan = p.needsLoan || (p.o.Flush && excess > 0 && !evicts && !p.o.AssumeRoom)
 		excess -= overshoot(r.Limit)
+	}
+	if short.Fatal {
+		excess = short.Excess
 	}
 
 	facts := fmt.Sprintf("%s would get about %s of data", addr, terminal.Size(r.Added))

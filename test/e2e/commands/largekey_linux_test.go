@@ -211,13 +211,13 @@ func TestALargeStringIsUnpackedIntoItsValue(t *testing.T) {
 // Goal: an element that arrives compressed is unpacked beside its collection, and the tools count that copy.
 func TestToolsCountTheUnpackedCopyOfALargeElement(t *testing.T) {
 	t.Parallel()
-	const size = 30 << 20
+	const size = 42 << 20
 	for name, tt := range map[string]struct {
 		write   []any
 		refusal string
 	}{
 		"hash":   {[]any{"HSET", largeKey, "f", make([]byte, size)}, "a large key takes"},
-		"member": {[]any{"ZADD", largeKey, 1, randomBytes(size * 2 / 3)}, "a large key takes"},
+		"member": {[]any{"ZADD", largeKey, 1, make([]byte, size*2/3)}, "a large key takes"},
 		"string": {[]any{"SET", largeKey, make([]byte, size)}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -237,7 +237,7 @@ func TestToolsCountTheUnpackedCopyOfALargeElement(t *testing.T) {
 // Goal: where the tools cannot see the elements of a large key, they allow for that copy, unless the move is atomic.
 func TestToolsAllowForAnElementThatTheyCannotSee(t *testing.T) {
 	t.Parallel()
-	const limit, size, refusal = 96 << 20, 20 << 20, "a large key takes 40." // room for 52 MB
+	const limit, size, refusal = 128 << 20, 38 << 20, "a large key takes up to 114." // room for 80 MB
 	from := proc.FormShards(t, []int{0}).Nodes[0]
 	from.Must("EVAL", "for i = 1, 1000 do redis.call('RPUSH', KEYS[1], i) end return 1", 1, largeKey)
 	from.Must("RPUSH", largeKey, append(randomBytes(size*9/10), make([]byte, size/10)...))
@@ -251,4 +251,39 @@ func TestToolsAllowForAnElementThatTheyCannotSee(t *testing.T) {
 	skeinSays(t, false, refusal, move...)
 	to.Must("ACL", "SETUSER", "default", "+@all")
 	skeinSays(t, true, "", move...)
+}
+
+// Goal: eviction makes room only between commands, so a full cache is not sent a key that its container cannot hold as well.
+func TestToolsKeepALargeKeyFromAFullCache(t *testing.T) {
+	t.Parallel()
+	p, _ := inMockContainer(t, 128<<20) // room for 80 MB
+	from, to := proc.StartNode(t, proc.Skein(t)), proc.StartNode(t, p, "--maxmemory-policy", "allkeys-lru")
+	to.Must("EVAL", "for i = 1, 700 do redis.call('SET', i, ARGV[1]) end return 1", 0, randomBytes(elementBytes))
+	for size, refusal := range map[int]string{5 << 20: "", 30 << 20: "a large key takes up to 60."} {
+		from.Must("SET", largeKey, randomBytes(size))
+		skeinSays(t, refusal == "", refusal, restoreFrom(t, from, to, "--merge")...)
+	}
+}
+
+// Goal: a large key counts even if the sample, which misses it, explains most of the source's memory.
+func TestImportFindsALargeKeyAmongMany(t *testing.T) {
+	t.Parallel()
+	p, _ := inMockContainer(t, 128<<20) // room for 80 MB
+	from, to := proc.StartNode(t, proc.Skein(t)), proc.StartNode(t, p, "--appendonly", "yes")
+	from.Must("EVAL", "for i = 1, 50000 do redis.call('SET', i, ARGV[1]) end return 1", 0, randomBytes(1000))
+	from.Must("SET", largeKey, randomBytes(12<<20))
+	skeinSays(t, false, "a large key takes 36.", "import", "--now", "--stopped", from.Addr(), to.Addr())
+}
+
+// Goal: a value that is sent in pieces replaces its key before they arrive, so it needs no room beside that.
+func TestALargeKeyInPiecesNeedsNoRoomBesideTheOldOne(t *testing.T) {
+	t.Parallel()
+	from, to := proc.StartNode(t, proc.Skein(t)), proc.StartNode(t, proc.Skein(t), "--maxmemory", "32mb", "--proto-max-bulk-len", "1mb")
+	for i := range largeElements {
+		from.Must("HSETEX", largeKey, "EX", 3600, "FIELDS", 1, i, randomBytes(elementBytes))
+	}
+	restore := restoreFrom(t, from, to, "--shift-ttl", "--merge")
+	for range 2 {
+		skeinSays(t, true, "", restore...)
+	}
 }
