@@ -311,6 +311,30 @@ func TestWalksAndLongPipelinesReadAhead(t *testing.T) {
 	}
 }
 
+func TestANewIndexReadsOnlyItsOwnDocuments(t *testing.T) {
+	n := startDiskNode(t)
+	const documents = 200
+	n.do("FT.CREATE", "old", "PREFIX", "1", "old:", "SCHEMA", "n", "NUMERIC")
+	for i := range documents {
+		n.do("HSET", fmt.Sprint("old:", i), "n", "1", "text", valueOf(i))
+	}
+	n.chill(documents)
+	n.do("DEBUG", "POPULATE", "100000") // so that FT.CREATE leaves most keys to the background
+
+	var reads atomic.Int32
+	n.disk.Before(func(op string) error {
+		if op == "read" {
+			reads.Add(1)
+		}
+		return nil
+	})
+	n.do("FT.CREATE", "new", "PREFIX", "1", "new:", "SCHEMA", "n", "NUMERIC")
+	n.do("FT.SEARCH", "new", "*") // waits for the index
+	if reads.Load() != 0 {
+		t.Errorf("the disk was read %d times", reads.Load())
+	}
+}
+
 func TestASlowDiskDelaysOnlyThoseWhoNeedIt(t *testing.T) {
 	n := startDiskNode(t)
 	n.do("SET", "{k}cold", valueOf(1))

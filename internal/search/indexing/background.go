@@ -136,17 +136,17 @@ func (cat *Catalog) lockAndStep(x *Index, s *scan, stopped func() bool) bool {
 		return false
 	}
 	_, pos := store.SplitCursor(s.cursor.Load())
-	gathered = s.ahead.Gather(s.db, slot, pos, cat.covers)
+	gathered = s.ahead.Gather(s.db, slot, pos, func(o *store.Obj) bool { return cat.wants(s, o) })
 	if !gathered {
 		cat.step(s)
 	}
 	return true
 }
 
-// covers reports whether some index may want a key.
-func (cat *Catalog) covers(o *store.Obj) bool {
+// wants reports whether a member of a scan may want a key.
+func (cat *Catalog) wants(s *scan, o *store.Obj) bool {
 	var few [4]*Index
-	return len(cat.state.Load().covering(few[:0], o.DB(), o.Key())) > 0
+	return slices.ContainsFunc(cat.state.Load().covering(few[:0], o.DB(), o.Key()), func(x *Index) bool { return x.scan.Load() == s })
 }
 
 // replace puts x in the place of old, with the second index that newSecond makes, if any. It does nothing if st is out of date.
