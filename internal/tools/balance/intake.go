@@ -89,28 +89,36 @@ func (in *Intake) peakExcess() int64 {
 	if limit == 0 || in.Largest.Memory <= LargeKey {
 		return 0
 	}
-	others := min(max(in.Node.DataSize()-in.Freed+in.Added-in.Largest.Memory, 0), in.Limit)
-	return process + others + in.Largest.Memory + in.copies() - limit
+	most := in.Limit + limit/24 + 8<<20 // a full node also has the holes that its old values leave (memlimit.gapOf)
+	others := min(max(in.Node.DataSize()-in.Freed+in.Added-in.Largest.Memory, 0), most)
+	garbage := min(in.Largest.Request, max(in.Added-in.Largest.Memory, 0)) // of the request before it
+	return process + others + garbage + in.Largest.Memory + in.copies() - limit
 }
 
 // describeExceeded names the limit that Excess goes by.
 func (in *Intake) describeExceeded() string {
-	switch {
-	case in.peakExcess() > 0:
-		return fmt.Sprintf("container's memory limit of %s (a large key takes up to %s at once while it arrives)",
-			terminal.Size(in.Node.ContainerLimit()), terminal.Size(in.Largest.Memory+in.copies()))
-	case in.transit() > 0:
-		return fmt.Sprintf("%s of %s (a large key takes %s more there while it arrives)",
-			containerLimitName, terminal.Size(in.Node.ContainerRoom()), terminal.Size(in.requests()))
+	if in.transit() == 0 {
+		return DescribeLimit(in.Node, in.Limit)
 	}
-	return DescribeLimit(in.Node, in.Limit)
+	return fmt.Sprintf("%s of %s (a large key takes %s more there while it arrives)",
+		containerLimitName, terminal.Size(in.Node.ContainerRoom()), terminal.Size(in.requests()))
+}
+
+// checkPeak returns Shortage.Fatal.
+func (in *Intake) checkPeak() error {
+	if in.peakExcess() <= 0 {
+		return nil
+	}
+	return fmt.Errorf("%s could be killed at its container's memory limit of %s, because a large key takes up to %s at once while it arrives. "+
+		"Raise that limit or, if other keys fill the node, lower its maxmemory",
+		in.Node.Addr, terminal.Size(in.Node.ContainerLimit()), terminal.Size(in.Largest.Memory+in.copies()))
 }
 
 // Shortage returns the excess, and what the node can evict.
 func (in *Intake) Shortage() Shortage {
-	s := Shortage{Node: in.Node, Added: in.Added, Excess: in.Excess(), Limit: in.describeExceeded(), Fatal: in.peakExcess() > 0}
+	s := Shortage{Node: in.Node, Added: in.Added, Excess: in.Excess(), Limit: in.describeExceeded(), Fatal: in.checkPeak()}
 	keyTooLarge := in.Limit > 0 && in.Largest.Memory > LargeKey && in.Largest.Memory+in.transit() > in.Limit
-	if keyTooLarge || s.Fatal || (in.Node.UsesDisk() && in.unmovableExcess() > 0) {
+	if keyTooLarge || s.Fatal != nil || (in.Node.UsesDisk() && in.unmovableExcess() > 0) {
 		s.hopeless = true
 		return s
 	}

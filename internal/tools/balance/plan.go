@@ -30,7 +30,7 @@ type Move struct {
 	To     string  `json:"to"`
 	Slots  []int   `json:"slots"`
 	Weight float64 `json:"weight"`
-	// Streamed says that the move is known to be atomic, so that no key arrives in one request.
+	// Streamed says that the move is known to be atomic, so that large collections arrive in pieces.
 	Streamed bool `json:"-"`
 }
 

@@ -24,8 +24,8 @@ type Shortage struct {
 	// hopeless says that one key is too much, or what cannot move to the disk. Nothing is Evictable then, because the node might
 	// evict all its keys in vain. A key whose value is on the disk frees little memory.
 	hopeless bool
-	// Fatal says that the kernel may kill the node while the largest key arrives.
-	Fatal bool
+	// Fatal is set if the kernel may kill the node while the largest key arrives.
+	Fatal error
 }
 
 func (s Shortage) String() string {
@@ -146,7 +146,7 @@ func (s *survey) size(m Move) (c cargo) {
 		}
 	}
 	if m.Streamed {
-		c.largest.Unpacked = 0 // the element takes the place of the request, which is never held whole
+		c.largest = c.largest.InPieces()
 	}
 	return c
 }

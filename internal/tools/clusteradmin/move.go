@@ -36,13 +36,18 @@ func (t *tool) propose(p *health.Picture, plan []transfer, steps ...string) erro
 		fmt.Fprintf(t.out, "Move %s from %s to %s\n", terminal.Plural(len(m.slots), "slot"), m.from.Addr, m.to.Addr)
 		t.describeDatabases(p, m)
 	}
-	if err := t.checkRoom(p, plan, t.knowAtOnce); err != nil { // if a replica prevents an atomic move, its copies count for more
+	if err := t.checkRoom(p, plan, func(m transfer) bool { return t.knowAtOnce(m) && hasOnlySkeins(p, m.to) }); err != nil {
 		return err
 	}
 	for _, step := range steps {
 		fmt.Fprintln(t.out, step)
 	}
 	return t.confirm()
+}
+
+// hasOnlySkeins reports whether no replica of a primary is another kind of server, which may prevent an atomic move.
+func hasOnlySkeins(p *health.Picture, primary *health.Node) bool {
+	return !slices.ContainsFunc(p.Nodes, func(r *health.Node) bool { return r.Primary == primary.ID && !strings.HasPrefix(r.Kind, "skein") })
 }
 
 // canReceive returns an error if a node would refuse slots, because it is a witness or because safe

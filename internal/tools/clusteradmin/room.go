@@ -30,6 +30,9 @@ func (t *tool) checkRoom(p *health.Picture, plan []transfer, streamed func(trans
 		fmt.Fprintf(t.out, "Warning: the targets may run out of memory, and then evict keys or refuse writes: %v\n", err)
 	}
 	for _, s := range shortages {
+		if s.Fatal != nil {
+			return s.Fatal
+		}
 		if s.Excess > s.Evictable {
 			return fmt.Errorf("%s, and it cannot evict enough keys. Raise the limit, or add a shard", s)
 		}

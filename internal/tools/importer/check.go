@@ -14,19 +14,20 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/keysize"
 )
 
 // asker sends commands of one database and passes on the replies: a link to the origin, or a
 // writer of the target.
 type asker func(cmds [][]string, each func(i int, v resp.Reply)) error
 
-// strict returns an asker that fails if the server does not allow a command or does not have it.
+// strict returns an asker that fails if the server does not allow a command, does not have it, or lacks the memory for it.
 // Otherwise the same refusal on both sides would count as a match.
 func (ask asker) strict() asker {
 	return func(cmds [][]string, each func(int, resp.Reply)) error {
 		var refusal error
 		err := ask(cmds, func(i int, v resp.Reply) {
-			if client.HasCode(v.Err(), "NOPERM") || client.Is(v.Err(), client.UnknownCommand) {
+			if client.HasCode(v.Err(), "NOPERM", "OOM") || client.Is(v.Err(), client.UnknownCommand) {
 				refusal = fmt.Errorf("cannot compare %q: %s: %w", keyOf(cmds[i]), cmds[i][0], v.Err())
 			}
 			each(i, v)
@@ -72,8 +73,14 @@ func (r *round) compare(ctx context.Context, from *link, to *writer, keys []key)
 		var sums [2][]sum
 		for side, ask := range sides {
 			if sums[side], err = digests(ask.strict(), parts[first:last]); err != nil {
-				return nil, err
+				break
 			}
+		}
+		if client.HasCode(err, "NOPERM") && parts[first].scanned() { // the user may be allowed to read it whole
+			parts[first].memory = 0
+			continue
+		} else if err != nil {
+			return nil, err
 		}
 		for i, p := range parts[first:last] {
 			differs[p.key] = differs[p.key] || sums[0][i] != sums[1][i]
@@ -163,7 +170,7 @@ func addMemory(ask asker, keys []key, states []state) error {
 	var of []int
 	for i, s := range states {
 		if s.kind != "string" && s.size > 1 {
-			cmds, of = append(cmds, []string{"MEMORY", "USAGE", keys[i].name}), append(of, i)
+			cmds, of = append(cmds, keysize.UsageCommand(keys[i].name)), append(of, i)
 		}
 	}
 	if len(cmds) == 0 {

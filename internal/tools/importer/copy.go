@@ -134,6 +134,10 @@ func (r *round) copyGroup(ctx context.Context, from *link, to *writer, group []k
 	if err != nil {
 		return err
 	}
+	if slices.Max(sizes) > groupBytes { // the check for room allows for the copies of only one such value
+		r.sendingLarge.Lock()
+		defer r.sendingLarge.Unlock()
+	}
 	if len(makeWay) > 0 {
 		err := to.run(ctx, group[0].db, makeWay, func(int, resp.Reply) {}) // if one is refused, RESTORE still replaces the key
 		if err != nil {

@@ -43,6 +43,8 @@ type round struct {
 	inexact map[key]string // destinations of compaction rules; see compareBuckets
 	suspect []key          // that differed when they were compared
 
+	sendingLarge sync.Mutex // held while a very large value is on its way to the target
+
 	unknownTypes []string // that noteUnknownType has reported; guarded by mu
 }
 

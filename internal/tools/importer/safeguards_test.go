@@ -220,6 +220,14 @@ func TestComparisonReadsALargeValueInParts(t *testing.T) {
 			}
 		}
 	}
+
+	for _, n := range []*skeintest.Node{origin, copied} {
+		do(t, n, "DEL k; ACL SETUSER default -hscan; HSET k a 1 b "+strings.Repeat("x", partBytes+1))
+	}
+	do(t, copied, "HSET k a 2")
+	if differ, err := r.compare(t.Context(), from, r.to.writer(), []key{{name: "k"}}); err != nil || len(differ) != 1 {
+		t.Errorf("without HSCAN: %d keys differ; error %v", len(differ), err)
+	}
 }
 
 // Goal: the target is not made to hold two versions of a large value, even if its payload is small.

@@ -14,9 +14,10 @@ func TestGuessAtAPeer(t *testing.T) {
 		count int64
 		want  Size
 	}{
-		{"string", 0, Size{memory, memory, 0}},
-		{"list", 1e6, Worst(memory)},
-		{"hash", 1e6, Size{48e6, 36e6, 36e6}},
+		{"string", 0, Size{memory, memory, 0, memory}},
+		{"stream", 1e6, Worst(memory)},
+		{"list", 3, Worst(memory)},
+		{"hash", 1e6, Size{48e6, 36e6, 36e6, 288}},
 	} {
 		got := Guess("k", memory, true, func(...string) resp.Reply { return resp.Reply{Kind: resp.Bulk, Str: []byte(tt.kind), Int: tt.count} })
 		if got != tt.want {

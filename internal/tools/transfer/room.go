@@ -163,8 +163,10 @@ func (p *Plan) judge(r *room) error {
 		p.needsLoan = p.needsLoan || (p.o.Flush && excess > 0 && !evicts && !p.o.AssumeRoom)
 		excess -= overshoot(r.Limit)
 	}
-	if short.Fatal {
-		excess = short.Excess
+	if short.Fatal != nil && !p.o.AssumeRoom {
+		return fmt.Errorf("%w. If you know that the data fits, add --assume-room", short.Fatal)
+	} else if short.Fatal != nil {
+		note(&p.Warnings, "%v. --assume-room has overruled this estimate", short.Fatal)
 	}
 
 	facts := fmt.Sprintf("%s would get about %s of data", addr, terminal.Size(r.Added))

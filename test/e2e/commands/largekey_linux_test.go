@@ -34,6 +34,10 @@ func restoreFrom(t *testing.T, from, to *proc.Node, flags ...string) []string {
 	return append(append([]string{"restore", "--yes"}, flags...), dir, to.Addr())
 }
 
+func preventAtomicMoves(n *proc.Node) {
+	n.Must("ACL", "SETUSER", "default", "-cluster|getslotmigrations")
+}
+
 // Goal: a key that fits into maxmemory only once arrives by each route, and evicts nothing.
 func TestALargeKeyCountsOnce(t *testing.T) {
 	t.Parallel()
@@ -124,7 +128,7 @@ func TestALargeRequestCountsUntilItRuns(t *testing.T) {
 // Goal: in a container, where a key needs room for its request too, the tools refuse it before they begin.
 func TestToolsCountTheCopiesOfALargeKeyInAContainer(t *testing.T) {
 	t.Parallel()
-	const tight, enough, refusal = 72 << 20, 96 << 20, "a large key takes 19." // room for 31 and 52 MB
+	const tight, enough, refusal = 72 << 20, 96 << 20, "a large key takes " // room for 31 and 52 MB
 	from := proc.FormShards(t, []int{0}).Nodes[0]
 	pushLargeKey(from)
 	p, _ := inMockContainer(t, enough)
@@ -140,6 +144,7 @@ func TestToolsCountTheCopiesOfALargeKeyInAContainer(t *testing.T) {
 			pushLargeKey(source)
 			source.Must("CLUSTER", "MEET", "127.0.0.1", to.Port)
 			e2e.AwaitSkein(t, 0, "", "cluster", "check", to.Addr())
+			preventAtomicMoves(to)
 			return []string{"cluster", "move", "--yes", source.Addr(), "--from", source.Addr(), "--to", to.Addr(), "3300-3300"}
 		},
 	} {
@@ -247,7 +252,7 @@ func TestToolsAllowForAnElementThatTheyCannotSee(t *testing.T) {
 	e2e.AwaitSkein(t, 0, "", "cluster", "check", to.Addr())
 	move := []string{"cluster", "move", "--yes", from.Addr(), "--from", from.Addr(), "--to", to.Addr(), "3300-3300"}
 
-	to.Must("ACL", "SETUSER", "default", "-cluster|getslotmigrations") // so the slot would move key by key
+	preventAtomicMoves(to)
 	skeinSays(t, false, refusal, move...)
 	to.Must("ACL", "SETUSER", "default", "+@all")
 	skeinSays(t, true, "", move...)
@@ -285,5 +290,38 @@ func TestALargeKeyInPiecesNeedsNoRoomBesideTheOldOne(t *testing.T) {
 	restore := restoreFrom(t, from, to, "--shift-ttl", "--merge")
 	for range 2 {
 		skeinSays(t, true, "", restore...)
+	}
+}
+
+// Goal: an atomic move brings large collections whole to a node that has no room for their copies, because no request is large.
+func TestLargeCollectionsMoveInPieces(t *testing.T) {
+	t.Parallel()
+	from := proc.FormShards(t, []int{0}).Nodes[0]
+	keys := []any{"{b}list", "{b}set", "{b}zset", "{b}hash"}
+	const fill = `for i = 1, 1000 do
+		local v = i .. ARGV[1]
+		redis.call('RPUSH', KEYS[1], v)
+		redis.call('SADD', KEYS[2], v)
+		redis.call('ZADD', KEYS[3], i / 7, v)
+		redis.call('HSET', KEYS[4], i, v)
+	end
+	redis.call('HPEXPIREAT', KEYS[4], ARGV[2], 'FIELDS', 1, 500)
+	return redis.call('PEXPIREAT', KEYS[1], ARGV[2])`
+	from.Must(append(append([]any{"EVAL", fill, len(keys)}, keys...), randomBytes(10_000), 4_000_000_000_000)...)
+	describe := func(n *proc.Node) string {
+		return fmt.Sprint(n.Must(append([]any{"DEBUG", "DIGEST-VALUE"}, keys...)...), n.Must("PEXPIRETIME", keys[0]), n.Must("HPEXPIRETIME", keys[3], "FIELDS", 2, 1, 500))
+	}
+	want := describe(from)
+
+	p, _ := inMockContainer(t, 96<<20) // room for 52 MB
+	to := proc.StartNode(t, p, "--cluster-enabled", "yes", "--appendonly", "yes")
+	from.Must("CLUSTER", "MEET", "127.0.0.1", to.Port)
+	e2e.AwaitSkein(t, 0, "", "cluster", "check", to.Addr())
+	skeinSays(t, true, "", "cluster", "move", "--yes", from.Addr(), "--from", from.Addr(), "--to", to.Addr(), "3300-3300")
+	if got := describe(to); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if stats := to.Info("commandstats"); stats["cmdstat_restore"] != "" || stats["cmdstat_rpush"] == "" {
+		t.Errorf("the target has run %v", stats)
 	}
 }

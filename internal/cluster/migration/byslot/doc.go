@@ -3,7 +3,7 @@
 // commands of Valkey 9).
 //
 // The source opens a connection to the target's client port, as a replica does in the other
-// direction, and sends commands: the keys of the slots as they were at a cut (RESTORE), and
+// direction, and sends commands: the keys of the slots as they were at a cut (mostly RESTORE), and
 // what happened to them since, filtered out of the log of effects. Both are sent at the
 // same time. If a write command reaches a key before the walk does, to change it or only to
 // read it, it first puts out the key's record, and only then does its own effect enter the
@@ -58,7 +58,7 @@
 //
 // Read state.go, export.go and import.go (the two state machines, which touch nothing),
 // message.go (their messages), then the drivers: mover.go, exporter.go with records.go,
-// filter.go and throttle.go, importer.go, replicas.go and track.go (replicas of both sides
+// pieces.go, filter.go and throttle.go, importer.go, replicas.go and track.go (replicas of both sides
 // and all kinds), successor.go, ask.go; commands.go with divided.go, info.go. For Redis's migration: task.go,
 // pull.go with inbox.go (target), serve.go (source), redis.go, notes.go (replicas), taskcommands.go.
 //

@@ -659,6 +659,7 @@ func (x *exporter) snapshot() bool {
 		before()
 	}
 	x.recs.dictionaryMessage = x.dictionaryMessage()
+	x.recs.pieces = !x.valkey && x.channels == nil
 	var snap *store.Snapshot
 	var functions [][]byte
 	tail, err := x.m.o.Repl.OpenTail(func() (err error) {
@@ -773,8 +774,9 @@ var errOver = errors.New("byslot: the job is over")
 // have a channel of their own.
 func (x *exporter) pump(end int64) bool {
 	if x.channels == nil {
-		if x.spare = x.recs.take(x.spare); len(x.spare) > 0 {
-			if !x.writeRecords(x.spare) {
+		var large []largeRecord
+		if x.spare, large = x.recs.take(x.spare); len(x.spare) > 0 || len(large) > 0 {
+			if !sendInOrder(x.spare, large, x.writeRecords, x.slow) {
 				return false
 			}
 			x.filter.sent = -1

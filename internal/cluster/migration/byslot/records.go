@@ -1,7 +1,7 @@
 package byslot
 
 import (
-	"fmt"
+	"bytes"
 	"strconv"
 	"sync"
 
@@ -18,11 +18,14 @@ type records struct {
 	second func() uint32 // the current time, in the form in which key accesses are recorded
 	valkey bool          // the target is a Valkey
 	redis  bool          // the target is a Redis
+	pieces bool          // the sender takes large collections apart (pieces.go)
 	many   bool          // there are several databases
 
 	mu      sync.Mutex
 	buf     []byte
 	payload []byte
+	large   []largeRecord
+	held    int64 // by large
 	keys    int64
 	taken   int64 // bytes that have left buf
 	db      int   // selected at the end of buf
@@ -48,9 +51,13 @@ func (r *records) Record(db int, o *store.Obj) {
 	}
 	r.addDictionary(db, o)
 
-	if (r.valkey || r.redis) && rdb.DependsOnBacklens(r.payload) {
-		r.addCommands(o)
-	} else {
+	switch {
+	case (r.valkey || r.redis) && rdb.DependsOnBacklens(r.payload): // neither protocol tells the target's version
+		r.valueOf(o).eachCommand(func(args ...[]byte) { r.buf = resp.AppendCommand(r.buf, args...) })
+	case r.pieces && goesInPieces(r.payload):
+		r.large, r.held = append(r.large, largeRecord{r.valueOf(o), len(r.buf)}), r.held+int64(len(r.payload))
+		r.payload = nil
+	default:
 		r.addRestore(o, now)
 	}
 	if o.NoEvict() {
@@ -62,17 +69,10 @@ func (r *records) Record(db int, o *store.Obj) {
 	r.keys++
 }
 
-// addCommands adds the value in r.payload as the commands that create it. Neither protocol tells the target's version.
-func (r *records) addCommands(o *store.Obj) {
-	v, err := rdb.OpenDump(new(rdb.Reader), r.payload)
-	if err != nil {
-		panic(fmt.Sprintf("byslot: a payload that was just written: %v", err))
-	}
+// valueOf returns o, whose value is in r.payload.
+func (r *records) valueOf(o *store.Obj) dumped {
 	codec := o.DB().Store().Types.Decoding(r.payload[0]).(rdb.Codec)
-	rdb.EachCommand(codec, o.Key(), v, func(args ...[]byte) { r.buf = resp.AppendCommand(r.buf, args...) })
-	if at := o.ExpireAt(); at != 0 {
-		r.buf = resp.AppendCommandStrings(r.buf, "PEXPIREAT", string(o.Key()), strconv.FormatInt(at, 10))
-	}
+	return dumped{key: bytes.Clone(o.Key()), payload: r.payload, expireAtMs: o.ExpireAt(), codec: codec}
 }
 
 // addRestore adds the RESTORE of r.payload.
@@ -106,16 +106,17 @@ func (r *records) addRestore(o *store.Obj, now uint32) {
 }
 
 // take returns what has accumulated and continues with the given empty buffer.
-func (r *records) take(empty []byte) []byte {
+func (r *records) take(empty []byte) ([]byte, []largeRecord) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	full := r.buf
-	r.taken += int64(len(full))
+	full, large := r.buf, r.large
+	r.taken += int64(len(full)) + r.held
+	r.large, r.held = nil, 0
 	if cap(empty) > keepBuffer {
 		empty = nil
 	}
 	r.buf = empty[:0]
-	return full
+	return full, large
 }
 
 // count returns the number of keys so far.
@@ -128,14 +129,14 @@ func (r *records) count() int64 {
 func (r *records) size() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return int64(len(r.buf))
+	return int64(len(r.buf)) + r.held
 }
 
 // Buffered implements store.BufferedSink.
-func (r *records) Buffered() (bytes, progress int64) {
+func (r *records) Buffered() (size, progress int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return int64(len(r.buf)), r.taken
+	return int64(len(r.buf)) + r.held, r.taken
 }
 
 // keepBuffer is the largest buffer kept for reuse.

@@ -1,6 +1,7 @@
 package byslot
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types"
+	"github.com/skeindb/skein/internal/types/list"
 	"github.com/skeindb/skein/internal/types/module/moduletest"
 	streamtype "github.com/skeindb/skein/internal/types/stream"
 )
@@ -41,7 +43,7 @@ func TestRecordsTellUse(t *testing.T) {
 		r := &records{second: func() uint32 { return now }}
 		r.Record(0, &o)
 		var p resp.Parser
-		argv, _, err := p.Next(r.take(nil), nil)
+		argv, _, err := p.Next(r.buf, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,8 +64,44 @@ func TestBorderlineStreamGoesToOtherServersAsCommands(t *testing.T) {
 	for want, r := range map[string]*records{"RESTORE": {}, "XADD": {valkey: true}, "XSETID": {redis: true}} {
 		r.second = func() uint32 { return 1 }
 		r.Record(0, k.Find("k"))
-		if got := string(r.take(nil)); !strings.Contains(got, want) || strings.Contains(got, "RESTORE") != (want == "RESTORE") {
+		if got := string(r.buf); !strings.Contains(got, want) || strings.Contains(got, "RESTORE") != (want == "RESTORE") {
 			t.Errorf("valkey %v, redis %v: the commands begin with %.40q, want %s", r.valkey, r.redis, got, want)
 		}
+	}
+}
+
+// Goal: the pieces of a large collection keep its place among the other records, and it counts until it is taken.
+func TestALargeCollectionIsSentInPieces(t *testing.T) {
+	k := moduletest.New(t, list.Type{})
+	k.Do("RPUSH", "small", "x")
+	for range 300 {
+		k.Do("RPUSH", "large", strings.Repeat("x", 10_000))
+	}
+	r := &records{pieces: true, second: func() uint32 { return 1 }}
+	for _, key := range []string{"large", "small", "large", "small"} {
+		r.Record(0, k.Find(key))
+	}
+	held := r.size()
+
+	var names []string
+	recs, large := r.take(nil)
+	sendInOrder(recs, large, func(piece []byte) bool {
+		if len(piece) >= largePayload {
+			t.Errorf("a piece has %d bytes", len(piece))
+		}
+		for p := new(resp.Parser); len(piece) > 0; {
+			argv, n, err := p.Next(piece, nil)
+			if err != nil || n == 0 {
+				t.Fatalf("a piece ends within a command: %v", err)
+			}
+			names, piece = append(names, string(argv[0])), piece[n:]
+		}
+		return true
+	}, func() {})
+	if got := strings.Join(slices.Compact(names), " "); got != "RPUSH RESTORE RPUSH RESTORE" {
+		t.Errorf("the commands are %s", got)
+	}
+	if left, progress := r.Buffered(); held < 2*largePayload || left != 0 || progress != held {
+		t.Errorf("of %d bytes, %d are left and %d are taken", held, left, progress)
 	}
 }

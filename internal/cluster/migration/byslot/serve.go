@@ -317,7 +317,7 @@ func sleepUnless(stop, wake <-chan struct{}) bool {
 
 // sendRecords sends the keys that the walk and the writers have put out.
 func (x *exporter) sendRecords() bool {
-	x.spare = x.recs.take(x.spare)
+	x.spare, _ = x.recs.take(x.spare) // none are large
 	for recs := x.spare; len(recs) > 0; {
 		n := min(len(recs), pieceMax)
 		if !x.writeSnapshot(recs[:n]) {
