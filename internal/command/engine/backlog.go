@@ -196,7 +196,7 @@ func (b *Backlog) admit(r *rounds.Round) bool {
 	s, e := b.s, b.s.e
 	b.beginRound()
 	if e.Gates.Closed(gate.CheckOOM) {
-		s.evict()
+		s.evictFor(len(r.Text(r.From, r.To)))
 		s.spendInput()
 	}
 	if e.Store.HasValuesOnDisk() {

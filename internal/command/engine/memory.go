@@ -24,6 +24,31 @@ func (s *Session) evict() {
 	s.Client.Flags &^= clients.FlagShortOfMemory
 }
 
+// evictFor is evict before writes of some size. While it waits, the copies that large ones are about to make count as LogCopies.
+func (s *Session) evictFor(requestBytes int) {
+	const large, copies = 1 << 20, 3 // the value beside its request, and two on the way into the log
+	if requestBytes > large && s.keepsCopies() {
+		s.e.logCopies.Add(copies * int64(requestBytes))
+		defer s.e.logCopies.Add(-copies * int64(requestBytes))
+	}
+	s.evict()
+}
+
+// keepsCopies reports whether the session's writes go into a log. Those of a file that is being loaded do not.
+func (s *Session) keepsCopies() bool {
+	return (s.e.Effects.LogOn() || s.Client.IsPrimary()) && !s.e.Gates.Closed(gate.Loading)
+}
+
+// LogCopies returns the bytes that the large writes which now wait for room will take beyond their requests.
+func (e *Engine) LogCopies() int64 { return e.logCopies.Load() }
+
+func sizeOf(argv [][]byte) (n int) {
+	for _, arg := range argv {
+		n += len(arg)
+	}
+	return n
+}
+
 // spendInput follows the check for room before a write. That check has counted a large request in place of the value that it
 // brings. From here on the value counts, or a large key would need room for two.
 func (s *Session) spendInput() {

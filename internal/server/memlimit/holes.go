@@ -59,7 +59,8 @@ func (l *Limiter) bounds() (room, gap int64) {
 	}
 	if limit := l.container.limit.Load(); limit > 0 {
 		r := roomOf(limit)
-		r = max(r-l.forReplicas.Load()-l.container.excess.Load(), r/2)
+		copies := max(l.engine.LogCopies()-limit/64, 0) // so much fits beside a full room
+		r = max(r-l.forReplicas.Load()-l.container.excess.Load()-copies, r/2)
 		if room == 0 || r < room {
 			return r, gapOf(limit)
 		}

@@ -325,3 +325,22 @@ func TestLargeCollectionsMoveInPieces(t *testing.T) {
 		t.Errorf("the target has run %v", stats)
 	}
 }
+
+// Goal: in a container, a node makes room for the copies that its log takes of a large write before it runs that.
+func TestALargeWriteMakesRoomForItsCopies(t *testing.T) {
+	t.Parallel()
+	const size = 8 << 20
+	for appendOnly, copies := range map[string]bool{"no": false, "yes": true} {
+		p, _ := inMockContainer(t, 128<<20)
+		n := proc.StartNode(t, p, "--maxmemory-policy", "allkeys-lru", "--appendonly", appendOnly, "--auto-aof-rewrite-percentage", "0", "--save", "")
+		for i := range 1000 { // more than fit
+			n.Must("SET", i, randomBytes(elementBytes))
+		}
+		before := n.InfoInt("stats", "evicted_keys")
+		n.Must("SET", largeKey, randomBytes(size))
+		freed := (n.InfoInt("stats", "evicted_keys") - before) * elementBytes
+		if (freed > 3*size) != copies {
+			t.Errorf("appendonly %s: %d bytes were evicted", appendOnly, freed)
+		}
+	}
+}
