@@ -774,9 +774,10 @@ var errOver = errors.New("byslot: the job is over")
 // have a channel of their own.
 func (x *exporter) pump(end int64) bool {
 	if x.channels == nil {
-		var large []largeRecord
-		if x.spare, large = x.recs.take(x.spare); len(x.spare) > 0 || len(large) > 0 {
-			if !sendInOrder(x.spare, large, x.writeRecords, x.slow) {
+		recs, large := x.recs.take(x.spare)
+		x.spare = recs
+		if len(recs) > 0 || len(large) > 0 {
+			if !sendInOrder(recs, large, x.writeRecords, x.slow) {
 				return false
 			}
 			x.filter.sent = -1

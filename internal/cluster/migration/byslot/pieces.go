@@ -54,12 +54,13 @@ func sendInOrder(recs []byte, large []largeRecord, send func([]byte) bool, betwe
 	for i, r := range large {
 		piece := slices.Clone(recs[sent:r.at])
 		r.eachCommand(func(args ...[]byte) {
-			if piece = resp.AppendCommand(piece, args...); len(piece) >= markEvery {
+			piece = resp.AppendCommand(piece, args...)
+			if len(piece) >= markEvery {
 				ok, piece = ok && send(piece), piece[:0]
 				between()
 			}
 		})
-		if !ok || len(piece) > 0 && !send(piece) {
+		if !ok || (len(piece) > 0 && !send(piece)) {
 			return false
 		}
 		sent, large[i] = r.at, largeRecord{}
