@@ -92,6 +92,7 @@ func (m *Mover) newExporter(j Job) *exporter {
 	x.brake = brake{e: e, slots: x.slots.set(), stats: &m.stats, backlog: x.backlog, longest: time.Duration(x.x.lim.MaxPause) * time.Millisecond}
 	x.late = targetLag{brake: e.Brake, slots: x.slots.set()}
 	x.recs.many = e.Store.MaxDBs() > 1 // SELECT may add a database during the migration
+	x.recs.indexed = func(db *store.DB, key []byte) bool { return e.Effects.Indexed() && e.Effects.Indexer.Covers(db, key) }
 	x.recs.second = func() uint32 { return uint32(e.Now() / 1000) }
 	x.filter = newFilter(e.Table, x.slots, e.Store.MaxDBs())
 	x.filter.pins = e.Store.Pins()

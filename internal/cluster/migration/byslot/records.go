@@ -15,11 +15,12 @@ import (
 // RESTORE commands until they are sent. Its size is limited by what writers touch while the
 // connection does not move, and they are then slowed down (throttle).
 type records struct {
-	second func() uint32 // the current time, in the form in which key accesses are recorded
-	valkey bool          // the target is a Valkey
-	redis  bool          // the target is a Redis
-	pieces bool          // the sender takes large collections apart (pieces.go)
-	many   bool          // there are several databases
+	second  func() uint32                       // the current time, in the form in which key accesses are recorded
+	valkey  bool                                // the target is a Valkey
+	redis   bool                                // the target is a Redis
+	pieces  bool                                // the sender takes large collections apart (pieces.go)
+	indexed func(db *store.DB, key []byte) bool // each piece of such a key would be indexed as a whole document
+	many    bool                                // there are several databases
 
 	mu      sync.Mutex
 	buf     []byte
@@ -54,7 +55,7 @@ func (r *records) Record(db int, o *store.Obj) {
 	switch {
 	case (r.valkey || r.redis) && rdb.DependsOnBacklens(r.payload): // neither protocol tells the target's version
 		r.valueOf(o).eachCommand(func(args ...[]byte) { r.buf = resp.AppendCommand(r.buf, args...) })
-	case r.pieces && goesInPieces(r.payload):
+	case r.pieces && goesInPieces(r.payload) && !r.indexed(o.DB(), o.Key()):
 		r.large, r.held = append(r.large, largeRecord{r.valueOf(o), len(r.buf)}), r.held+int64(len(r.payload))
 		r.payload = nil
 	default:

@@ -76,8 +76,16 @@ func TestALargeCollectionIsSentInPieces(t *testing.T) {
 	k.Do("RPUSH", "small", "x")
 	for range 300 {
 		k.Do("RPUSH", "large", strings.Repeat("x", 10_000))
+		k.Do("RPUSH", "indexed", strings.Repeat("x", 10_000))
 	}
 	r := &records{pieces: true, second: func() uint32 { return 1 }}
+	r.indexed = func(_ *store.DB, key []byte) bool { return string(key) == "indexed" }
+	r.Record(0, k.Find("indexed"))
+	if len(r.large) > 0 {
+		t.Error("an indexed key goes in pieces")
+	}
+	r.buf = nil
+
 	for _, key := range []string{"large", "small", "large", "small"} {
 		r.Record(0, k.Find(key))
 	}
