@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/evict"
 	"github.com/skeindb/skein/internal/command/waits"
 )
 
@@ -59,13 +60,27 @@ func (l *Limiter) bounds() (room, gap int64) {
 	}
 	if limit := l.container.limit.Load(); limit > 0 {
 		r := roomOf(limit)
-		copies := max(l.engine.LogCopies()-limit/64, 0) // so much fits beside a full room
-		r = max(r-l.forReplicas.Load()-l.container.excess.Load()-copies, r/2)
+		r = max(r-l.forReplicas.Load()-l.container.excess.Load()-l.forCopies(limit), r/2)
 		if room == 0 || r < room {
 			return r, gapOf(limit)
 		}
 	}
 	return room, gap
+}
+
+// forCopies returns the room that large writes need for a moment. A node that may be unable to free it
+// asks for none, or it would refuse other writes meanwhile.
+func (l *Limiter) forCopies(limit int64) int64 {
+	need := l.engine.LogCopies() - limit/64 // so much fits beside a full room
+	if need <= 0 {
+		return 0
+	}
+	set := l.limits.Load()
+	evictsAnyKey := set.policy.Order != evict.Nothing && !set.policy.Volatile && len(set.own) == 0
+	if evictsAnyKey || l.cfg.MaxDisk.Get() > 0 {
+		return need
+	}
+	return 0
 }
 
 // pressure returns by how much the footprint exceeds the middle of the gap, which may be negative. holey

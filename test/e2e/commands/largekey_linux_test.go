@@ -344,3 +344,14 @@ func TestALargeWriteMakesRoomForItsCopies(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a node that cannot make such room accepts the large writes that fit.
+func TestALargeWriteIsNotRefusedForItsCopies(t *testing.T) {
+	t.Parallel()
+	p, _ := inMockContainer(t, 128<<20) // room for 80 MB
+	n := proc.StartNode(t, p, "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0", "--save", "")
+	for i := range 600 {
+		n.Must("SET", i, randomBytes(elementBytes))
+	}
+	n.Must("SET", largeKey, randomBytes(8<<20))
+}
