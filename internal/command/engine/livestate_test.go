@@ -13,7 +13,7 @@ var liveRead = regexp.MustCompile(`\.((Admission|Server)\.(View|Current|Read)|Ga
 
 // liveReaders are the functions of a session or a command that may make such a call, by the reason.
 var liveReaders = map[string]string{
-	"before admission, or between commands": `init lockAndReadTerms runSpecial confines getsBusyError requestRefusal evict spendInput trimMemory endBatch pauseBatch
+	"before admission, or between commands": `init lockAndReadTerms runSpecial confines getsBusyError requestRefusal evict keepsCopies spendInput trimMemory endBatch pauseBatch
 		followPause start renewLease Replay mayRunRounds mayImportRounds recheck endsWithRole refuseRead`,
 	"outside a transaction or script only":   `View LeaseOver relock`,
 	"to learn whether the node was replaced": `waiterTerms replaced servesAgain abandoned mayShowDivergence`,
